@@ -76,7 +76,7 @@ fn fill_shards(customers: usize) {
     let taken = resident_set_bytes() - before;
     let counted: u64 = shards.iter().map(|shard| shard.size().1).sum();
     assert_eq!(shards.iter().map(|shard| shard.size().0).sum::<u64>(), customers as u64);
-    tell(customers, &kinds, Some(counted), taken);
+    print_report(customers, &kinds, Some(counted), taken);
 }
 
 fn fill_map(customers: usize) {
@@ -85,10 +85,10 @@ fn fill_map(customers: usize) {
     let map: HashMap<String, Vec<u8>> = (0..customers).map(|n| (id(n), kinds[n % KINDS].clone())).collect();
     let taken = resident_set_bytes() - before;
     assert_eq!(map.len(), customers);
-    tell(customers, &kinds, None, taken);
+    print_report(customers, &kinds, None, taken);
 }
 
-fn tell(customers: usize, kinds: &[Vec<u8>], counted: Option<u64>, taken: u64) {
+fn print_report(customers: usize, kinds: &[Vec<u8>], counted: Option<u64>, taken: u64) {
     let state: usize = (0..customers).map(|n| kinds[n % KINDS].len()).sum();
     let beside = |bytes: u64| (bytes as f64 - state as f64) / customers as f64;
     let counted = counted.map_or_else(|| "-".to_owned(), |bytes| format!("{:.1}", beside(bytes)));

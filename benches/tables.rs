@@ -19,7 +19,7 @@ use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use storage::{EvidenceStore, Memory};
 
-const SHOWINGS_A_MINUTE: u64 = 700;
+const IMPRESSIONS_PER_MINUTE: u64 = 700;
 const WEEK_MINUTES: u64 = 7 * 24 * 60;
 /// One a day, and one whenever outcomes have grown by a fiftieth.
 const MODELS_A_YEAR: usize = 365 + 750;
@@ -55,10 +55,15 @@ async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
     let (mut bytes, mut last) = ([0; 2], 0);
     for minute in 1..=minutes {
         let now = Timestamp::from_ms(1_800_000_000_000 + minute as i64 * 60_000);
-        for _ in 0..SHOWINGS_A_MINUTE {
+        for _ in 0..IMPRESSIONS_PER_MINUTE {
             counts.add(&showing(playbook, counts.changes(), now));
         }
-        if table_is_due((minute - last) * 60_000, (minute - last) * SHOWINGS_A_MINUTE, counts.changes(), 0) {
+        if table_is_due(
+            (minute - last) * 60_000,
+            (minute - last) * IMPRESSIONS_PER_MINUTE,
+            counts.changes(),
+            0,
+        ) {
             last = minute;
             counts.settle(now);
             let table = EvidenceTable::freeze(counts.clone());

@@ -3,12 +3,12 @@
 use std::hash::{BuildHasher, Hasher, RandomState};
 
 /// SplitMix64 (Steele, Lea, Flood 2014): small, and good enough to choose moments with.
-pub struct Chance(u64);
+pub struct Rng(u64);
 
-impl Chance {
+impl Rng {
     /// With the throws that this seed names.
     pub fn of(seed: u64) -> Self {
-        Chance(seed)
+        Rng(seed)
     }
 
     /// From `RAPPORT_TEST_SEED`, else a new one each run. Printed, so that a failure says which it was.
@@ -21,7 +21,7 @@ impl Chance {
             Err(_) => RandomState::new().build_hasher().finish(),
         };
         println!("{story}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run --test it {story}");
-        Chance(seed)
+        Rng(seed)
     }
 
     /// 0 to `end`, without `end`.

@@ -49,7 +49,7 @@ pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     }
     Gateway::update_metrics(&core);
     core.jobs.update_metrics();
-    node_web::metrics::set_access_open(core.access.door() == AuthMode::Open);
+    node_web::metrics::set_access_open(core.access.auth_mode() == AuthMode::Open);
     let recorder = core.state::<PrometheusHandle>();
     recorder.run_upkeep();
     HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(recorder.render())
@@ -119,7 +119,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         not_ready: readiness.err().map(|why| why.to_string()),
         token_warnings: core.access.exposure_warnings(),
         time_zones: zones_in_use().to_owned(),
-        access: core.access.door().word().into(),
+        access: core.access.auth_mode().word().into(),
         access_warning: core
             .access
             .warning()

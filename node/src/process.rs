@@ -57,7 +57,7 @@ use tracing::{info, warn};
 /// How often a stopping node looks whether requests are left.
 const POLL_EVERY: Duration = Duration::from_millis(10);
 /// How often a node without a playbook checks whether it can start firing timers.
-const WAKE_RETRY_EVERY: Duration = Duration::from_millis(250);
+const TIMER_RETRY_EVERY: Duration = Duration::from_millis(250);
 /// How often histograms are summed up: between two scrapes they would grow without bound.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
 /// How long a stopping node waits for the store to release its shards. After that, their lease runs out by itself.
@@ -166,7 +166,7 @@ impl Node {
         node_web::jobs::start(&core, audit_writer);
         start_own_jobs(&core);
         FEATURES.iter().for_each(|feature| (feature.start_jobs)(&core));
-        wake_jobs_on_changes(&core);
+        notify_jobs_on_changes(&core);
         Ok(Node { address, core, store: node_store, server, member })
     }
 
@@ -176,9 +176,9 @@ impl Node {
     }
 
     /// Serves until shutdown is requested or the node may no longer serve.
-    async fn serve_until(self, told_to_stop: impl Future<Output = ()>) -> Result<(), NodeError> {
+    async fn serve_until(self, stop_requested: impl Future<Output = ()>) -> Result<(), NodeError> {
         let lost = tokio::select! {
-            () = told_to_stop => None,
+            () = stop_requested => None,
             Some(error) = OptionFuture::from(self.member.as_ref().map(Membership::ended)) => Some(error),
         };
         // Requests in flight are still answered, by the current owners.
@@ -274,14 +274,14 @@ fn start_own_jobs(core: &Arc<Core>) {
     core.on_every_node(Job::continuous("timers"), async |core, _| {
         loop {
             // Returns at once until the first playbook is active.
-            core.router.wake_customers().await;
-            sleep(WAKE_RETRY_EVERY).await;
+            core.router.fire_timers().await;
+            sleep(TIMER_RETRY_EVERY).await;
         }
     });
 }
 
 /// Notifies the jobs that watch a record, on all nodes, whenever this node changes it.
-fn wake_jobs_on_changes(core: &Arc<Core>) {
+fn notify_jobs_on_changes(core: &Arc<Core>) {
     let weak = Arc::downgrade(core);
     core.store.on_record_change(Box::new(move |key| {
         weak.upgrade().inspect(|core| core.announce_change(key));
@@ -298,7 +298,7 @@ async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     if let Some(warning) = plaintext_peers::warning(core) {
         warn!("{warning}");
     }
-    match (access.door(), access.warning()) {
+    match (access.auth_mode(), access.warning()) {
         (_, Some(warning)) => warn!("{warning}"),
         (AuthMode::Machine, None) => {
             info!(
@@ -331,18 +331,18 @@ pub fn run(options: NodeOptions) -> Result<(), NodeError> {
         let (terminate, interrupt) = (handle(SignalKind::terminate())?, handle(SignalKind::interrupt())?);
         // With a handler, a file at the limit of its size is an error of the write, and no end of the process.
         let _too_large = handle(SignalKind::from_raw(SIGXFSZ))?;
-        let told_to_stop = wait_for_signal(terminate, interrupt);
-        tokio::pin!(told_to_stop);
+        let stop_requested = wait_for_signal(terminate, interrupt);
+        tokio::pin!(stop_requested);
         let node = tokio::select! {
             node = Node::start(options, Environment::system()) => node?,
-            signal = &mut told_to_stop => {
+            signal = &mut stop_requested => {
                 info!(signal, "stopped before the node had started");
                 return Ok(());
             }
         };
         let told = async {
             // Not within the line of the log: what stands there does not happen when the level leaves the line out.
-            let signal = told_to_stop.await;
+            let signal = stop_requested.await;
             info!(signal, "stopping");
         };
         node.serve_until(told).await

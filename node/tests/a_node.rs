@@ -133,7 +133,7 @@ fn counts(reply: &Reply) -> (u64, u64, u64) {
 }
 
 #[test]
-fn an_event_walks_in_and_the_next_decision_knows_it() {
+fn an_event_affects_the_next_decision() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let tags = json!({"source": "crm", "set": {"age": 31}});

@@ -4,14 +4,14 @@
 
 /// A stream of draws.
 #[derive(Clone, Debug)]
-pub struct Chance(u64);
+pub struct Rng(u64);
 
-impl Chance {
+impl Rng {
     /// The stream numbered `stream` of the world named `seed`. Streams don't disturb each other.
     pub fn new(seed: u64, stream: u64) -> Self {
-        let mut chance = Chance(seed ^ stream.wrapping_mul(0xA24B_AED4_963E_E407));
-        chance.next();
-        chance
+        let mut rng = Rng(seed ^ stream.wrapping_mul(0xA24B_AED4_963E_E407));
+        rng.next();
+        rng
     }
 
     fn next(&mut self) -> u64 {
@@ -69,8 +69,8 @@ mod tests {
     #[test]
     fn the_same_seed_and_stream_draw_the_same() {
         let draws = |seed, stream| {
-            let mut chance = Chance::new(seed, stream);
-            (0..8).map(|_| chance.whole(0, 999)).collect::<Vec<_>>()
+            let mut rng = Rng::new(seed, stream);
+            (0..8).map(|_| rng.whole(0, 999)).collect::<Vec<_>>()
         };
         assert_eq!(draws(7, 1), draws(7, 1));
         assert_ne!(draws(7, 1), draws(7, 2));
@@ -79,11 +79,11 @@ mod tests {
 
     #[test]
     fn shares_come_out_as_asked() {
-        let mut chance = Chance::new(7, 0);
-        let hits = (0..100_000).filter(|_| chance.happens(0.2)).count();
+        let mut rng = Rng::new(7, 0);
+        let hits = (0..100_000).filter(|_| rng.happens(0.2)).count();
         assert!((19_000..21_000).contains(&hits), "{hits}");
-        let heavy = (0..100_000).filter(|_| chance.weigh(&[('a', 9), ('b', 1)]) == 'b').count();
+        let heavy = (0..100_000).filter(|_| rng.weigh(&[('a', 9), ('b', 1)]) == 'b').count();
         assert!((9_000..11_000).contains(&heavy), "{heavy}");
-        assert!((0..10_000).all(|_| (3..=5).contains(&chance.whole(3, 5))));
+        assert!((0..10_000).all(|_| (3..=5).contains(&rng.whole(3, 5))));
     }
 }

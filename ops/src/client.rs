@@ -279,7 +279,7 @@ impl Client {
 
     /// Reads `path`.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.hear(&Method::GET, path, Body::None))
+        self.parse_answer(self.fetch_raw(&Method::GET, path, Body::None))
     }
 
     /// Reads `path` with a query.
@@ -293,7 +293,7 @@ impl Client {
 
     /// Reads lines of `path`.
     pub fn get_lines(&self, path: &str) -> Result<Lines, CallError> {
-        let heard = self.hear(&Method::GET, path, Body::None)?;
+        let heard = self.fetch_raw(&Method::GET, path, Body::None)?;
         match heard.status {
             200 => Ok(Lines { lines: heard.body, position: heard.position }),
             _ => Err(self.refusal(&heard)),
@@ -306,12 +306,12 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.hear(&Method::POST, path, Body::Json(&to_body(body))))
+        self.parse_answer(self.fetch_raw(&Method::POST, path, Body::Json(&to_body(body))))
     }
 
     /// Posts to a route that takes no fields.
     pub fn post_empty<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.hear(&Method::POST, path, Body::Json(b"{}")))
+        self.parse_answer(self.fetch_raw(&Method::POST, path, Body::Json(b"{}")))
     }
 
     /// Asks for a change that a cluster has to agree on, and takes the first word for an answer: the node itself waits some seconds
@@ -330,22 +330,22 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.hear(&Method::PUT, path, Body::Json(&to_body(body))))
+        self.parse_answer(self.fetch_raw(&Method::PUT, path, Body::Json(&to_body(body))))
     }
 
     /// Deletes `path`.
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.hear(&Method::DELETE, path, Body::None))
+        self.parse_answer(self.fetch_raw(&Method::DELETE, path, Body::None))
     }
 
     /// Posts one event.
     pub fn post_event(&self, event: &Value) -> Result<Answer<EventsAnswer>, CallError> {
-        self.parse_answer(self.hear(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
+        self.parse_answer(self.fetch_raw(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
     }
 
     /// Posts NDJSON. Every line must be idempotent, through an id or an `as_of`.
     pub fn post_lines<T: DeserializeOwned>(&self, path: &str, lines: &[u8]) -> Result<Answer<T>, CallError> {
-        let send = || self.hear(&Method::POST, path, Body::Lines(lines));
+        let send = || self.fetch_raw(&Method::POST, path, Body::Lines(lines));
         self.parse_answer(match send() {
             Err(CallError::Interrupted { .. }) => send(),
             other => other,
@@ -353,7 +353,7 @@ impl Client {
     }
 
     /// The answer to one call, repeated while the node says that it has too much to do.
-    fn hear(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawAnswer, CallError> {
+    fn fetch_raw(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawAnswer, CallError> {
         for attempt in 0.. {
             let heard = self.call_despite_interruptions(method, path, body)?;
             match heard.status {

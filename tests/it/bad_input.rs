@@ -59,13 +59,13 @@ fn an_event_that_is_wrong_is_rejected_with_its_place_however_it_is_sent() {
 }
 
 #[test]
-fn a_rejected_event_may_come_again_mended() {
+fn a_rejected_event_can_be_fixed_and_resent() {
     let home = Home::new();
     let node = home.start();
     let mut late = event("e1", ANN, 1);
     late["data"] = json!({"n": "one"});
     assert_rejected(node.client(), ("a text for an int", JSON), &late.to_string(), "bad_event_data");
-    assert_eq!(node.client().hear(&event("e1", ANN, 1)).accepted, 1);
+    assert_eq!(node.client().send_event(&event("e1", ANN, 1)).accepted, 1);
 }
 
 fn assert_rejected(client: &Client, (what, kind): (&str, &str), body: &str, code: &str) {
@@ -99,7 +99,7 @@ fn assert_problem(reply: &Reply, what: &str) {
 fn known(client: &Client) -> Json {
     client.grant(ANN);
     client.tag(ANN, &json!({"age": 31})).ok();
-    assert_eq!(client.hear(&event("e0", ANN, 0)).accepted, 1);
+    assert_eq!(client.send_event(&event("e0", ANN, 0)).accepted, 1);
     client.view(ANN)
 }
 
@@ -108,6 +108,6 @@ pub fn serves_on(client: &Client) {
     for path in ["/healthz", "/readyz"] {
         assert_eq!(client.get(path).status, 200, "{path}");
     }
-    assert_eq!(client.hear(&event("good", "bob", 1)).accepted, 1);
+    assert_eq!(client.send_event(&event("good", "bob", 1)).accepted, 1);
     assert_eq!(client.value("bob", "heard"), 1);
 }

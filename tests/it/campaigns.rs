@@ -78,8 +78,8 @@ fn a_run_for_one_offer_touches_nobody_else_and_counts_why() {
     let counts = &run["counts"];
     assert_eq!((&counts["asked"], &counts["delivered"]), (&json!(120), &json!(24)), "{run}");
     assert_eq!(counts["reasons"], reach["out"], "the run finds what was foretold");
-    until("the messages to arrive", || (gateway.heard().len() == 24).then_some(()));
-    assert!(gateway.heard().iter().all(|posted| posted.body["content"]["text"] == "Young"));
+    until("the messages to arrive", || (gateway.received().len() == 24).then_some(()));
+    assert!(gateway.received().iter().all(|posted| posted.body["content"]["text"] == "Young"));
     let touched = (0..120).filter(|number| !client.contacts(&format!("c{number}")).is_empty()).count();
     assert_eq!(touched, 24, "nobody else has used a slot");
 
@@ -91,7 +91,7 @@ fn a_run_for_one_offer_touches_nobody_else_and_counts_why() {
 }
 
 #[test]
-fn one_question_has_one_number_whoever_tells_it() {
+fn the_same_query_gives_the_same_count_everywhere() {
     let gateway = Gateway::new();
     let (home, node) = start(&gateway, "in_flight: 8");
     let client = node.client();
@@ -153,7 +153,7 @@ fn a_run_is_paused_resumed_and_ended_by_command_and_survives_a_kill() {
         ["campaign", "run", "--run", "slow", "--channel", "sms", "--rate", "10", "--detach", "--json"];
     let begun = rapport(&[&words[..], &["--server", node.server()]].concat()).done();
     assert!(begun.stderr.contains("warning: it has no control group"), "{begun:?}");
-    until("somebody to be asked", || (gateway.heard().len() > 3).then_some(()));
+    until("somebody to be asked", || (gateway.received().len() > 3).then_some(()));
     let say =
         |node: &Node, verb: &str| rapport(&["campaign", verb, "slow", "--json", "--server", node.server()]);
     assert_eq!(say(&node, "pause").done().json()["state"], "paused");
@@ -161,8 +161,8 @@ fn a_run_is_paused_resumed_and_ended_by_command_and_survives_a_kill() {
     let node = home.playing_on().start();
     assert_eq!(say(&node, "show").done().json()["state"], "paused", "it is remembered");
     assert_eq!(say(&node, "resume").done().json()["state"], "running");
-    let before = gateway.heard().len();
-    until("it to go on", || (gateway.heard().len() > before + 10).then_some(()));
+    let before = gateway.received().len();
+    until("it to go on", || (gateway.received().len() > before + 10).then_some(()));
     assert_eq!(say(&node, "end").done().json()["ended_by"], "stopped");
     let again = say(&node, "resume");
     assert!(again.exit_code == 1 && again.stderr.contains("slow has ended"), "{again:?}");
@@ -194,7 +194,7 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
     begin(client, &json!({"run": "flood", "channel": "sms", "offers": ["all"], "rate": 10_000}));
     let run = ended(client, "flood");
     until("a text that hangs", || (gateway.held() > 0).then_some(()));
-    assert_eq!((&run["counts"]["delivered"], gateway.heard().len()), (&json!(240), 1), "all but one wait");
+    assert_eq!((&run["counts"]["delivered"], gateway.received().len()), (&json!(240), 1), "all but one wait");
     client.grant("zoe");
     let notice = json!({"channel": "sms", "direction": "outbound", "purpose": "service", "deliver": true});
     assert_eq!(client.decide("zoe", &notice).ok()["items"][0]["offer"], "roaming");
@@ -204,9 +204,9 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
         waiting.iter().any(|one| one["customer"] == "zoe").then_some(())
     });
     gateway.answers(Answer::Status(200));
-    until("everything to arrive", || (gateway.heard().len() == 241).then_some(()));
-    let place = gateway.heard().iter().position(|posted| posted.body["customer"] == "zoe").unwrap();
-    println!("the notice was number {} of {}", place + 1, gateway.heard().len());
+    until("everything to arrive", || (gateway.received().len() == 241).then_some(()));
+    let place = gateway.received().iter().position(|posted| posted.body["customer"] == "zoe").unwrap();
+    println!("the notice was number {} of {}", place + 1, gateway.received().len());
     assert!(place <= 2, "one text was being handed over, and one may have been chosen: {place}");
 }
 
@@ -225,9 +225,9 @@ fn who_was_asked_before_a_merge_is_not_asked_again_after_it() {
     // What was being asked at that moment has ended when nothing more arrives.
     let contacts = |customer: &String| client.contacts(customer).len();
     until("the run to stand still", || {
-        let before = gateway.heard().len();
+        let before = gateway.received().len();
         std::thread::sleep(std::time::Duration::from_millis(700));
-        (gateway.heard().len() == before).then_some(())
+        (gateway.received().len() == before).then_some(())
     });
     let asked = customers.iter().find(|customer| contacts(customer) == 1).expect("somebody was asked");
     let open = customers.iter().find(|customer| contacts(customer) == 0).expect("somebody was not");

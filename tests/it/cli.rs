@@ -74,7 +74,7 @@ fn a_stopped_store_is_compacted_and_no_file_holds_an_erased_customer() {
     let home = Home::new();
     let node = home.start();
     for customer in [ERASED, "ann"] {
-        assert_eq!(node.client().hear(&event("e1", customer, 1)).accepted, 1);
+        assert_eq!(node.client().send_event(&event("e1", customer, 1)).accepted, 1);
     }
     rapport(&["customer", "erase", ERASED, "--yes", "--server", node.server()]).done();
     let data_dir = home.path().join("data");
@@ -93,13 +93,21 @@ fn a_stopped_store_is_compacted_and_no_file_holds_an_erased_customer() {
         assert_eq!(traces, 0, "{}", file.display());
     }
     let node = home.start();
-    assert_eq!(node.client().hear(&event("e1", "ann", 1)).duplicate, 1, "everybody else is still there");
-    assert_eq!(node.client().hear(&event("e1", ERASED, 1)).accepted, 1, "a late event begins a new customer");
+    assert_eq!(
+        node.client().send_event(&event("e1", "ann", 1)).duplicate,
+        1,
+        "everybody else is still there"
+    );
+    assert_eq!(
+        node.client().send_event(&event("e1", ERASED, 1)).accepted,
+        1,
+        "a late event begins a new customer"
+    );
 }
 
 /// The node serves all synthetic calls, and the report covers each kind.
 #[test]
-fn the_load_generator_fills_a_node_and_tells_what_its_calls_took() {
+fn the_load_generator_fills_a_node_and_reports_latencies() {
     let home = Home::new();
     let node = home.start();
     let server = ["--server", node.server(), "--json"];
@@ -156,7 +164,7 @@ fn a_node_serves_and_stops_at_every_level_of_its_log() {
 }
 
 #[test]
-fn what_can_not_be_meant_is_refused_with_the_flag_that_mends_it() {
+fn invalid_usage_is_refused_with_the_flag_that_fixes_it() {
     let home = Home::new();
     let data = home.path().join("data");
     let node = |variables: &[(&str, &str)], words: &[&str]| {
@@ -192,7 +200,7 @@ fn what_can_not_be_meant_is_refused_with_the_flag_that_mends_it() {
 }
 
 #[test]
-fn a_node_that_is_not_there_is_told_with_what_to_do() {
+fn an_unreachable_node_is_reported_with_a_remedy() {
     let said = rapport(&["customer", "show", "ann", "--server", "http://127.0.0.1:1"]);
     assert!(said.stderr.contains("no node answers at http://127.0.0.1:1"), "{said:?}");
     assert!(said.stderr.contains("rapport node") && said.stderr.contains("--server"), "{said:?}");
@@ -301,7 +309,7 @@ fn a_look_shows_what_would_be_decided_also_by_a_draft_and_leaves_nothing() {
 }
 
 #[test]
-fn a_message_is_tried_out_at_an_address_and_a_gateway_that_is_down_is_told() {
+fn a_test_message_is_sent_and_a_failed_gateway_is_reported() {
     let home = Home::new();
     let node = home.start();
     let test = |to: &str| {
@@ -401,7 +409,7 @@ fn a_table_without_times_is_as_old_as_its_file() {
 }
 
 #[test]
-fn lines_of_events_are_imported_once_in_order_and_the_bad_ones_are_told() {
+fn event_lines_are_imported_once_in_order_and_bad_ones_reported() {
     let home = Home::new();
     let node = home.start();
     let mut lines: Vec<String> =

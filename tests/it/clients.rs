@@ -13,32 +13,32 @@ use std::process::Command;
 
 #[test]
 #[ignore = "needs npm, --long"]
-fn a_client_in_typescript_does_the_whole_walk() {
-    walk("typescript");
+fn a_client_in_typescript_completes_the_scenario() {
+    run_scenario("typescript");
 }
 
 #[test]
 #[ignore = "needs python3, --long"]
-fn a_client_in_python_does_the_whole_walk() {
-    walk("python");
+fn a_client_in_python_completes_the_scenario() {
+    run_scenario("python");
 }
 
 #[test]
 #[ignore = "needs mvn, --long"]
-fn a_client_in_java_does_the_whole_walk() {
-    walk("java");
+fn a_client_in_java_completes_the_scenario() {
+    run_scenario("java");
 }
 
 #[test]
 #[ignore = "needs go, --long"]
-fn a_client_in_go_does_the_whole_walk() {
-    walk("go");
+fn a_client_in_go_completes_the_scenario() {
+    run_scenario("go");
 }
 
 #[test]
 #[ignore = "needs npm"]
 fn the_openapi_description_passes_redocly_lint() {
-    walk("redocly");
+    run_scenario("redocly");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn home_for_segment(settings: &[(&'static str, &str)]) -> Home {
     home.playing(dir).with_settings(&[("RAPPORT_ACCESS", "tokens"), ("RAPPORT_ADMIN_TOKEN_FILE", file)])
 }
 
-fn walk(language: &str) {
+fn run_scenario(language: &str) {
     run_client(language, &Home::new().start(), &[]);
 }
 

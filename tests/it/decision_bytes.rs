@@ -83,7 +83,7 @@ fn take_decisions(client: &Client, customer: &str, imported: usize, changed: usi
         assert_eq!(answers[round]["items"].as_array().unwrap().len(), 13);
         let hash = |text: &str| xxhash_rust::xxh3::xxh3_64(format!("{customer} {round} {text}").as_bytes());
         let amount = |name: &str| hash(name) as f64 / u64::MAX as f64;
-        client.hear(&json!({
+        client.send_event(&json!({
             "specversion": "1.0", "id": format!("{customer}-{round}"), "source": "bench", "type": "bench.used",
             "subject": customer,
             "data": {"mb": 400.0 * amount("mb"), "cost": amount("cost"), "cell": format!("cell-{round}"), "roaming": round == 3},

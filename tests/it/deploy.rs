@@ -254,8 +254,8 @@ fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() 
         (owns(0) && owns(1)).then_some(())
     });
     for n in 0..8 {
-        let heard = n2.client().hear(&event("e1", &format!("sealed{n}"), 1));
-        assert_eq!(heard.accepted + heard.duplicate, 1);
+        let received = n2.client().send_event(&event("e1", &format!("sealed{n}"), 1));
+        assert_eq!(received.accepted + received.duplicate, 1);
         assert_eq!(n1.client().value(&format!("sealed{n}"), "heard"), 1);
     }
     let stranger = home("n2", &strangers, &address);

@@ -19,7 +19,7 @@ use ledger::{Found, Ledger, complaints};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 /// SIGKILLs per test, unless `RAPPORT_TEST_KILLS` sets another number.
 const KILLS: usize = 6;
@@ -40,7 +40,7 @@ pub fn kills_lose_nothing(home: &Home) {
 
 fn crashes_lose_nothing(home: &Home, after_kill: impl Fn()) {
     let kills = std::env::var("RAPPORT_TEST_KILLS").map_or(KILLS, |count| count.parse().expect("a number"));
-    let mut chance = Chance::of_this_run("durability");
+    let mut chance = Rng::of_this_run("durability");
     let desk = Desk::new();
     let ledgers = talk_while(&desk, || {
         for _ in 0..kills {
@@ -81,7 +81,7 @@ fn an_erasure_that_was_acknowledged_outlives_a_kill() {
     let node = home.start();
     let client = node.client();
     client.grant("ann");
-    assert_eq!(client.hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(client.send_event(&event("e1", "ann", 1)).accepted, 1);
     client.decide("ann", &channel::question("r1")).ok();
     client.send("DELETE", "/v1/customers/ann", &[], b"").ok();
     node.kill();
@@ -180,7 +180,7 @@ fn find(client: &Client, customer: &str, ledger: &Ledger) -> Found {
     let number = |tag: &str| client.value(customer, tag).as_u64().unwrap_or(0);
     let contact = |contact: Json| contact["contact_id"].as_str().expect("an id").to_owned();
     Found {
-        heard: number("heard"),
+        received: number("heard"),
         applied: number("ledger"),
         contacts: client.contacts(customer).into_iter().map(contact).collect(),
         repeated: channel::ask_again(client, customer, ledger),

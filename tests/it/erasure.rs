@@ -148,7 +148,7 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
 
     // Events, imports, a journey with a letter, and an event that is refused.
     let event = |id: &str, kind: &str| json!({"specversion": "1.0", "id": id, "source": "/test", "type": kind, "subject": SPELLED, "data": {"city": format!("{NAME}ville")}});
-    assert_eq!(client.hear(&event("1", "moved")).accepted, 1);
+    assert_eq!(client.send_event(&event("1", "moved")).accepted, 1);
     client.json("POST", "/v1/events", &event("2", "undeclared"));
     client.lines("/v1/imports/events", &format!("{}\n", event("3", "bought"))).ok();
     let letters = home.path().join("data/letters.ndjson");
@@ -175,7 +175,7 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
     // A message with a personal link, a click, a reply by address, and a blocklist.
     call(client, "POST", "/v1/blocklists/dnd", &json!({"add": ["+4915112345678"]}));
     client.decide(ID, &json!({"channel": "sms", "direction": "outbound", "deliver": true})).ok();
-    let sent: Json = until("the message", || Some(gateway.heard().first()?.body.clone()));
+    let sent: Json = until("the message", || Some(gateway.received().first()?.body.clone()));
     let path_of = |text: &Json| {
         text.as_str().unwrap().split_once(LINKS).unwrap_or_else(|| panic!("{sent}")).1.to_owned()
     };

@@ -105,7 +105,7 @@ fn what_a_journey_wrote_and_what_was_only_shown_are_explained_too() {
     let node = home.start();
     let begin =
         json!({"specversion": "1.0", "id": "1", "source": "/test", "type": "test.begin", "subject": "bob"});
-    assert_eq!(node.client().hear(&begin).rejected, 0);
+    assert_eq!(node.client().send_event(&begin).rejected, 0);
     let contact = until("the journey's text to be sent", || {
         let listed = node.client().view("bob")["contacts"][0].clone();
         (listed["state"] == "sent").then(|| listed["contact_id"].as_str().unwrap().to_owned())

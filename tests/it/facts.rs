@@ -20,12 +20,12 @@ fn kinds(facts: &[Json]) -> Vec<String> {
 }
 
 #[test]
-fn a_conversation_is_told_in_order_and_an_erased_customer_by_nobodys_name() {
+fn facts_are_ordered_and_do_not_name_erased_customers() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
     client.grant("ann");
-    assert_eq!(client.hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(client.send_event(&event("e1", "ann", 1)).accepted, 1);
     let decision = client.decide("ann", &question("r1")).ok();
     let contact = decision["items"][0]["contact_id"].as_str().expect("a contact").to_owned();
     for response in ["delivered", "accepted", "accepted"] {
@@ -90,7 +90,7 @@ fn a_reader_goes_on_where_it_was_and_a_wrong_position_is_refused() {
 }
 
 #[test]
-fn a_follower_hears_what_happens_and_the_command_keeps_a_file() {
+fn a_follower_receives_new_facts_and_the_command_keeps_a_file() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -100,10 +100,11 @@ fn a_follower_hears_what_happens_and_the_command_keeps_a_file() {
     let request = format!("GET /v1/facts?follow=true HTTP/1.1\r\nhost: {}\r\n\r\n", client.address());
     follower.write_all(request.as_bytes()).expect("sent");
     let mut lines = BufReader::new(follower).lines().map(|line| line.expect("a line"));
-    let mut hear = |subject: &str| lines.any(|line| line.contains(&format!("\"subject\":\"{subject}\"")));
-    assert!(hear("ann"));
+    let mut send_event =
+        |subject: &str| lines.any(|line| line.contains(&format!("\"subject\":\"{subject}\"")));
+    assert!(send_event("ann"));
     client.grant("bob");
-    assert!(hear("bob"));
+    assert!(send_event("bob"));
 
     let file = home.path().join("facts.ndjson");
     let path = file.to_str().expect("a path");

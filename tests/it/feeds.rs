@@ -41,20 +41,20 @@ fn once_each(facts: impl Iterator<Item = Json>) -> Vec<Json> {
 }
 
 /// What was posted.
-fn heard(gateway: &Gateway) -> Vec<Json> {
-    let posts = gateway.heard().into_iter();
+fn received(gateway: &Gateway) -> Vec<Json> {
+    let posts = gateway.received().into_iter();
     once_each(posts.flat_map(|post| post.body.as_array().expect("lines").clone()))
 }
 
 /// Waits until the gateway has received all facts in log order.
 pub fn all_arrive(gateway: &Gateway, node: &Node) -> Vec<Json> {
     let expected = all_facts(node.client());
-    let heard = until("every fact to arrive", || {
-        let heard = heard(gateway);
-        (heard.len() >= expected.len()).then_some(heard)
+    let received = until("every fact to arrive", || {
+        let received = received(gateway);
+        (received.len() >= expected.len()).then_some(received)
     });
-    assert_eq!(heard, expected);
-    heard
+    assert_eq!(received, expected);
+    received
 }
 
 /// What any node says of the feed.
@@ -89,7 +89,7 @@ fn every_fact_arrives_in_order_though_the_node_is_killed_again_and_again() {
         node = home.start();
     }
     assert!(all_arrive(&gateway, &node).len() > 150);
-    for post in gateway.heard() {
+    for post in gateway.received() {
         let facts = post.body.as_array().unwrap();
         let [first, last] =
             [facts.first(), facts.last()].map(|fact| fact.unwrap()["position"].as_str().unwrap());
@@ -137,7 +137,7 @@ fn a_receiver_that_hangs_or_is_away_holds_up_no_decision_and_gets_everything_onc
 }
 
 #[test]
-fn facts_are_told_again_from_an_earlier_position_and_a_slip_sends_nothing_back() {
+fn a_feed_replays_from_an_earlier_position_but_not_on_invalid_input() {
     let gateway = Gateway::new();
     let home = home(&format!("{}, types: [consent]", webhook(&gateway)));
     let node = home.start();
@@ -145,11 +145,11 @@ fn facts_are_told_again_from_an_earlier_position_and_a_slip_sends_nothing_back()
         node.client().grant(customer);
         node.client().decide(customer, &question(customer)).ok();
     }
-    let facts = until("all consents", || Some(heard(&gateway)).filter(|heard| heard.len() == 6));
+    let facts = until("all consents", || Some(received(&gateway)).filter(|received| received.len() == 6));
     assert!(facts.iter().all(|fact| fact["type"] == "rapport.consent"));
     let told_last = || {
-        let heard = gateway.heard().into_iter().flat_map(|post| post.body.as_array().unwrap().clone());
-        heard.collect::<Vec<Json>>()
+        let received = gateway.received().into_iter().flat_map(|post| post.body.as_array().unwrap().clone());
+        received.collect::<Vec<Json>>()
     };
     let again = |count: usize, words: &[&str]| {
         let before = told_last().len();
@@ -178,7 +178,7 @@ fn a_fact_that_is_refused_stops_the_feed_and_is_not_passed_over() {
     let home = home(&webhook(&gateway));
     let node = home.start();
     node.client().grant("ann");
-    until("the first facts", || (heard(&gateway).len() == 2).then_some(()));
+    until("the first facts", || (received(&gateway).len() == 2).then_some(()));
     let taken =
         until("the position to be kept", || Some(feed(&node)["position"].clone()).filter(Json::is_string));
     gateway.answers(Answer::Status(422));
@@ -186,7 +186,7 @@ fn a_fact_that_is_refused_stops_the_feed_and_is_not_passed_over() {
         node.client().grant(customer);
     }
     let stopped = until("the feed to stop", || Some(feed(&node)).filter(|feed| feed["stopped"] == true));
-    let posts = gateway.heard();
+    let posts = gateway.received();
     assert_eq!(posts.last().unwrap().body.as_array().unwrap().len(), 1, "the one that is refused is found");
     assert_eq!(stopped["position"], taken, "{stopped}");
     let refused = posts.last().unwrap().body[0]["position"].as_str().unwrap().to_owned();

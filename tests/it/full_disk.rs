@@ -17,7 +17,7 @@ fn a_node_without_room_applies_nothing_and_goes_on_by_itself() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
-    assert_eq!(client.hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(client.send_event(&event("e1", "ann", 1)).accepted, 1);
     assert!(limit_files(&node, "4096"));
     let dir = home.path().join("data").to_string_lossy().into_owned();
     let refused = client.json("POST", "/v1/events", &event("e2", "ann", 2));
@@ -33,6 +33,6 @@ fn a_node_without_room_applies_nothing_and_goes_on_by_itself() {
     assert!(limit_files(&node, "unlimited"));
     until("the node to be ready again", || (client.get("/readyz").status == 200).then_some(()));
     assert_eq!(client.value("ann", "step"), 1);
-    assert_eq!(client.hear(&event("e2", "ann", 2)).accepted, 1);
+    assert_eq!(client.send_event(&event("e2", "ann", 2)).accepted, 1);
     assert_eq!(client.value("ann", "step"), 2);
 }

@@ -6,9 +6,9 @@ use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
 /// To whom something was sent, each as often as it was.
-pub fn heard_by(gateway: &Gateway) -> Vec<String> {
+pub fn received_by(gateway: &Gateway) -> Vec<String> {
     let mut customers: Vec<String> = gateway
-        .heard()
+        .received()
         .iter()
         .map(|post| post.body["customer"].as_str().expect("a customer").to_owned())
         .collect();
@@ -80,11 +80,11 @@ fn a_hold_stops_what_was_decided_before_survives_a_kill_and_lets_it_go_once() {
     let node = home.start();
     let status = rapport(&["cluster", "status", "--server", node.server()]).done().stdout;
     assert!(status.contains("channel:sms") && status.contains("by ops: wrong price"), "{status}");
-    assert_eq!(heard_by(&gateway), [""; 0], "nothing has left");
+    assert_eq!(received_by(&gateway), [""; 0], "nothing has left");
     withdraw(node.client(), &customers[0]);
     rapport(&["message", "release", "channel:sms", "--server", node.server()]).done();
     until_settled(node.client(), &customers);
-    assert_eq!(heard_by(&gateway), customers[1..], "each once, and nobody without consent");
+    assert_eq!(received_by(&gateway), customers[1..], "each once, and nobody without consent");
     assert_eq!(node.client().view(&customers[0])["outbox"]["unsent"][0]["code"], "consent");
 }
 

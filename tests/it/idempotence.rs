@@ -8,20 +8,20 @@ use std::sync::Barrier;
 const CALLERS: usize = 8;
 
 #[test]
-fn an_event_heard_three_times_counts_once() {
+fn an_event_sent_three_times_counts_once() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
-    let heard: Vec<Counts> = (0..3).map(|_| client.hear(&event("e1", "c", 5))).collect();
+    let received: Vec<Counts> = (0..3).map(|_| client.send_event(&event("e1", "c", 5))).collect();
     let duplicate = Counts { duplicate: 1, ..Counts::default() };
-    assert_eq!(heard, [Counts { accepted: 1, ..Counts::default() }, duplicate, duplicate]);
+    assert_eq!(received, [Counts { accepted: 1, ..Counts::default() }, duplicate, duplicate]);
     let after = client.view("c");
     assert_eq!((&after["tags"]["heard"]["value"], &after["revision"]), (&json!(1), &json!(1)));
 
     let other_source = json!({"source": "/other"}).as_object().unwrap().clone();
     let mut other = event("e1", "c", 6);
     other.as_object_mut().unwrap().extend(other_source);
-    assert_eq!(client.hear(&other).accepted, 1, "id and source together are the identity");
+    assert_eq!(client.send_event(&other).accepted, 1, "id and source together are the identity");
 
     let twice = format!("{0}\n{0}\n", event("e2", "c", 7));
     let answer = client.lines("/v1/events", &twice).ok();
@@ -49,7 +49,7 @@ fn a_request_repeated_gets_the_same_bytes_and_reserves_one_contact() {
 }
 
 #[test]
-fn a_response_repeated_is_heard_once() {
+fn a_repeated_response_is_applied_once() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -72,7 +72,7 @@ fn callers_at_once_have_one_effect_together() {
     for round in 0..10 {
         let customer = format!("c{round}");
         client.grant(&customer);
-        let counts = at_once(|| client.hear(&event("e1", &customer, 1)));
+        let counts = at_once(|| client.send_event(&event("e1", &customer, 1)));
         let total = |count: fn(&Counts) -> u64| counts.iter().map(count).sum::<u64>();
         assert_eq!((total(|it| it.accepted), total(|it| it.duplicate)), (1, CALLERS as u64 - 1));
 

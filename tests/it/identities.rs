@@ -29,8 +29,8 @@ fn every_call_may_name_an_alias_and_is_answered_for_its_customer() {
     let added = client.json("PUT", &path(ID, &format!("/aliases/{NUMBER}")), &json!({"line": "mobile"})).ok();
     assert_eq!(added, json!({"customer": ID, "alias": NUMBER, "applied": true}));
     assert_eq!(client.send("PUT", &path(NUMBER, &format!("/aliases/{MAIL}")), &[], b"").ok()["customer"], ID);
-    assert_eq!(client.hear(&event("e1", NUMBER, 1)).accepted, 1);
-    assert_eq!(client.hear(&event("e1", ID, 1)).duplicate, 1, "one customer, one effect");
+    assert_eq!(client.send_event(&event("e1", NUMBER, 1)).accepted, 1);
+    assert_eq!(client.send_event(&event("e1", ID, 1)).duplicate, 1, "one customer, one effect");
 
     let mut shown = None;
     for id in [ID, NUMBER, MAIL] {
@@ -133,7 +133,7 @@ fn an_export_holds_all_that_is_known_of_a_customer() {
     }
     let usage = json!({"specversion": "1.0", "id": "u1", "source": "/pcrf", "type": "test.usage", "subject": ID,
                        "data": {"mb": 12_000.0}});
-    client.hear(&usage);
+    client.send_event(&usage);
     client.send("PUT", &path(ID, &format!("/aliases/{NUMBER}")), &[], b"").ok();
     let sms = json!({"channel": "sms", "direction": "outbound", "request_id": "r1", "placement": "evening"});
     let contact = client.decide(OTHER, &sms).ok()["items"][0]["contact_id"].clone();
@@ -198,11 +198,11 @@ fn of_an_erased_customer_no_id_is_in_any_file() {
     for (id, alias) in [(ID, NUMBER), (OTHER, MAIL)] {
         client.send("PUT", &path(id, &format!("/aliases/{alias}")), &[], b"").ok();
     }
-    client.hear(&event("e1", MAIL, 1));
+    client.send_event(&event("e1", MAIL, 1));
     client.json("POST", &path(ID, "/merge"), &json!({"from": OTHER, "merge_id": "m1"})).ok();
-    client.hear(&event("e2", NUMBER, 2));
+    client.send_event(&event("e2", NUMBER, 2));
     client.get(&path("%ff", ""));
-    client.hear(&event("kept", "subscriber-who-stays", 1));
+    client.send_event(&event("kept", "subscriber-who-stays", 1));
     let receipt = client.send("DELETE", &path(MAIL, ""), &[], b"").ok();
     assert_eq!(receipt["removed"], json!({"snapshots": 4, "contacts": 2, "decisions": 2, "plans": 0}));
     compacted(&home, node);
@@ -213,7 +213,11 @@ fn of_an_erased_customer_no_id_is_in_any_file() {
 
     let node = home.start();
     for id in [ID, OTHER, NUMBER, MAIL] {
-        assert_eq!(node.client().hear(&event("e1", id, 1)).accepted, 1, "a late event begins a new customer");
+        assert_eq!(
+            node.client().send_event(&event("e1", id, 1)).accepted,
+            1,
+            "a late event begins a new customer"
+        );
         assert_eq!(node.client().view(id)["customer"], id);
     }
 }
@@ -264,7 +268,7 @@ fn a_number_that_gets_a_new_owner_takes_nothing_along() {
                "time": time})
     };
     add(MAIL);
-    let early = client.hear(&retired("r1", MAIL, Some("2026-01-01T00:00:00Z")));
+    let early = client.send_event(&retired("r1", MAIL, Some("2026-01-01T00:00:00Z")));
     assert_eq!((early.accepted, consents(MAIL)), (1, 2), "the link is younger: it is the next owner's");
     let timeless = client.json("POST", "/v1/events", &retired("r2", MAIL, None)).ok();
     assert_eq!(timeless["rejected"][0]["code"], "bad_event_data", "{timeless}");
@@ -291,7 +295,7 @@ fn declare_kinds(home: &Home, node: &Node) {
 }
 
 #[test]
-fn an_id_in_any_spelling_is_one_customer_at_every_door() {
+fn an_id_in_any_spelling_is_one_customer_at_every_entry_point() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -309,12 +313,16 @@ fn an_id_in_any_spelling_is_one_customer_at_every_door() {
     check_customer(&["0170%207654321", "+491707654321", "01707654321", ID], ID);
 
     // New customers, with a different spelling at each entry point.
-    assert_eq!(client.hear(&event("e1", "Ann@Example.com", 1)).accepted, 1);
-    assert_eq!(client.hear(&event("e1", "ANN@example.com", 1)).duplicate, 1, "one customer, one effect");
+    assert_eq!(client.send_event(&event("e1", "Ann@Example.com", 1)).accepted, 1);
+    assert_eq!(
+        client.send_event(&event("e1", "ANN@example.com", 1)).duplicate,
+        1,
+        "one customer, one effect"
+    );
     let lines =
         format!("{}\n{}\n", event("e1", "mailto:ann@example.com", 1), event("e2", "aNN@example.com", 2));
-    let heard = client.lines("/v1/events", &lines).ok();
-    assert_eq!((&heard["accepted"], &heard["duplicate"]), (&json!(1), &json!(1)), "{heard}");
+    let received = client.lines("/v1/events", &lines).ok();
+    assert_eq!((&received["accepted"], &received["duplicate"]), (&json!(1), &json!(1)), "{received}");
     client.tag("ann@Example.com", &json!({"age": 31})).ok();
     let line = r#"{"customer":"anN@example.com","source":"crm","set":{"city":"Ulm"}}"#;
     assert_eq!(client.lines("/v1/imports/tags", &format!("{line}\n")).ok()["applied"], 1);

@@ -49,7 +49,7 @@ fn a_spreadsheet_is_stored_as_it_was_meant() {
 }
 
 #[test]
-fn tags_that_are_missing_are_told_with_their_owner_and_values_outside_their_range_are_rejected() {
+fn missing_tags_are_reported_with_their_owner_and_out_of_range_values_rejected() {
     let home = Home::new();
     let dir = home.path().join("governed");
     fs::create_dir(&dir).expect("made");
@@ -190,7 +190,7 @@ fn a_node_needs_no_more_memory_the_more_rows_an_import_has() {
 }
 
 #[test]
-fn rejected_rows_are_mended_where_they_are_and_imported_again() {
+fn rejected_rows_can_be_fixed_in_place_and_reimported() {
     let home = Home::new();
     let node = home.start();
     let rejects = home.path().join("rejects.csv");
@@ -237,7 +237,7 @@ fn rejected_rows_are_mended_where_they_are_and_imported_again() {
 }
 
 #[test]
-fn a_table_of_events_is_heard_over_http() {
+fn a_table_of_events_is_imported_over_http() {
     let home = Home::new();
     let node = home.start();
     let table =
@@ -258,7 +258,7 @@ fn a_table_of_events_is_heard_over_http() {
 }
 
 #[test]
-fn a_table_of_events_is_heard_like_lines() {
+fn a_table_of_events_is_imported_like_lines() {
     let home = Home::new();
     let node = home.start();
     let file = written(
@@ -294,7 +294,7 @@ fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
     let said = import(&node, &["consents", &file]).done();
     assert_eq!(said.stdout.trim(), "4 in = 4 applied + 0 unchanged + 0 rejected");
     assert!(said.stderr.contains("accepted"), "{said:?}");
-    assert_eq!(gateway.heard().len(), 0, "the other import is not through");
+    assert_eq!(gateway.received().len(), 0, "the other import is not through");
     assert_eq!(
         import(&node, &["consents", &file]).done().stdout.trim(),
         "4 in = 0 applied + 4 unchanged + 0 rejected"
@@ -304,7 +304,7 @@ fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
 
     node.client().send("DELETE", "/v1/holds/marketing%3Aimport-x", &[], b"").ok();
     crate::holds::until_settled(node.client(), &customers);
-    assert_eq!(crate::holds::heard_by(&gateway), customers[4..], "each once, and nobody who said no");
+    assert_eq!(crate::holds::received_by(&gateway), customers[4..], "each once, and nobody who said no");
 }
 
 #[test]
@@ -330,10 +330,14 @@ fn who_is_not_in_the_file_gets_marketing_while_consents_are_imported() {
         deliver(&node, customer);
     }
     crate::holds::until_settled(client, &customers[2..]);
-    assert_eq!(crate::holds::heard_by(&gateway), customers[2..], "by whatever id the file names the others");
+    assert_eq!(
+        crate::holds::received_by(&gateway),
+        customers[2..],
+        "by whatever id the file names the others"
+    );
     client.send("DELETE", "/v1/holds/marketing%3Aimport-x", &[], b"").ok();
     crate::holds::until_settled(client, &customers);
-    assert_eq!(crate::holds::heard_by(&gateway), customers);
+    assert_eq!(crate::holds::received_by(&gateway), customers);
 }
 
 #[test]

@@ -34,14 +34,14 @@ journeys:
 /// The messages sent to each customer so far, with their idempotency keys.
 fn told(gateway: &Gateway) -> BTreeMap<String, BTreeSet<(String, String)>> {
     let mut told: BTreeMap<String, BTreeSet<(String, String)>> = BTreeMap::new();
-    for post in gateway.heard() {
+    for post in gateway.received() {
         let text = |field: &str| post.body[field].as_str().unwrap().to_owned();
         told.entry(text("customer")).or_default().insert((text("content"), post.key));
     }
     told
 }
 
-fn count_told(gateway: &Gateway, content: &str) -> usize {
+fn count_sent(gateway: &Gateway, content: &str) -> usize {
     told(gateway).values().flatten().filter(|(known, _)| known == content).count()
 }
 
@@ -49,7 +49,7 @@ fn begin(node: &Node, customer: &str) {
     let event = json!({
         "specversion": "1.0", "id": format!("begin {customer}"), "source": "/test", "type": "test.begin", "subject": customer
     });
-    assert_eq!(node.client().hear(&event).rejected, 0);
+    assert_eq!(node.client().send_event(&event).rejected, 0);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
     customers.iter().for_each(|customer| begin(&node, customer));
     // Killed in the middle of each round of messages: some have left, some are on their way, some wait.
     for content in ["one", "two", "three"] {
-        until("some to be told", || (count_told(&gateway, content) > 3).then_some(()));
+        until("some to be told", || (count_sent(&gateway, content) > 3).then_some(()));
         node.kill();
         node = home.start();
     }
@@ -80,9 +80,9 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
         });
         assert_eq!(view["contacts"].as_array().unwrap().len(), 3, "{view}");
         assert_eq!(view["tags"]["told"]["value"], true, "{view}");
-        let heard = &told(&gateway)[customer];
-        let contents: Vec<&str> = heard.iter().map(|(content, _)| content.as_str()).collect();
-        assert_eq!(contents, ["one", "three", "two"], "each under one key: {heard:?}");
+        let received = &told(&gateway)[customer];
+        let contents: Vec<&str> = received.iter().map(|(content, _)| content.as_str()).collect();
+        assert_eq!(contents, ["one", "three", "two"], "each under one key: {received:?}");
     }
 }
 
@@ -116,21 +116,21 @@ fn delivered_never_arrives_before_packed() {
                 "specversion": "1.0", "id": format!("{what} {customer}"), "source": "/test", "type": format!("test.{what}"),
                 "subject": customer
             });
-            assert_eq!(node.client().hear(&event).rejected, 0);
+            assert_eq!(node.client().send_event(&event).rejected, 0);
         }
     }
-    until("a few attempts", || (count_told(&gateway, "packed") > 3).then_some(()));
-    assert_eq!(count_told(&gateway, "delivered"), 0, "it waits for its turn");
+    until("a few attempts", || (count_sent(&gateway, "packed") > 3).then_some(()));
+    assert_eq!(count_sent(&gateway, "delivered"), 0, "it waits for its turn");
     node.kill();
     gateway.answers(Answer::Status(200));
-    let refused = gateway.heard().len();
+    let refused = gateway.received().len();
     let node = home.start();
     until("everybody to be told all", || {
-        (count_told(&gateway, "delivered") == customers.len()).then_some(())
+        (count_sent(&gateway, "delivered") == customers.len()).then_some(())
     });
     for customer in &customers {
-        let heard = gateway.heard().split_off(refused);
-        let mut contents: Vec<Json> = heard
+        let received = gateway.received().split_off(refused);
+        let mut contents: Vec<Json> = received
             .into_iter()
             .filter(|post| post.body["customer"] == **customer)
             .map(|post| post.body["content"].clone())

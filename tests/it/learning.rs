@@ -193,7 +193,7 @@ fn a_training_set_has_matured_outcomes_and_on_request_the_control_group() {
         client.grant(&name);
         let decision = client.decide(&name, &json!({"channel": "app"})).ok();
         for id in 0..number % 3 {
-            client.hear(
+            client.send_event(
                 &json!({"specversion": "1.0", "id": id.to_string(), "source": "/shop", "type": "bought",
                                 "subject": name, "time": decision["at"], "data": {"eur": 5}}),
             );

@@ -22,7 +22,7 @@ fn a_link_counts_a_click_and_another_ends_marketing() {
     client.grant("+491700000001");
     client.tag("+491700000001", &json!({"language": "de"})).ok();
     let contact = deliver(&node, "+491700000001");
-    let message: Json = until("the message", || Some(gateway.heard().first()?.body.clone()));
+    let message: Json = until("the message", || Some(gateway.received().first()?.body.clone()));
     let text = message["content"]["text"].as_str().expect("text");
     let link = text.strip_prefix("More data: https://go.example").and_then(|text| text.strip_suffix('.'));
     let link = link.unwrap_or_else(|| panic!("{text}"));
@@ -136,7 +136,7 @@ fn values_are_escaped_for_their_context_and_personal_links_end_with_their_custom
         let tags = json!({"name": "Anna <L> & O'Co.", "short": "Anna Lena", "page": "https://b.example/?a=1&b=2", "script": "JavaScript:go()"});
         client.tag(id, &tags).ok();
         deliver(&node, id);
-        until("the message", || gateway.heard().into_iter().map(|posted| posted.body).find(|body| body["customer"] == id))
+        until("the message", || gateway.received().into_iter().map(|posted| posted.body).find(|body| body["customer"] == id))
     });
     for ((field, template, expected), part) in FILLED.iter().zip(bob["content"]["parts"].as_array().unwrap())
     {
@@ -236,7 +236,7 @@ channels: {{sms: {{kind: webhook, url: "{0}"}}, email: {{kind: webhook, url: "{0
     let grant = |purpose| json!({"purpose": purpose, "channel": "any", "state": "granted"});
     call("PUT", "/v1/customers/ann/consents", &json!([grant("marketing"), grant("newsletter")]));
     call("POST", "/v1/events", &crate::harness::event("e1", "ann", 1));
-    let message: Json = until("the newsletter", || Some(gateway.heard().first()?.body.clone()));
+    let message: Json = until("the newsletter", || Some(gateway.received().first()?.body.clone()));
     let link = message["unsubscribe_url"].as_str().and_then(|url| url.strip_prefix("https://go.example"));
 
     let browser = Browser::start(node.server());

@@ -2,7 +2,7 @@
 
 use crate::harness::{Client, Home, event};
 use serde_json::{Value as Json, json};
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 const CUSTOMERS: usize = 500;
 const LINES_PER_CUSTOMER: usize = 10;
@@ -10,7 +10,7 @@ const LINES: usize = CUSTOMERS * LINES_PER_CUSTOMER;
 
 #[test]
 fn five_thousand_lines_are_applied_once_and_in_the_order_of_each_customer() {
-    let mut chance = Chance::of_this_run("ndjson");
+    let mut chance = Rng::of_this_run("ndjson");
     let home = Home::new();
     let node = home.start();
     let (lines, last) = shuffled_lines(&mut chance);
@@ -29,7 +29,7 @@ fn five_thousand_lines_are_applied_once_and_in_the_order_of_each_customer() {
 }
 
 #[test]
-fn bad_lines_are_told_by_their_place_and_cost_only_themselves() {
+fn bad_lines_are_reported_by_position_and_affect_no_others() {
     let home = Home::new();
     let node = home.start();
     let mut lines: Vec<String> = (0..300).map(|n| event(&format!("e{n}"), "c", n).to_string()).collect();
@@ -63,7 +63,7 @@ fn bad_lines_are_told_by_their_place_and_cost_only_themselves() {
 /// Every customer's lines in order, the customers all mixed up; and the step each customer's last line sets.
 ///
 /// All events happened at one time, so only the order of arrival can decide which step stays.
-fn shuffled_lines(chance: &mut Chance) -> (Vec<Json>, Vec<i64>) {
+fn shuffled_lines(chance: &mut Rng) -> (Vec<Json>, Vec<i64>) {
     let mut next = vec![0; CUSTOMERS];
     let mut open: Vec<usize> = (0..CUSTOMERS).collect();
     let (mut lines, mut last) = (Vec::with_capacity(LINES), vec![0; CUSTOMERS]);

@@ -34,7 +34,7 @@ fn first_at(client: &Client, customer: &str, channel: &str) -> (Json, Json) {
 }
 
 #[test]
-fn what_a_campaign_told_is_said_at_the_desk_and_in_the_app_whatever_happened_since() {
+fn an_offer_presented_by_a_campaign_stays_first_at_the_desk_and_in_the_app() {
     let gateway = Gateway::new();
     let home = Home::new();
     let dir = write_playbook(&gateway, "9.9", home.path());
@@ -49,7 +49,7 @@ fn what_a_campaign_told_is_said_at_the_desk_and_in_the_app_whatever_happened_sin
         until("the text to be sent", || {
             (node.client().view(customer)["contacts"][0]["state"] == "sent").then_some(())
         });
-        assert_eq!(node.client().hear(&event(&format!("e-{customer}"), customer, 1)).accepted, 1);
+        assert_eq!(node.client().send_event(&event(&format!("e-{customer}"), customer, 1)).accepted, 1);
     }
     let dearer = write_playbook(&gateway, "12.9", &home.path().join("dearer"));
     rapport(&["playbook", "apply", dearer.to_str().unwrap(), "--no-preflight", "--server", node.server()])

@@ -51,7 +51,7 @@ fn leaves(node: &Node, customer: &str) {
     let event = json!({
         "specversion": "1.0", "id": customer, "source": "/test", "type": "test.leaves", "subject": customer
     });
-    assert_eq!(node.client().hear(&event).rejected, 0);
+    assert_eq!(node.client().send_event(&event).rejected, 0);
 }
 
 fn only_order(node: &Node, customer: &str) -> Json {
@@ -86,9 +86,9 @@ fn every_yes_is_one_order_though_the_node_is_killed() {
         let order = in_state(&node, customer, "taken");
         assert_eq!(order["order_id"], made[customer], "{order}");
     }
-    let heard = crm.heard();
+    let received = crm.received();
     for customer in &customers {
-        let mine: Vec<_> = heard.iter().filter(|post| post.body["customer"] == **customer).collect();
+        let mine: Vec<_> = received.iter().filter(|post| post.body["customer"] == **customer).collect();
         assert!(
             !mine.is_empty() && mine.iter().all(|post| *post.key == made[customer]),
             "{customer}: {mine:?}"
@@ -101,7 +101,7 @@ fn every_yes_is_one_order_though_the_node_is_killed() {
 }
 
 #[test]
-fn a_customer_is_told_what_the_system_says() {
+fn the_result_of_an_order_reaches_the_customer() {
     let crm = Gateway::new();
     let home = home_with(&crm);
     let node = home.start();

@@ -85,9 +85,9 @@ pub fn grant_all(node: &Node, customers: &[String]) {
 /// Waits until the gateway has received all of these keys.
 fn all_arrive(gateway: &Gateway, keys: &BTreeSet<String>) -> Vec<Posted> {
     until("every contact to arrive", || {
-        let heard = gateway.heard();
-        let arrived: BTreeSet<String> = heard.iter().map(|post| post.key.clone()).collect();
-        keys.is_subset(&arrived).then_some(heard)
+        let received = gateway.received();
+        let arrived: BTreeSet<String> = received.iter().map(|post| post.key.clone()).collect();
+        keys.is_subset(&arrived).then_some(received)
     })
 }
 
@@ -106,8 +106,8 @@ pub fn each_counts_once(node: &Node, contacts: &BTreeMap<String, String>) {
 }
 
 /// Whatever was posted under one key is one message, but for the number of the attempt.
-fn keys_name_messages(heard: &[Posted], contacts: &BTreeMap<String, String>) {
-    for post in heard {
+fn keys_name_messages(received: &[Posted], contacts: &BTreeMap<String, String>) {
+    for post in received {
         assert_eq!(post.body["contact_id"], json!(post.key));
         assert_eq!(post.header("x-rapport-attempt"), post.body["attempt"].to_string());
         let customer = post.body["customer"].as_str().unwrap();
@@ -138,15 +138,15 @@ fn every_contact_arrives_under_its_key_and_counts_once_though_the_node_is_killed
         let before = contacts.insert(customer.clone(), contact.clone());
         assert!(before.is_none_or(|before| before == contact), "the same question, another contact");
     }
-    let heard = all_arrive(&gateway, &contacts.values().cloned().collect());
-    keys_name_messages(&heard, &contacts);
+    let received = all_arrive(&gateway, &contacts.values().cloned().collect());
+    keys_name_messages(&received, &contacts);
     each_counts_once(&node, &contacts);
     // Killed once more after all was said: nothing is said again.
     node.kill();
-    let sent = gateway.heard().len();
+    let sent = gateway.received().len();
     let node = home.start();
     each_counts_once(&node, &contacts);
-    assert_eq!(gateway.heard().len(), sent);
+    assert_eq!(gateway.received().len(), sent);
 }
 
 #[test]
@@ -177,13 +177,13 @@ fn a_gateway_that_answers_nobody_holds_up_no_decision_and_nothing_is_lost_while_
     });
     gateway.answers(Answer::Status(200));
     gateway.start();
-    let heard = all_arrive(&gateway, &contacts.values().cloned().collect());
-    keys_name_messages(&heard, &contacts);
+    let received = all_arrive(&gateway, &contacts.values().cloned().collect());
+    keys_name_messages(&received, &contacts);
     each_counts_once(&node, &contacts);
 }
 
 #[test]
-fn a_gateway_that_is_down_is_told_once_with_what_waits_and_again_when_it_is_back() {
+fn a_gateway_outage_and_its_recovery_are_each_reported_once() {
     let mut gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();
@@ -233,7 +233,7 @@ fn a_gateway_that_is_down_is_told_once_with_what_waits_and_again_when_it_is_back
 }
 
 #[test]
-fn what_a_gateway_refuses_is_a_dead_letter_gives_its_slot_back_and_can_be_sent_anew() {
+fn a_rejected_message_is_a_dead_letter_frees_its_slot_and_can_be_resent() {
     let gateway = Gateway::new();
     let home = patient_home(&gateway, "{kind: inbound}");
     let node = home.start();
@@ -280,7 +280,7 @@ fn a_message_that_never_left_gives_its_slot_back_and_goes_by_the_next_channel() 
     };
     ask("ann", "preferred");
     ask("bob", "push");
-    let sent = until("ann's message to go by sms", || gateway.heard().first().cloned());
+    let sent = until("ann's message to go by sms", || gateway.received().first().cloned());
     assert_eq!((&sent.body["customer"], &sent.body["channel"]), (&json!("ann"), &json!("sms")));
     assert_eq!(node.client().view("ann")["caps"][0]["used"], 1, "only the one that was sent counts");
     let view = until("bob's message to be given up", || {
@@ -292,7 +292,7 @@ fn a_message_that_never_left_gives_its_slot_back_and_goes_by_the_next_channel() 
     let detail = unsent["detail"].as_str().unwrap();
     assert!(detail.contains("no connection to the gateway: failed to lookup address"), "{detail}");
     assert_eq!(view["caps"][0]["used"], 0, "{view}");
-    assert_eq!(gateway.heard().len(), 1);
+    assert_eq!(gateway.received().len(), 1);
 }
 
 #[test]
@@ -312,8 +312,8 @@ fn the_proxy_of_the_environment_is_named_at_the_start_and_used() {
     assert!(!told.contains("secret"), "{told}");
     grant_all(&node, &["ann".to_owned()]);
     let contact = deliver(&node, "ann");
-    let heard = all_arrive(&gateway, &BTreeSet::from([contact]));
-    assert_eq!(heard[0].tunnel.as_deref(), Some("sms.invalid:80"));
+    let received = all_arrive(&gateway, &BTreeSet::from([contact]));
+    assert_eq!(received[0].tunnel.as_deref(), Some("sms.invalid:80"));
 }
 
 #[test]
@@ -374,7 +374,7 @@ fn a_no_that_comes_before_the_gateways_answer_is_kept_and_ends_the_attempts() {
     });
     assert_eq!((&view["refusals"][0]["id"], &view["outbox"]["unsent"]), (&json!("more-data"), &json!([])));
     assert_eq!((&view["contacts"][0]["answer"], &view["caps"][0]["used"]), (&json!("rejected"), &json!(1)));
-    assert_eq!(gateway.heard().len(), 1);
+    assert_eq!(gateway.received().len(), 1);
 }
 
 #[test]
@@ -397,7 +397,7 @@ fn a_message_whose_offer_is_removed_while_the_gateway_is_down_does_not_leave() {
     });
     assert_eq!((&unsent["code"], &unsent["doubtful"]), (&json!("offer_gone"), &json!(false)), "{unsent}");
     assert_eq!(node.client().view("ann")["caps"][0]["used"], 0);
-    assert!(gateway.heard().is_empty());
+    assert!(gateway.received().is_empty());
 }
 
 fn campaign(node: &Node, progress: &Path, more: &[&str]) -> Vec<String> {
@@ -426,7 +426,7 @@ fn a_campaign_run_that_is_killed_goes_on_and_reaches_and_counts_everybody_once()
         (&counts["walked"], &counts["asked"], &counts["would_be_asked"]),
         (&json!(260), &json!(0), &json!(260))
     );
-    assert!(gateway.heard().is_empty() && !progress.exists(), "a dry run does nothing");
+    assert!(gateway.received().is_empty() && !progress.exists(), "a dry run does nothing");
 
     let mut first = command()
         .args(campaign(&node, &progress, &["--rate", "200"]))
@@ -435,7 +435,7 @@ fn a_campaign_run_that_is_killed_goes_on_and_reaches_and_counts_everybody_once()
         .spawn()
         .unwrap();
     // Into the second page: the first is written down.
-    until("the run to be under way", || (gateway.heard().len() > 210).then_some(()));
+    until("the run to be under way", || (gateway.received().len() > 210).then_some(()));
     first.kill().unwrap();
     first.wait().unwrap();
     let counts = run(&["--rate", "2000"]).json()["counts"].clone();
@@ -447,8 +447,8 @@ fn a_campaign_run_that_is_killed_goes_on_and_reaches_and_counts_everybody_once()
         assert_eq!(listed.len(), 1, "{customer}: {listed:?}");
         contacts.insert(customer.clone(), listed[0]["contact_id"].as_str().unwrap().to_owned());
     }
-    let heard = all_arrive(&gateway, &contacts.values().cloned().collect());
-    keys_name_messages(&heard, &contacts);
+    let received = all_arrive(&gateway, &contacts.values().cloned().collect());
+    keys_name_messages(&received, &contacts);
     each_counts_once(&node, &contacts);
     let again: Json = run(&["--rate", "2000"]).json();
     assert_eq!(again["counts"], counts, "a run that is over does nothing more");
@@ -491,5 +491,5 @@ fn an_export_that_is_killed_goes_on_and_writes_everybodys_live_decision_once() {
         let said = json!({"decision_id": line["decision_id"], "offer": "more-data", "response": "clicked"});
         assert_eq!(node.client().respond(line["customer"].as_str().unwrap(), &said).ok()["applied"], true);
     }
-    assert!(gateway.heard().is_empty());
+    assert!(gateway.received().is_empty());
 }

@@ -35,7 +35,7 @@ fn rate(client: &Client, customer: &str, at: &str) -> Json {
 }
 
 #[test]
-fn billing_is_told_what_was_agreed_and_the_ledger_adds_up() {
+fn billing_receives_the_agreed_terms_and_the_ledger_adds_up() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -121,13 +121,13 @@ fn billing_is_told_what_was_agreed_and_the_ledger_adds_up() {
         let keys: BTreeSet<&str> = told.iter().filter_map(|one| one["key"].as_str()).collect();
         (keys.len() == 3).then_some(told)
     });
-    let mut heard: Vec<_> = told
+    let mut received: Vec<_> = told
         .iter()
         .map(|one| (one["instruction"]["customer"].as_str(), one["instruction"]["entry"].as_str()))
         .collect();
-    heard.sort_unstable();
-    heard.dedup();
-    assert_eq!(heard, expected);
+    received.sort_unstable();
+    received.dedup();
+    assert_eq!(received, expected);
     let of_ann: Vec<_> = told.iter().filter(|one| one["instruction"]["customer"] == "ann").collect();
     assert_eq!(of_ann[0]["instruction"]["plan"]["instance"], json!(instance), "issued first");
     until("nothing to wait for billing", || {

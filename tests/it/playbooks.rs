@@ -40,7 +40,7 @@ events:
 ";
 
 /// File, line, and what the sentence has to name.
-const MISTAKES: [(&str, u64, &str); 12] = [
+const DIAGNOSTICS: [(&str, u64, &str); 12] = [
     ("tags.yaml", 1, "Europe/Berlinn"),
     ("tags.yaml", 3, "integer"),
     ("tags.yaml", 6, "city"),
@@ -56,7 +56,7 @@ const MISTAKES: [(&str, u64, &str); 12] = [
 ];
 
 #[test]
-fn every_one_of_twelve_mistakes_is_told_and_the_playbook_in_force_stays() {
+fn all_twelve_errors_are_reported_and_the_active_playbook_stays() {
     let home = Home::new();
     let node = home.start();
     let before = node.client().get("/v1/playbooks").ok();
@@ -78,11 +78,11 @@ fn every_one_of_twelve_mistakes_is_told_and_the_playbook_in_force_stays() {
     assert_twelve(&checked.json()["findings"]);
     let told = rapport(&["playbook", "validate", path]);
     assert_eq!(told.exit_code, 1);
-    for (file, line, _) in MISTAKES {
+    for (file, line, _) in DIAGNOSTICS {
         let begin = format!("{file}:{line}: ");
         assert!(told.stdout.lines().any(|told| told.starts_with(&begin)), "{begin} in {}", told.stdout);
     }
-    assert_eq!(told.stdout.lines().count(), MISTAKES.len(), "{}", told.stdout);
+    assert_eq!(told.stdout.lines().count(), DIAGNOSTICS.len(), "{}", told.stdout);
     let refused = rapport(&["playbook", "apply", path, "--server", node.server()]);
     assert_eq!(refused.exit_code, 1, "{refused:?}");
     assert_eq!(node.client().get("/v1/playbooks").ok(), before);
@@ -90,7 +90,7 @@ fn every_one_of_twelve_mistakes_is_told_and_the_playbook_in_force_stays() {
 
 fn assert_twelve(mistakes: &Json) {
     let mistakes = mistakes.as_array().expect("a list");
-    for (file, line, word) in MISTAKES {
+    for (file, line, word) in DIAGNOSTICS {
         let fits = |it: &&Json| {
             it["file"] == file && it["line"] == line && it["what"].as_str().unwrap().contains(word)
         };
@@ -99,7 +99,7 @@ fn assert_twelve(mistakes: &Json) {
         assert!(!found["fix"].as_str().unwrap().is_empty(), "{found}");
         assert_eq!(found["severity"], "error");
     }
-    assert_eq!(mistakes.len(), MISTAKES.len(), "{mistakes:#?}");
+    assert_eq!(mistakes.len(), DIAGNOSTICS.len(), "{mistakes:#?}");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_playbook_is_compared_applied_listed_and_taken_back_from_the_command_line() 
 }
 
 #[test]
-fn a_restart_leaves_what_was_applied_and_tells_of_another_directory() {
+fn a_restart_keeps_the_applied_playbook_and_reports_a_differing_directory() {
     let home = Home::with(&[("RAPPORT_LOG", "info,node=debug")]);
     let apply = |node: &Node, dir: &Path| {
         let words = ["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--json"];
@@ -169,10 +169,10 @@ fn a_restart_leaves_what_was_applied_and_tells_of_another_directory() {
         until(what, || node.log().contains(what).then_some(()));
     };
     const DIFFERS: &str = "run `rapport playbook apply";
-    const IS_IN_FORCE: &str = "the directory of --playbook matches the active playbook";
+    const IS_ACTIVE: &str = "the directory of --playbook matches the active playbook";
     let node = home.start();
     let first = active(node.client());
-    says(&node, IS_IN_FORCE);
+    says(&node, IS_ACTIVE);
     let second =
         apply(&node, &variant(home.path(), "other", &[("value: {clv: \"5\"}", "value: {clv: \"6\"}")]));
     assert!(node.terminate().success());
@@ -187,7 +187,7 @@ fn a_restart_leaves_what_was_applied_and_tells_of_another_directory() {
     assert_eq!(apply(&node, &playbook_dir()), first, "the directory is applied as the warning says");
     node.kill();
     let node = home.start();
-    says(&node, IS_IN_FORCE);
+    says(&node, IS_ACTIVE);
     assert!(!node.log().contains("WARN"), "{}", node.log());
     let noted = node.client().get("/v1/playbooks").ok()["activations"].clone();
     let noted: Vec<&Json> = noted.as_array().unwrap().iter().map(|one| &one["id"]).collect();
@@ -224,7 +224,7 @@ fn playbooks_change_under_load_and_no_request_notices() {
                     if stop.load(Ordering::Acquire) {
                         return;
                     }
-                    assert_eq!(client.hear(&event(&format!("e{round}"), &customer, round)).accepted, 1);
+                    assert_eq!(client.send_event(&event(&format!("e{round}"), &customer, round)).accepted, 1);
                     let decision = client.decide(&customer, &json!({"channel": "app"})).ok();
                     let coupon =
                         decision["items"].as_array().unwrap().iter().find(|it| it["offer"] == "coupon");

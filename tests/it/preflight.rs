@@ -55,7 +55,7 @@ fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[test]
-fn what_would_go_wrong_is_told_before_it_does() {
+fn a_preflight_reports_problems_before_activation() {
     let home = Home::new();
     let node = home.start();
     let before = node.client().get("/v1/playbooks").ok();

@@ -93,7 +93,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
 
     let run = json!({"run": "spring", "channel": "sms", "offers": ["sale"], "rate": 6});
     client.json("POST", "/v1/campaigns", &run).ok();
-    until("the first messages", || (gateway.heard().len() >= 3).then_some(()));
+    until("the first messages", || (gateway.received().len() >= 3).then_some(()));
     client.json("POST", "/v1/holds", &json!({"scope": "channel", "id": "sms", "reason": "backup"})).ok();
     let node = back_up(&home, node, text(&backup));
     let client = node.client();
@@ -136,7 +136,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     );
     assert_eq!(node.terminate().code(), Some(0));
 
-    let sent_before = gateway.heard().len();
+    let sent_before = gateway.received().len();
     let node = restore(&home, text(&backup));
     let client = node.client();
     client.send("DELETE", "/v1/holds/channel:sms", &[], b"").ok();
@@ -154,7 +154,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
         ["consents", "erased", "revoked", "vouchers"].map(|count| again[count].as_u64().unwrap()),
         [0; 4]
     );
-    assert_eq!(gateway.heard().len(), sent_before, "nothing leaves before the release");
+    assert_eq!(gateway.received().len(), sent_before, "nothing leaves before the release");
     assert_eq!(client.view(returned)["orders"][0]["state"], "waiting", "no code is issued either");
 
     finish(client, "all");
@@ -205,8 +205,8 @@ fn finish(client: &Client, hold: &str) {
 
 /// The idempotency key that each customer was sent under, from a message on.
 fn keys(gateway: &Gateway, from: usize) -> BTreeMap<String, String> {
-    let heard = gateway.heard().into_iter().skip(from);
-    heard.map(|posted| (posted.body["customer"].as_str().unwrap().to_owned(), posted.key)).collect()
+    let received = gateway.received().into_iter().skip(from);
+    received.map(|posted| (posted.body["customer"].as_str().unwrap().to_owned(), posted.key)).collect()
 }
 
 fn accept(client: &Client, id: &str) {

@@ -83,8 +83,9 @@ fn a_node_goes_on(home: &Home, answers: &[Answer]) {
     );
     until("the timer to fire", || (client.value("timer", "told") == true).then_some(()));
     for customer in answers.iter().filter_map(Answer::exported) {
-        let heard = [client.hear(&event("new", customer, 1)), client.hear(&event("new", customer, 1))];
-        assert_eq!((heard[0].accepted, heard[1].duplicate), (1, 1), "{customer}");
+        let received =
+            [client.send_event(&event("new", customer, 1)), client.send_event(&event("new", customer, 1))];
+        assert_eq!((received[0].accepted, received[1].duplicate), (1, 1), "{customer}");
         client.decide(customer, &json!({"channel": "app"})).ok();
     }
 }
@@ -107,7 +108,7 @@ fn what_waited_leaves(home: &Home, version: &Path) {
 
     // Billing events are sent however late: two plans and one cancellation.
     let heard_of = |what: &str| {
-        gateway.heard().into_iter().filter(|post| post.body[what].is_object()).collect::<Vec<_>>()
+        gateway.received().into_iter().filter(|post| post.body[what].is_object()).collect::<Vec<_>>()
     };
     until("billing to be told of all plans", || {
         let told = heard_of("instruction");
@@ -117,7 +118,7 @@ fn what_waited_leaves(home: &Home, version: &Path) {
     // A message is abandoned a day after its decision, and then needs a manual retry. After months its contact expires, and the
     // message with it.
     let customer = "waits-to-be-sent";
-    let is_sent = || gateway.heard().iter().any(|post| post.body["customer"] == customer);
+    let is_sent = || gateway.received().iter().any(|post| post.body["customer"] == customer);
     let view = until("the message to wait no longer", || {
         let view = client.view(customer);
         (view["outbox"]["waiting"] == json!([])).then_some(view)
@@ -179,7 +180,7 @@ fn make_the_store_of_this_version() {
     let now = node_runtime::clock::wall();
     let playbook = story::playbook(now());
     fs::write(dir.join(PLAYBOOK), &playbook).unwrap();
-    let home = story::tell(Home::with(&ROWS_LAST), &playbook, now());
+    let home = story::play(Home::with(&ROWS_LAST), &playbook, now());
     let data_dir = home.path().join("data");
     rapport(&["store", "compact", "--data-dir", data_dir.to_str().unwrap()]).done();
     for file in FILES {
@@ -192,7 +193,7 @@ fn make_the_store_of_this_version() {
     .unwrap();
 
     let (server, keyspace) = keyspace();
-    story::tell(over_cql(&server, &keyspace), &playbook, now());
+    story::play(over_cql(&server, &keyspace), &playbook, now());
     fs::write(dir.join("store.cql"), rows::dump(&Cql::at(&server), &keyspace)).unwrap();
     let (server, keyspace) = loaded(&dir);
     let home = over_cql(&server, &keyspace).playing_on();

@@ -98,13 +98,13 @@ fn buy(client: &Client, customer: &str, id: &str, n: i64) {
     let purchase = json!({
         "specversion": "1.0", "id": id, "source": "/shop", "type": "test.step", "subject": customer, "data": {"n": n}
     });
-    assert_eq!(client.hear(&purchase).accepted, 1);
+    assert_eq!(client.send_event(&purchase).accepted, 1);
 }
 
 const CONTROL: &str = "holdouts: [{id: control, share: 0.5, salt: c-1, match: \"c.group == 'growth'\"}]";
 
 #[test]
-fn a_control_group_tells_what_an_offer_brought() {
+fn a_control_group_measures_the_uplift_of_an_offer() {
     let home = Home::new();
     let dir = playbook(&home, &format!("{OUTCOMES}{CONTROL}\n"));
     let home = home.playing(dir);

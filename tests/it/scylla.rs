@@ -67,7 +67,7 @@ fn home_behind(wire: &Wire, keyspace: &str) -> Home {
 /// Leaves the name where `./tests/run` finds it: tests that passed with Cassandra say nothing of ScyllaDB.
 #[test]
 #[ignore = "needs cql"]
-fn the_server_tells_its_name_and_version() {
+fn the_server_reports_its_name_and_version() {
     let (server, _) = no_keyspace_yet();
     let product = Cql::at(&server).product();
     println!("the CQL server at {server} is {product}");
@@ -89,7 +89,7 @@ fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_sto
     let (first, second) = (home(&server, &keyspace), home(&server, &keyspace));
     let node = first.start();
     node.client().grant("ann");
-    assert_eq!(node.client().hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(node.client().send_event(&event("e1", "ann", 1)).accepted, 1);
     let dir = second.path().join("refused");
     let refused = command()
         .args(["node", "--node-id", "n2", "--http", "127.0.0.1:0", "--store", "scylla", "--scylla", &server])
@@ -102,7 +102,11 @@ fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_sto
 
     assert_eq!(node.terminate().code(), Some(0));
     let node = second.start();
-    assert_eq!(node.client().hear(&event("e1", "ann", 1)).duplicate, 1, "it remembers what the first heard");
+    assert_eq!(
+        node.client().send_event(&event("e1", "ann", 1)).duplicate,
+        1,
+        "it remembers what the first heard"
+    );
     let cluster = node.client().get("/v1/cluster").ok();
     assert_eq!(cluster["epoch"], 2, "{cluster}");
 }
@@ -146,11 +150,11 @@ fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
         "check that the server runs",
     ]);
     assert_eq!(node.client().get("/healthz").status, 200);
-    wire.mend();
+    wire.heal();
     until("the node to be ready", || {
         node.client().try_get("/readyz").ok().filter(|reply| reply.status == 200)
     });
-    assert_eq!(node.client().hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(node.client().send_event(&event("e1", "ann", 1)).accepted, 1);
     assert!(node.log().contains("startup is waiting"), "{}", node.log());
 
     // A waiting node still honours a stop request.
@@ -171,21 +175,21 @@ fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
     let node = home.start();
     let client = node.client();
     client.grant("ann");
-    assert_eq!(client.hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(client.send_event(&event("e1", "ann", 1)).accepted, 1);
     wire.cut();
     let ready =
         |status| until("readiness to change", || (client.get("/readyz").status == status).then_some(()));
     ready(503);
     let refused = client.json("POST", "/v1/events", &event("e2", "ann", 1));
     assert_eq!(refused.status, 503, "{refused}");
-    wire.mend();
+    wire.heal();
     ready(200);
     let taken = until("events to be taken again", || {
         let reply = client.json("POST", "/v1/events", &event("e2", "ann", 1));
         (reply.status == 200).then(|| counts(&reply.json()))
     });
     assert_eq!(taken.accepted + taken.duplicate, 1);
-    assert_eq!(client.hear(&event("e1", "ann", 1)).duplicate, 1);
+    assert_eq!(client.send_event(&event("e1", "ann", 1)).duplicate, 1);
 }
 
 #[test]
@@ -224,7 +228,7 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
     for n in 0..40 {
         let customer = format!("c{n}");
         node.client().grant(&customer);
-        assert_eq!(node.client().hear(&event("e1", &customer, n)).accepted, 1);
+        assert_eq!(node.client().send_event(&event("e1", &customer, n)).accepted, 1);
         node.client().decide(&customer, &crate::durability::question("r1")).ok();
     }
     let before = story(node.client());
@@ -244,8 +248,8 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
     let cluster = home(&server, &keyspace);
     let node = cluster.start();
     assert_eq!(story(node.client()), before);
-    assert_eq!(node.client().hear(&event("e1", "c3", 3)).duplicate, 1);
-    assert_eq!(node.client().hear(&event("e2", "c3", 4)).accepted, 1);
+    assert_eq!(node.client().send_event(&event("e1", "c3", 3)).duplicate, 1);
+    assert_eq!(node.client().send_event(&event("e2", "c3", 4)).accepted, 1);
     let before = story(node.client());
     let refused = moving("import", &cluster.path().join("too-early"));
     assert!(
@@ -260,7 +264,7 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
     assert_eq!(moving("import", &home.path().join("data")).done().json()["customers"], 40);
     let node = home.start();
     assert_eq!(story(node.client()), before);
-    assert_eq!(node.client().hear(&event("e2", "c3", 4)).duplicate, 1);
+    assert_eq!(node.client().send_event(&event("e2", "c3", 4)).duplicate, 1);
 }
 
 /// What a node knows of the forty, but for how long ago things were.

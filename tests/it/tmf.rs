@@ -132,7 +132,7 @@ fn a_recommendation_is_a_decision_with_its_reasons() {
 }
 
 #[test]
-fn whoever_asks_about_nobody_gets_what_anybody_would_and_it_is_kept() {
+fn an_anonymous_request_gets_a_default_recommendation_that_is_stored() {
     let (_home, node) = start();
     let client = node.client();
     let asked = json!({
@@ -352,7 +352,7 @@ fn an_inventory_moves_what_customers_own_and_their_tags() {
 
     let event = |id: &str, at: &str, product: Json| json!({"eventId": id, "eventTime": at, "eventType": "ProductStateChangeEvent", "event": {"product": product}});
     let listener = |name: &str| format!("/tmf-api/productInventory/v4/listener/{name}");
-    let hear = |id: &str, at: &str, status: &str| {
+    let send_event = |id: &str, at: &str, status: &str| {
         let body = event(id, at, json!({"id": "p-17", "status": status}));
         let reply = client.json("POST", &listener("productStateChangeEvent"), &body);
         assert_eq!(reply.status, 201, "{reply}");
@@ -360,7 +360,7 @@ fn an_inventory_moves_what_customers_own_and_their_tags() {
     let later = "2099-01-01T00:00:00Z";
     let early = event("e0", later, json!({"id": "p-17", "status": "terminated"}));
     refused(&client.json("POST", &listener("productStateChangeEvent"), &early), 422, "time_in_future");
-    hear("e1", "2026-01-01T00:00:00Z", "terminated");
+    send_event("e1", "2026-01-01T00:00:00Z", "terminated");
     assert_eq!(client.view("ann")["products"], json!(["data-s"]), "a late event undoes nothing newer");
     assert_eq!(client.get(&format!("{PRODUCTS}/p-17")).ok()["status"], "active");
     client.json("PATCH", &format!("{PRODUCTS}/p-17"), &json!({"status": "terminated"})).ok();
@@ -398,7 +398,7 @@ fn no_event_of_a_consent_platform_undoes_a_later_word() {
 }
 
 #[test]
-fn a_hub_is_told_of_what_happens_until_it_is_deleted() {
+fn a_hub_is_notified_until_it_is_deleted() {
     let (_home, node) = start();
     let client = node.client();
     let gateway = Gateway::new();
@@ -408,7 +408,7 @@ fn a_hub_is_told_of_what_happens_until_it_is_deleted() {
     client.grant("ann");
     let decided = client.decide("ann", &json!({"channel": "app"})).ok();
     let id = format!("ann.{}", decided["decision_id"].as_str().unwrap());
-    let told = until("a notification", || gateway.heard().into_iter().next()).body;
+    let told = until("a notification", || gateway.received().into_iter().next()).body;
     assert_eq!(told["eventType"], "QueryProductRecommendationCreateEvent");
     let resource = &told["event"]["queryProductRecommendation"];
     assert_eq!((&resource["id"], &resource["state"]), (&json!(id), &json!("done")));

@@ -16,19 +16,19 @@ fn the_next_decision_knows_every_acknowledged_event() {
     std::thread::scope(|scope| {
         for customer in 0..CUSTOMERS {
             let client = node.client().clone();
-            scope.spawn(move || tell_and_ask(&client, customer));
+            scope.spawn(move || send_and_decide(&client, customer));
         }
     });
 }
 
 /// Steps differ from round to round and between customers: neither an old answer nor another's can pass.
-fn tell_and_ask(client: &Client, number: i64) {
+fn send_and_decide(client: &Client, number: i64) {
     let customer = format!("c{number}");
     client.grant(&customer);
     for round in 1..=ROUNDS {
         let step = round * CUSTOMERS + number;
-        let heard = client.hear(&event(&format!("e{round}"), &customer, step));
-        assert_eq!(heard.accepted, 1);
+        let received = client.send_event(&event(&format!("e{round}"), &customer, step));
+        assert_eq!(received.accepted, 1);
         let channel = ["app", "desk", "sms"][usize::try_from(round % 3).unwrap()];
         let decision = client.decide(&customer, &json!({"channel": channel})).ok();
         let items = decision["items"].as_array().unwrap();

@@ -72,7 +72,7 @@ fn everybody_gets_a_code_of_their_own_though_the_node_is_killed() {
 
     let event =
         json!({"specversion": "1.0", "id": "1", "source": "/test", "type": "test.films", "subject": "fan"});
-    assert_eq!(node.client().hear(&event).rejected, 0);
+    assert_eq!(node.client().send_event(&event).rejected, 0);
     let code = code_of(node.client(), "fan");
     until("the text", || {
         let text = node.client().view("fan")["contacts"][0]["text"].clone();

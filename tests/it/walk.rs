@@ -4,7 +4,7 @@ use crate::harness::{Client, Counts, Home, Reply, event};
 use serde_json::{Value as Json, json};
 
 #[test]
-fn an_event_walks_in_a_decision_walks_out_and_everything_can_be_asked_of_it() {
+fn an_event_leads_to_a_decision_that_can_be_inspected() {
     let home = Home::new();
     let node = home.start();
     let ann = Subject { client: node.client(), id: "ann" };
@@ -14,7 +14,7 @@ fn an_event_walks_in_a_decision_walks_out_and_everything_can_be_asked_of_it() {
         ann.client.tag(ann.id, &json!({"age": 31, "plan": "prepaid", "city": "Ulm"})).ok()["changed"],
         3
     );
-    ann.hears_events();
+    ann.accepts_events();
     let decision = ann.is_offered_data_xl();
     ann.is_shown_as_known(&decision);
     ann.is_explained(&decision);
@@ -35,11 +35,14 @@ impl Subject<'_> {
         format!("/v1/customers/{}{rest}", self.id)
     }
 
-    fn hears_events(&self) {
+    fn accepts_events(&self) {
         let usage = json!({"specversion": "1.0", "id": "u1", "source": "/pcrf", "type": "test.usage",
                            "subject": self.id, "data": {"mb": 12_000.0}});
-        assert_eq!(self.client.hear(&usage), Counts { accepted: 1, ..Counts::default() });
-        assert_eq!(self.client.hear(&event("s1", self.id, 1)), Counts { accepted: 1, ..Counts::default() });
+        assert_eq!(self.client.send_event(&usage), Counts { accepted: 1, ..Counts::default() });
+        assert_eq!(
+            self.client.send_event(&event("s1", self.id, 1)),
+            Counts { accepted: 1, ..Counts::default() }
+        );
     }
 
     fn is_offered_data_xl(&self) -> Json {
@@ -204,7 +207,7 @@ impl Subject<'_> {
         assert_eq!(self.client.get(&self.path("/consents")).ok()["history"], json!([]));
         let decision = self.client.decide(self.id, &json!({"channel": "desk", "request_id": "r1"})).ok();
         assert_eq!(decision["items"], json!([]), "nobody knows the customer, and nobody consented");
-        let again = self.client.hear(&event("s1", self.id, 7));
+        let again = self.client.send_event(&event("s1", self.id, 7));
         assert_eq!(again.accepted, 1, "not even the id of an event is remembered");
     }
 }

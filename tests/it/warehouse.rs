@@ -70,7 +70,7 @@ pub fn story(client: &Client, number: i64) {
         let response = ["sent", "delivered", "seen", "accepted"][number as usize % 4];
         client.respond(&customer, &json!({"response": response, "contact_id": contact})).ok();
     }
-    client.hear(&event("e1", &customer, number));
+    client.send_event(&event("e1", &customer, number));
     client.decide(&format!("stranger{number}"), &question("r1")).ok();
 }
 

@@ -41,7 +41,7 @@ static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| {
 });
 
 /// The result of a call, as a process reports it.
-pub enum Told {
+pub enum CallOutcome {
     /// What a customer showed after all that was asked for.
     Done(Call, Seen),
     /// Not served here; who is to be asked, if this process knows.
@@ -56,7 +56,7 @@ pub struct Actors {
     handle: Handle,
     shown: Arc<Shared>,
     pub store: Arc<Client>,
-    told: Arc<Mutex<Vec<Told>>>,
+    told: Arc<Mutex<Vec<CallOutcome>>>,
     sent: Sent,
     released: Released,
     /// Where replies need a look at the lease that messages go without.
@@ -148,16 +148,16 @@ impl Actors {
             };
             let answer = serve(&region, &call, routed, may_speak).await;
             told.lock().unwrap().push(match answer {
-                Ok(seen) => Told::Done(call, seen),
-                Err(TurnError::NotOwner { .. }) => Told::NotOurs(call),
+                Ok(seen) => CallOutcome::Done(call, seen),
+                Err(TurnError::NotOwner { .. }) => CallOutcome::NotOurs(call),
                 Err(TurnError::Corrupt(detail)) => panic!("a customer became unreadable: {detail}"),
-                Err(_) => Told::Again(call),
+                Err(_) => CallOutcome::Again(call),
             });
         });
     }
 
     /// Takes the outcomes produced since the last call.
-    pub fn take_told(&self) -> Vec<Told> {
+    pub fn take_outcomes(&self) -> Vec<CallOutcome> {
         std::mem::take(&mut *self.told.lock().unwrap())
     }
 
@@ -242,11 +242,11 @@ fn seen(export: &Export, contact: Option<String>, arm: Option<String>) -> Seen {
         _ => 0,
     };
     let contacts = export.view.contacts.iter().map(|contact| contact.contact_id.clone()).collect();
-    Seen { list: heard(export), count, contacts, contact, arm }
+    Seen { list: applied_events(export), count, contacts, contact, arm }
 }
 
 /// The events applied to a customer, in order and in stored form.
-fn heard(export: &Export) -> Vec<Op> {
+fn applied_events(export: &Export) -> Vec<Op> {
     let KeptState::Here(state) = &export.state else { return Vec::new() };
     let recent = serde_json::to_value(&state.recent).expect("it is written for exports");
     let hash = |pair: &serde_json::Value| {
@@ -271,7 +271,7 @@ pub fn remembered(number: u64) -> Op {
         let outcome = customer.apply(&Command::Events(vec![event(number)]), turn);
         assert!(outcome.changed, "it heard the event");
         match customer.apply(&Command::Export, turn).reply {
-            Reply::Export(export) => heard(&export)[0],
+            Reply::Export(export) => applied_events(&export)[0],
             other => panic!("{other:?}"),
         }
     })

@@ -2,7 +2,7 @@
 
 use crate::store::{Key, Op};
 use std::collections::BTreeSet;
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 /// What a caller sends to a node, and one node to another.
 #[derive(Clone, Debug)]
@@ -49,7 +49,7 @@ const ATTEMPTS_MAX: u64 = 40;
 
 pub struct Caller {
     number: usize,
-    dice: Chance,
+    dice: Rng,
     done: u64,
     attempts: u64,
     key_count: u64,
@@ -76,7 +76,7 @@ pub struct Doing {
 
 impl Caller {
     pub fn new(number: usize, seed: u64, key_count: u64) -> Caller {
-        let dice = Chance::of(seed ^ (number as u64 + 1).wrapping_mul(0x9e37_79b9));
+        let dice = Rng::of(seed ^ (number as u64 + 1).wrapping_mul(0x9e37_79b9));
         Caller { number, dice, done: 0, attempts: 0, key_count, doing: None, last_look: None }
     }
 

@@ -4,7 +4,7 @@
 //! without the event, and issues another save, which is delayed. The second owner reads the event, and reports a retry as a
 //! duplicate. Then the delayed write arrives, with the first owner's highest timestamp.
 
-use crate::actors::{Actors, Clocks, Keeps, Told, remembered};
+use crate::actors::{Actors, CallOutcome, Clocks, Keeps, remembered};
 use crate::callers::{Call, Seen};
 use crate::scenario::Breaks;
 use crate::store::{REPLICAS, Replica, Wish};
@@ -31,7 +31,7 @@ pub async fn survives(breaks: Breaks) -> bool {
     reach(&mut replicas[0], &write);
     first.store.timed_out(doubtful);
     all_take_turns().await;
-    assert!(matches!(first.take_told()[..], [Told::Again(_)]));
+    assert!(matches!(first.take_outcomes()[..], [CallOutcome::Again(_)]));
 
     first.call(call(Some(BETWEEN)), Epoch(0));
     answer_one(&first, &mut replicas, &[1, 2]).await;
@@ -60,8 +60,8 @@ async fn asked(owner: &Actors, replicas: &mut [Replica; REPLICAS], op: Option<u6
     owner.call(call(op), Epoch(0));
     loop {
         all_take_turns().await;
-        match owner.take_told().pop() {
-            Some(Told::Done(_, seen)) => return seen,
+        match owner.take_outcomes().pop() {
+            Some(CallOutcome::Done(_, seen)) => return seen,
             Some(_) => panic!("it owns everything, and the store answers"),
             None => answer_one(owner, replicas, &ALL).await,
         }

@@ -13,7 +13,7 @@ use cluster::{
 use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 /// A node's clocks: how fast they run, and how wrong the one on the wall is.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +65,7 @@ pub struct Process {
 }
 
 impl Node {
-    pub fn new(number: usize, scenario: &Scenario, dice: &mut Chance) -> Node {
+    pub fn new(number: usize, scenario: &Scenario, dice: &mut Rng) -> Node {
         let drift = scenario.drift_per_mille;
         let rate = if drift == 0 { 1_000 } else { dice.within(1_000 - drift, 1_000 + drift) };
         Node {

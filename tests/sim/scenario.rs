@@ -2,7 +2,7 @@
 
 use cluster::options::{Flaws, Timings};
 use cluster::placement::policy::Policy;
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 /// Microseconds in a millisecond: the world's clock counts in microseconds.
 pub const MS: u64 = 1_000;
@@ -64,7 +64,7 @@ pub struct Breaks {
 impl Scenario {
     /// The run that a seed names.
     pub fn of(seed: u64) -> Scenario {
-        let mut dice = Chance::of(seed ^ 0x5ca1_ab1e);
+        let mut dice = Rng::of(seed ^ 0x5ca1_ab1e);
         let tick_ms = dice.within(20, 50);
         let renew_ms = dice.within(150, 300);
         let lease_ms = renew_ms * dice.within(3, 5);

@@ -2,7 +2,7 @@
 
 mod faults;
 
-use crate::actors::{Keeps, Told, hash_of};
+use crate::actors::{CallOutcome, Keeps, hash_of};
 use crate::callers::{Call, Caller, Reply};
 use crate::history::History;
 use crate::node::Node;
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 /// How long the store is given, milliseconds of the node's clock.
 const STORE_TIMEOUT_MS: u64 = 500;
@@ -119,14 +119,14 @@ enum What {
 #[derive(Debug)]
 enum CallerEvent {
     Next,
-    Told(Reply),
+    CallOutcome(Reply),
     TimedOut,
 }
 
 pub struct World<'a> {
     scenario: &'a Scenario,
     breaks: Breaks,
-    dice: Chance,
+    dice: Rng,
     now_us: u64,
     /// The same, for clocks inside processes.
     time: Arc<AtomicU64>,
@@ -300,7 +300,7 @@ impl<'a> World<'a> {
     }
 
     fn new(scenario: &'a Scenario, breaks: Breaks) -> World<'a> {
-        let mut dice = Chance::of(scenario.seed);
+        let mut dice = Rng::of(scenario.seed);
         let nodes: Vec<Node> =
             (0..scenario.node_count).map(|number| Node::new(number, scenario, &mut dice)).collect();
         let callers =
@@ -514,7 +514,7 @@ impl<'a> World<'a> {
         let Some(process) = &mut self.nodes[number].process else { return false };
         let actors = &process.actors;
         let (wishes, told, released) =
-            (actors.store.take_wishes(), actors.take_told(), actors.take_released());
+            (actors.store.take_wishes(), actors.take_outcomes(), actors.take_released());
         for (shard, epoch) in &released {
             process.driver.released(*shard, *epoch);
         }
@@ -523,9 +523,9 @@ impl<'a> World<'a> {
         }
         for one in told {
             match one {
-                Told::Done(call, seen) => self.reply(&call, Reply::Done(seen)),
-                Told::Again(call) => self.reply(&call, Reply::Again),
-                Told::NotOurs(call) => {
+                CallOutcome::Done(call, seen) => self.reply(&call, Reply::Done(seen)),
+                CallOutcome::Again(call) => self.reply(&call, Reply::Again),
+                CallOutcome::NotOurs(call) => {
                     let node = &self.nodes[number];
                     let Some(process) = &node.process else { continue };
                     let route = process.actors.handle().route(hash_of(call.key));
@@ -607,7 +607,7 @@ impl<'a> World<'a> {
     fn reply(&mut self, call: &Call, reply: Reply) {
         let delay_us = self.dice.within(100, 2_000);
         let Call { caller, attempt, .. } = *call;
-        self.after(delay_us, Event::Caller { caller, attempt, what: CallerEvent::Told(reply) });
+        self.after(delay_us, Event::Caller { caller, attempt, what: CallerEvent::CallOutcome(reply) });
     }
 
     fn at_caller(&mut self, number: usize, attempt: u64, what: CallerEvent) -> Result<(), String> {
@@ -617,8 +617,8 @@ impl<'a> World<'a> {
             CallerEvent::Next => return self.attempt(number),
             _ if !current => return Ok(()),
             CallerEvent::TimedOut => 0,
-            CallerEvent::Told(Reply::Again) => 20 * MS,
-            CallerEvent::Told(Reply::Done(seen)) => {
+            CallerEvent::CallOutcome(Reply::Again) => 20 * MS,
+            CallerEvent::CallOutcome(Reply::Done(seen)) => {
                 let doing = caller.doing.take().expect("it is the current one");
                 self.report.acknowledged += 1;
                 self.history.answered(&doing.call, &doing.known, seen)?;

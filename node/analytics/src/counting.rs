@@ -87,7 +87,7 @@ async fn count_log(core: &Core, job: &JobContext, log: u32) -> JobResult {
             if let Some(progress) = submission.offer(store, (core.clock)()).await? {
                 break progress;
             }
-            wake(core, MERGER, SUBMITTED);
+            notify(core, MERGER, SUBMITTED);
             sleep(delay).await;
             delay = MERGE_CHECK.1.min(delay * 2);
         };
@@ -136,7 +136,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
             }
         }
         if std::mem::take(&mut has_merged) {
-            [LEARNER, EXPERIMENTS, DRIFT].into_iter().for_each(|job| wake(core, job, MERGED));
+            [LEARNER, EXPERIMENTS, DRIFT].into_iter().for_each(|job| notify(core, job, MERGED));
         }
         if !publisher.publish_if_due(&*core.store, &merger, (core.clock)(), job).await? {
             return Ok(());
@@ -146,7 +146,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
 }
 
 /// Notifies a singleton that watches `key`, wherever it runs. The notification may be lost.
-fn wake(core: &Core, singleton: &str, key: &str) {
+fn notify(core: &Core, singleton: &str, key: &str) {
     let ownership = core.node.ownership();
     let node = owner(singleton, ownership).node;
     if node == *ownership.node() {

@@ -103,7 +103,7 @@ impl Learner {
     async fn check_tiers(&self, logged: &Cell<Option<Fallback>>, tried_at: &Cell<Instant>) {
         let Some(active) = self.node.playbook() else { return };
         metrics::set_learned_model(active.priors.model().is_some());
-        metrics::set_learning_rungs(&active.priors);
+        metrics::set_learning_tiers(&active.priors);
         let fallback = active.priors.fallback();
         if logged.replace(fallback) != fallback {
             match fallback.map(|one| (one.rung.word(), one.fault.word())) {

@@ -8,7 +8,7 @@ use playbook::ModelChoice;
 const COUNTED_TURNS: &str = "node_counted_turns_total";
 const DRIFTED_RATES: &str = "node_drifted_rates";
 const LEARNED_MODEL: &str = "node_learned_model_decides";
-const LEARNING_RUNG: &str = "node_learning_rung_decides";
+const LEARNING_TIER: &str = "node_learning_rung_decides";
 const LEARNING_FAULT: &str = "node_learning_rung_fault";
 
 /// Describes these metrics to the recorder.
@@ -27,7 +27,7 @@ pub(crate) fn describe() {
         "1 while the learned interaction model scores offers, 0 while priors and affinities do"
     );
     describe_gauge!(
-        LEARNING_RUNG,
+        LEARNING_TIER,
         "1 for the active model tier: bayes, interactions, touchpoint or trees; and central or incremental"
     );
     describe_gauge!(
@@ -47,11 +47,11 @@ pub(crate) fn set_learned_model(decides: bool) {
 }
 
 /// Sets the gauges for this node's active model tier and for faults of higher tiers.
-pub(crate) fn set_learning_rungs(priors: &PriorTable) {
-    for rung in ModelChoice::ALL.into_iter().filter(|rung| *rung != ModelChoice::Auto) {
-        gauge!(LEARNING_RUNG, "rung" => rung.word()).set(f64::from(u8::from(priors.decides_by(rung))));
+pub(crate) fn set_learning_tiers(priors: &PriorTable) {
+    for tier in ModelChoice::ALL.into_iter().filter(|tier| *tier != ModelChoice::Auto) {
+        gauge!(LEARNING_TIER, "rung" => tier.word()).set(f64::from(u8::from(priors.decides_by(tier))));
     }
-    gauge!(LEARNING_RUNG, "rung" => "incremental").set(f64::from(u8::from(priors.effects().is_some())));
+    gauge!(LEARNING_TIER, "rung" => "incremental").set(f64::from(u8::from(priors.effects().is_some())));
     for fault in TierFault::ALL {
         let is_on = priors.fallback().is_some_and(|fallback| fallback.fault == fault)
             || priors.effects_fault() == Some(fault);

@@ -3,7 +3,7 @@
 use crate::consent::ConsentAnswer;
 use crate::decision::EarlierContactAnswer;
 use crate::explanation::CapAnswer;
-use crate::identity::{LinkAnswer, MergedAnswer, in_force};
+use crate::identity::{LinkAnswer, MergedAnswer, active_aliases};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::order::OrderAnswer;
@@ -249,7 +249,7 @@ impl CustomerAnswer {
             overrides: view.overrides.iter().map(OverrideAnswer::of).collect(),
             feedback: view.feedback.iter().map(FeedbackAnswer::of).collect(),
             open_decisions: view.open_decisions.iter().map(OpenDecisionAnswer::of).collect(),
-            aliases: in_force(&view.links),
+            aliases: active_aliases(&view.links),
             links: view.links.iter().map(LinkAnswer::of).collect(),
             merges: view.merges.iter().map(MergedAnswer::of).collect(),
             products: view.products.clone(),

@@ -488,7 +488,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cap_that_held_offers_back_is_told_in_one_flat_entry() {
+    fn a_blocking_cap_is_reported_in_one_flat_entry() {
         let at = Timestamp::parse("2026-04-01T00:00:00Z").unwrap();
         let cap = CapUse { id: "month4".into(), used: 4, limit: 4, next_free_at: Some(at) };
         let check = |withheld: Withheld, expected: Json| {

@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn only_wanted_kinds_are_told_and_unknown_ones_refused() {
+    fn only_requested_kinds_are_returned_and_unknown_ones_rejected() {
         let wanted = |types: &str| FactsQuery { types: Some(types.into()), ..FactsQuery::default() }.wanted();
         let contacts = wanted("rapport.contact, plan").expect("known");
         assert_eq!(said(&lines_of(&turn(5, 0), None, &contacts, 1).expect("readable")), ["b"]);

@@ -66,7 +66,7 @@ impl LinkAnswer {
 }
 
 /// The ids that stand for the customer for certain.
-pub fn in_force(links: &[Link]) -> Vec<String> {
+pub fn active_aliases(links: &[Link]) -> Vec<String> {
     let active = links.iter().filter(|link| link.state == LinkState::Active);
     active.map(|link| link.alias.as_str().to_owned()).collect()
 }

@@ -126,7 +126,7 @@ impl MessageTest {
 }
 
 /// The word for a result, and its reason.
-pub fn told(result: DispatchResult) -> (&'static str, Option<String>) {
+pub fn describe_result(result: DispatchResult) -> (&'static str, Option<String>) {
     match result {
         DispatchResult::Sent => ("sent", None),
         DispatchResult::NotSent { why, .. } => ("not_sent", Some(why)),

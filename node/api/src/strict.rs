@@ -575,7 +575,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_is_no_json_is_told_from_one_of_another_shape() {
+    fn invalid_json_text_is_distinguished_from_a_wrong_shape() {
         let check = |text: &str, expected: bool| {
             assert_eq!(read::<Question>(text.as_bytes()).expect_err(text).is_malformed, expected, "{text}");
         };

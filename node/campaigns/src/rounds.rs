@@ -61,7 +61,7 @@ pub async fn change(
 /// Has all nodes act on a run as it is stored.
 pub async fn announce(core: &Core, run: &CampaignRun) -> Result<(), RunError> {
     core.announce_change(LIST);
-    scan::wake(core);
+    scan::notify_parts(core);
     publish_deadline(core, run).await
 }
 

@@ -45,7 +45,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 
 /// The ids and titles of the audiences that are not archived, by title.
 pub fn choices(visit: &Visit) -> Vec<(String, String)> {
-    let labels = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.audience_labels);
+    let labels = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.audience_labels);
     let active = labels.filter(|(_, label)| !label.archived);
     let mut choices: Vec<_> = active.map(|(id, _)| (id.to_string(), title(visit, id))).collect();
     choices.sort_by_cached_key(|(_, title)| title.to_lowercase());
@@ -54,7 +54,7 @@ pub fn choices(visit: &Visit) -> Vec<(String, String)> {
 
 /// An audience's title, or else its id.
 pub fn title(visit: &Visit, id: &str) -> String {
-    visit.teller.playbook().map_or_else(|| id.to_owned(), |playbook| title_in(playbook, id))
+    visit.formatter.playbook().map_or_else(|| id.to_owned(), |playbook| title_in(playbook, id))
 }
 
 /// The same in a given playbook.
@@ -73,13 +73,13 @@ fn membership(id: &str) -> String {
 
 /// Reports count an audience through a segment of the same id.
 fn is_tracked(visit: &Visit, id: &str) -> bool {
-    let mut segments = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
+    let mut segments = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     segments.any(|segment| *segment.id == *id && segment.matches.text() == membership(id))
 }
 
 async fn all(visit: &Visit) -> Result<Vec<AudienceAnswer>, ApiRefusal> {
     visit.require(Right::Count)?;
-    if visit.teller.playbook().is_none() {
+    if visit.formatter.playbook().is_none() {
         return Ok(Vec::new());
     }
     Ok(visit.api.get::<AudiencesAnswer>("/v1/audiences").await?.audiences)
@@ -244,7 +244,7 @@ type Uses = BTreeMap<String, BTreeSet<(&'static str, String, String)>>;
 
 async fn uses(visit: &Visit) -> Uses {
     let mut uses = Uses::new();
-    let Some(playbook) = visit.teller.playbook() else { return uses };
+    let Some(playbook) = visit.formatter.playbook() else { return uses };
     let mut note = |rule: &str, user: &dyn Fn() -> (&'static str, String, String)| {
         for id in rule.split("in_audience(").skip(1).filter_map(|rest| rest.split(['\'', '"']).nth(1)) {
             uses.entry(id.to_owned()).or_default().insert(user());

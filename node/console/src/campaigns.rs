@@ -60,12 +60,12 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let table = Table::new("campaigns", &runs)
         .column("Campaign", name)
         .status("Status", status)
-        .column("Start", |run| Cell::time(&visit.teller, run.next_start.unwrap_or(run.round_at)))
+        .column("Start", |run| Cell::time(&visit.formatter, run.next_start.unwrap_or(run.round_at)))
         .column("Customers", |run| recent(run, &|found| Cell::count(found.reached)))
         .column("Sent", |run| recent(run, &|found| Cell::count(found.sent)))
         .column("Accepted", |run| recent(run, &|found| Cell::count(found.accepted)))
         .column("Acceptance", |run| recent(run, &|found| Cell::percent(found.rate)))
-        .column("Cost", |run| recent(run, &|found| Cell::money(&visit.teller, found.cost)))
+        .column("Cost", |run| recent(run, &|found| Cell::money(&visit.formatter, found.cost)))
         .actions(|run| html! { a href=(path(&run.run)) { "Open" } (run::list_actions(&visit, run)) })
         .search("Search campaigns")
         .empty(empty)
@@ -77,7 +77,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 /// The newest first. A node without a playbook has none.
 async fn all_runs(visit: &Visit) -> Result<Vec<CampaignAnswer>, ApiRefusal> {
     visit.require(Right::Report)?;
-    if visit.teller.playbook().is_none() {
+    if visit.formatter.playbook().is_none() {
         return Ok(Vec::new());
     }
     Ok(visit.api.get::<CampaignsAnswer>("/v1/campaigns").await?.campaigns)

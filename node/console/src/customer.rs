@@ -98,7 +98,7 @@ async fn render(
                 (past::section(visit, customer, &decided))
                 div.halves { (standing::next(visit, customer, look.as_ref().ok())) (known::owned(visit, customer)) }
             }
-            div { (consents) (standing::overrides(visit, customer)) (standing::caps(&visit.teller, customer)) (data) }
+            div { (consents) (standing::overrides(visit, customer)) (standing::caps(&visit.formatter, customer)) (data) }
         }
         (known::tags(visit, customer))
     };

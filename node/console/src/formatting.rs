@@ -208,7 +208,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn numbers_are_told_as_people_write_them() {
+    fn numbers_are_formatted_for_people() {
         let check = |told: String, expected: &str| assert_eq!(told, expected);
         check(grouped(1_234_567), "1,234,567");
         check(grouped(12), "12");
@@ -224,19 +224,19 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_is_told_from_where_the_reader_stands() {
-        let teller = Formatter::new(1_798_000_000_000, None);
+    fn times_are_formatted_relative_to_the_reader() {
+        let formatter = Formatter::new(1_798_000_000_000, None);
         let check = |at: &str, expected: &str, distance: &str| {
             let time = Time(playbook::Timestamp::parse(at).expect("a time"));
-            let told = teller.moment(time).into_string();
+            let told = formatter.moment(time).into_string();
             assert!(told.contains(&format!(">{expected}</time>")), "{told}");
-            assert_eq!(teller.distance(time), distance, "{at}");
+            assert_eq!(formatter.distance(time), distance, "{at}");
         };
         check("2026-12-23T04:26:40Z", "04:26", "now");
         check("2026-12-23T02:00:00Z", "02:00", "2 hours ago");
         check("2026-12-25T04:26:40Z", "25 Dec, 04:26", "in 2 days");
         check("2025-01-02T04:26:40Z", "2 Jan 2025", "720 days ago");
-        assert_eq!(teller.moment(None).into_string(), "");
+        assert_eq!(formatter.moment(None).into_string(), "");
     }
 
     #[test]

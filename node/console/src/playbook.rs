@@ -78,5 +78,5 @@ pub(crate) fn journey_path(id: &str) -> String {
 fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet; publish one with `rapport playbook apply DIR`";
-    visit.teller.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())
+    visit.formatter.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())
 }

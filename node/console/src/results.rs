@@ -91,7 +91,7 @@ fn label(id: &str) -> String {
 
 /// An estimate in the tenant's currency: without cents from 10 on.
 fn money(visit: &Visit, amount: f64) -> String {
-    let currency = visit.teller.playbook().map_or("", |playbook| &playbook.tenant.currency);
+    let currency = visit.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
     format!("{currency}\u{a0}{}", decimals(amount, if (0.005..10.0).contains(&amount.abs()) { 2 } else { 0 }))
 }
 

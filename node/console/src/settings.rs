@@ -28,7 +28,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 
 async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
-    let actions = html! { @if visit.teller.playbook().is_some() {
+    let actions = html! { @if visit.formatter.playbook().is_some() {
         @if visit.may(Right::Report) { (ui::link_button(first_run::PATH, "Setup checklist", "")) }
         @if visit.may(Right::Draft) { (ui::link_button(&format!("{}/channel", first_run::PATH), "Add a channel", "")) }
     } };
@@ -39,7 +39,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
                 a.card href={ (PAGES) "/settings/" (path) } { strong { (title) } p.quiet { (about) } }
             }
         }
-        @match visit.teller.playbook() {
+        @match visit.formatter.playbook() {
             Some(playbook) => { (general(playbook)) (channels(&visit, playbook)) }
             None => (first_run::no_playbook(&visit)),
         }
@@ -87,7 +87,7 @@ fn channels(visit: &Visit, playbook: &Playbook) -> Markup {
 }
 
 fn access(visit: &Visit, tokens: &TokensAnswer) -> Markup {
-    let now_ms = visit.teller.now().timestamp().as_millisecond();
+    let now_ms = visit.formatter.now().timestamp().as_millisecond();
     Table::new("tokens", &tokens.tokens)
         .title("Access tokens")
         .column("Name", |one| Cell::text(&one.name).note(&one.id))
@@ -97,8 +97,8 @@ fn access(visit: &Visit, tokens: &TokensAnswer) -> Markup {
             (_, Some(end)) if end.0.ms() <= now_ms => ("Expired", Tone::Warn),
             _ => ("Active", Tone::Good),
         })
-        .column("Last used", |one| Cell::time(&visit.teller, one.used_at))
-        .column("Expires", |one| Cell::time(&visit.teller, one.expires_at))
+        .column("Last used", |one| Cell::time(&visit.formatter, one.used_at))
+        .column("Expires", |one| Cell::time(&visit.formatter, one.expires_at))
         .empty(ui::empty(
             "No tokens yet",
             "Create one for each person with “rapport access token create”.",

@@ -45,7 +45,7 @@ pub struct Visit {
     pub caller: Caller,
     /// Asks the API for the reader.
     pub api: PageClient,
-    pub teller: Formatter,
+    pub formatter: Formatter,
     form: String,
     is_new: bool,
     csv: Cell<Option<(String, String)>>,
@@ -69,7 +69,7 @@ impl Visit {
         let playbook = working_draft::playbook(request).or_else(|| Some(core.node.playbook()?.playbook));
         Ok(Visit {
             api: PageClient::new(api, core.clone(), caller.clone(), request.clone()),
-            teller: Formatter::new((core.clock)().ms(), playbook),
+            formatter: Formatter::new((core.clock)().ms(), playbook),
             request: request.clone(),
             core,
             caller,

@@ -44,7 +44,7 @@ pub async fn post_for_customer(
         (address, Some(_)) if has_addresses && !load_view(&core, &customer).await?.1.is_known => {
             from_address(&core, &playbook, &address, Some(customer), text).await?
         }
-        _ => hear(&core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?,
+        _ => apply_reply(&core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?,
     };
     Ok(answer(origin, &ReplyAnswer::from(heard)))
 }
@@ -109,7 +109,9 @@ pub(crate) async fn from_address(
     };
     let stranger = || CustomerId::new(address).filter(|_| means == Meaning::Stop);
     let (origin, mut heard) = match customer.or(named).or_else(stranger) {
-        Some(customer) => hear(core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?,
+        Some(customer) => {
+            apply_reply(core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?
+        }
         None => (
             None,
             TextOutcome {
@@ -122,7 +124,11 @@ pub(crate) async fn from_address(
     Ok((origin, heard))
 }
 
-async fn hear(core: &Core, customer: &CustomerId, text: TextReply) -> Result<(Origin, TextOutcome), Problem> {
+async fn apply_reply(
+    core: &Core,
+    customer: &CustomerId,
+    text: TextReply,
+) -> Result<(Origin, TextOutcome), Problem> {
     let answer = core.router.call(customer, Command::HearText(Box::new(text)), Priority::Event).await?;
     let origin = (&answer).into();
     match answer.reply {

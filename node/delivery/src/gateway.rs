@@ -27,7 +27,7 @@ use health::GatewayStatus;
 use health::{GatewayChange, GatewayHealth};
 use holds::HoldRegistry;
 use holds::MessagesUnderWay;
-use lane::Lane;
+use lane::ChannelQueue;
 pub use links::MessageLinks;
 use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::routing::Router;
@@ -198,7 +198,7 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
     let (mut inbox, mut unsent) = (gateway.inbox.lock().await, gateway.unsent_inbox.lock().await);
     tokio::select! {
         () = drained => {}
-        () = fill_lanes(&mut inbox, &context) => {}
+        () = fill_queues(&mut inbox, &context) => {}
         () = unsent.report_all(Arc::clone(&core.router), Arc::clone(&core.clock)) => {}
     }
     Ok(())
@@ -213,14 +213,14 @@ pub(crate) async fn erase_from_files(core: &Core, ids: &[CustomerId]) -> Result<
 
 /// Brings every message to its channel's lane, which begins with its first message. Lanes run within this future, so that the
 /// supervisor sees a panic in one of them.
-async fn fill_lanes(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
-    let (mut lanes, mut sending) = (HashMap::<Name, Lane>::new(), FuturesUnordered::new());
+async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
+    let (mut queues, mut sending) = (HashMap::<Name, ChannelQueue>::new(), FuturesUnordered::new());
     loop {
         tokio::select! {
             queued = inbox.next() => {
                 let Some(queued) = queued else { return };
-                let lane = lanes.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
-                    let (lane, send_all) = Lane::begin(Name::clone(channel), Arc::clone(context));
+                let lane = queues.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
+                    let (lane, send_all) = ChannelQueue::begin(Name::clone(channel), Arc::clone(context));
                     sending.push(send_all);
                     lane
                 });

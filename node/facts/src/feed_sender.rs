@@ -222,7 +222,7 @@ impl FeedRun<'_> {
                 Delivery::Refused { count, .. } if count > 1 => self.facts_max = count / 2,
                 Delivery::Refused { why, .. } => return Err(Interruption::Stopped(self.refusal(&why))),
                 Delivery::Later { why, not_before } => {
-                    self.note_trouble(why, false).await?;
+                    self.record_failure(why, false).await?;
                     let asked_ms = not_before.map_or(0, |until| until.since_ms((self.sender.clock)()));
                     let asked = Duration::from_millis(u64::try_from(asked_ms).unwrap_or(0));
                     self.wait(pause.next().max(asked)).await?;
@@ -308,7 +308,7 @@ impl FeedRun<'_> {
     }
 
     /// Stores why the feed is stalled, so that every node can report it.
-    async fn note_trouble(&mut self, error: String, is_stopped: bool) -> Result<(), Interruption> {
+    async fn record_failure(&mut self, error: String, is_stopped: bool) -> Result<(), Interruption> {
         let known = self.known.state.trouble.as_ref();
         if known.is_some_and(|known| known.error == error && known.is_stopped == is_stopped) {
             return Ok(());
@@ -345,7 +345,7 @@ impl FeedRun<'_> {
 
     /// Waits until somebody says where to go on.
     async fn stand_still(&mut self, error: String) -> Result<Infallible, Interruption> {
-        self.note_trouble(error, true).await?;
+        self.record_failure(error, true).await?;
         loop {
             self.wait(STATE_EVERY).await?;
         }

@@ -26,7 +26,7 @@ const RETRY_MOST_MS: i64 = 60_000;
 /// What may become of a resource.
 pub const CHANGES: [&str; 4] = ["Create", "AttributeValueChange", "StateChange", "Delete"];
 /// The available notifications: API, resource and kinds of change.
-const TOLD: [(&str, &str, &[&str]); 10] = [
+const EVENT_TYPES: [(&str, &str, &[&str]); 10] = [
     ("recommendationManagement", "QueryProductRecommendation", &["Create", "StateChange"]),
     ("privacyManagement", "PartyPrivacyProfile", &["AttributeValueChange"]),
     ("communicationManagement", "CommunicationMessage", &CHANGES),
@@ -68,7 +68,7 @@ pub struct Hub {
 
 /// The event types of an API; empty for an unknown API.
 pub fn event_types(api: &str) -> Vec<String> {
-    let told = TOLD.iter().filter(|(known, ..)| *known == api);
+    let told = EVENT_TYPES.iter().filter(|(known, ..)| *known == api);
     told.flat_map(|(_, resource, changes)| changes.iter().map(move |what| format!("{resource}{what}Event")))
         .collect()
 }

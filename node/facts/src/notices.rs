@@ -63,7 +63,7 @@ pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), St
     let (partition, key) = (partition(hub, writes.version), key_at(writes.version) + &notice.id);
     writes.put_shared(&notice.customers, &partition, &key, value);
     writes.commit().await?;
-    wake_sender(core, hub);
+    notify_sender(core, hub);
     Ok(())
 }
 
@@ -170,7 +170,7 @@ async fn deliver(
 }
 
 /// Rows notify nobody, so the node that sends to the hub is woken as by a change of the list of hubs.
-fn wake_sender(core: &Core, hub: &Hub) {
+fn notify_sender(core: &Core, hub: &Hub) {
     let ownership = core.node.ownership();
     let owner = node_runtime::jobs::owner(&job_key(hub), ownership).node;
     let view = ownership.view();

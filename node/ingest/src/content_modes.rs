@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_standard_tells_the_mode_by_the_beginning_of_the_content_type() {
+    fn the_content_type_prefix_selects_the_mode() {
         let check = |kind: &'static str, expected: Result<ContentMode, u16>| {
             let mode = ContentMode::of_standard(&headers(&[("content-type", kind), ("ce-id", "1")]));
             assert_eq!(mode.map_err(|problem| problem.status().as_u16()), expected, "{kind}");

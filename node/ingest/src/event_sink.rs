@@ -53,7 +53,7 @@ pub async fn post(
         Ok((customer, event)) => {
             let (id, kind) = (event.id.clone(), event.kind.clone());
             let heard = match check_type(&caller, &event) {
-                Ok(()) => hear(&core, &customer, event).await,
+                Ok(()) => apply_event(&core, &customer, event).await,
                 Err(why) => Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", why.detail)),
             };
             match &heard {
@@ -76,7 +76,7 @@ pub async fn post(
 }
 
 /// Applies one event. A duplicate counts as success.
-async fn hear(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
+async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
     let reply = match event.kind == RETIRED_EVENT {
         true => retire(core, customer, &event).await?,
         false => core.router.call(customer, Command::Events(vec![event]), Priority::Event).await?.reply,

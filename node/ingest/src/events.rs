@@ -112,13 +112,13 @@ pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> Vec<Ev
     let queues = by_customer.into_iter().map(queue).collect();
     let finished = |queue: EventQueue| {
         queue.results.remember(core, &queue.customer);
-        queue.results.tell_fates(&mut fates);
+        queue.results.write_fates(&mut fates);
     };
     batches::run_queues(core, queues, finished).await;
     for (customer, index, event) in retired {
         let mut results = EventResults::of_one(index, &event);
         results.add_reply(retire(core, &customer, &event).await);
-        results.tell_fates(&mut fates);
+        results.write_fates(&mut fates);
     }
     let count = |wanted: fn(&EventFate) -> bool| fates.iter().filter(|fate| wanted(fate)).count() as u64;
     let [accepted, duplicate, refused] = [
@@ -354,7 +354,7 @@ impl EventResults {
     }
 
     /// Puts the fate of each event at its place.
-    fn tell_fates(self, fates: &mut [EventFate]) {
+    fn write_fates(self, fates: &mut [EventFate]) {
         let failed = match self.failure {
             Some(EventFailure::Call(error)) if !error.needs_operator() => EventFate::Later(error.to_string()),
             Some(EventFailure::Call(error)) => {
@@ -570,7 +570,7 @@ mod tests {
     use actors::serving::error::TurnError;
 
     #[test]
-    fn a_body_that_is_no_event_is_told_from_an_event_that_is_wrong() {
+    fn a_malformed_body_is_distinguished_from_an_invalid_event() {
         let check = |body: &str, expected: Result<Option<&str>, &str>| {
             let read = match read_structured(body.as_bytes()) {
                 Ok(BodyEvent { event: Ok((_, event)), .. }) => Ok(Some(event.id.into())),

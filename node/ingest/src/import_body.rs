@@ -46,7 +46,7 @@ impl BegunBody {
     pub async fn read(payload: web::Payload, core: &Core, is_named_lines: bool) -> Result<Self, Problem> {
         let mut body = ArrivingBody::stream(payload, &core.options);
         let (mut begun, mut ended) = (BytesMut::new(), false);
-        while !tells(&begun) && !ended {
+        while !reveals_format(&begun) && !ended {
             match body.next_chunk().await? {
                 Some(bytes) => begun.extend_from_slice(&bytes),
                 None => ended = true,
@@ -143,7 +143,7 @@ impl BegunBody {
 }
 
 /// Whether the first bytes say what a body is.
-fn tells(begun: &[u8]) -> bool {
+fn reveals_format(begun: &[u8]) -> bool {
     match begun.trim_ascii_start() {
         [] => begun.len() > BLANK_BYTES_MAX,
         [0xef, ..] => begun.len() > 2,

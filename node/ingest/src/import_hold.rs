@@ -22,7 +22,7 @@ const IN_FLIGHT_MAX: Duration = Duration::from_secs(60);
 /// How often it is looked whether they are through.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long a hold may take to propagate to all nodes.
-const HEARD_EVERYWHERE: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
+const HOLD_PROPAGATION_DELAY: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
 
 /// Holds what needs a consent until a long import is through, and waits for what left before. The same import holds it once.
 pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem> {
@@ -44,7 +44,7 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
             waited += LOOK_EVERY;
         }
     } else {
-        sleep(HEARD_EVERYWHERE).await;
+        sleep(HOLD_PROPAGATION_DELAY).await;
     }
     Ok(hold.id())
 }

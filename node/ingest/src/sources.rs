@@ -122,7 +122,7 @@ async fn follow_playbook(node: &NodeState, context: &SourceContext, job: &JobCon
         let wanted = playbook.as_ref().map_or(&[][..], |playbook| &playbook.sources);
         for (id, reader) in &readers {
             if !wanted.iter().any(|source| source.id == *id && *source == reader.source) {
-                reader.told_to_stop.store(true, Ordering::Release);
+                reader.stop_requested.store(true, Ordering::Release);
             }
         }
         readers.retain(|id, reader| {
@@ -142,7 +142,7 @@ async fn follow_playbook(node: &NodeState, context: &SourceContext, job: &JobCon
             break;
         }
     }
-    readers.values().for_each(|reader| reader.told_to_stop.store(true, Ordering::Release));
+    readers.values().for_each(|reader| reader.stop_requested.store(true, Ordering::Release));
     while readers.values().any(|reader| !reader.has_ended()) {
         sleep(POLL_EVERY).await;
     }
@@ -151,7 +151,7 @@ async fn follow_playbook(node: &NodeState, context: &SourceContext, job: &JobCon
 /// A source that is read on a thread of its own.
 struct Reader {
     source: EventSource,
-    told_to_stop: Arc<AtomicBool>,
+    stop_requested: Arc<AtomicBool>,
     #[cfg(feature = "kafka")]
     thread: Option<std::thread::JoinHandle<()>>,
 }
@@ -159,20 +159,20 @@ struct Reader {
 /// A job that is restarted leaves no thread behind.
 impl Drop for Reader {
     fn drop(&mut self) {
-        self.told_to_stop.store(true, Ordering::Release);
+        self.stop_requested.store(true, Ordering::Release);
     }
 }
 
 impl Reader {
     #[cfg(feature = "kafka")]
     fn start(source: &EventSource, context: &SourceContext) -> Reader {
-        let told_to_stop = Arc::new(AtomicBool::new(false));
-        let (of_thread, context, stop) = (source.clone(), context.clone(), Arc::clone(&told_to_stop));
+        let stop_requested = Arc::new(AtomicBool::new(false));
+        let (of_thread, context, stop) = (source.clone(), context.clone(), Arc::clone(&stop_requested));
         let health = Arc::clone(&context.health);
         let thread = std::thread::Builder::new().name(format!("source {}", source.id));
         let thread = thread.spawn(move || reader::read_source(&of_thread, &context, &stop));
         let thread = thread.map_err(|error| health.note_error(&source.id, Some(error.to_string()))).ok();
-        Reader { source: source.clone(), told_to_stop, thread }
+        Reader { source: source.clone(), stop_requested, thread }
     }
 
     #[cfg(feature = "kafka")]
@@ -184,11 +184,11 @@ impl Reader {
     #[cfg(not(feature = "kafka"))]
     fn start(source: &EventSource, context: &SourceContext) -> Reader {
         context.health.note_error(&source.id, Some(node_outbound::kafka::LACKING.to_owned()));
-        Reader { source: source.clone(), told_to_stop: Arc::default() }
+        Reader { source: source.clone(), stop_requested: Arc::default() }
     }
 
     #[cfg(not(feature = "kafka"))]
     fn has_ended(&self) -> bool {
-        self.told_to_stop.load(Ordering::Acquire)
+        self.stop_requested.load(Ordering::Acquire)
     }
 }

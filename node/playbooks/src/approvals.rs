@@ -43,7 +43,7 @@ pub struct Approval {
 
 /// A playbook submitted for review.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct HandedIn {
+pub struct Submission {
     /// The playbook.
     pub id: String,
     /// The first who handed it in with a token; `None`: nobody did.
@@ -78,7 +78,7 @@ pub struct Approvals {
     /// Approvals required for activation, not counting the author.
     pub needed: usize,
     was_in_force: HashSet<String>,
-    handed_in: HashMap<String, HandedIn>,
+    handed_in: HashMap<String, Submission>,
 }
 
 impl Approvals {
@@ -99,7 +99,7 @@ impl Approvals {
     }
 
     /// Who handed a playbook in and approved it, as far as that is known.
-    pub fn people(&self, id: &str) -> Option<&HandedIn> {
+    pub fn people(&self, id: &str) -> Option<&Submission> {
         self.handed_in.get(id)
     }
 }
@@ -114,7 +114,7 @@ impl Playbooks {
         let in_force = in_force.map(written_id);
         let mut was_in_force: HashSet<String> = noted.iter().map(|one| one.playbook_id.clone()).collect();
         was_in_force.extend(in_force.map(str::to_owned));
-        let handed_in: Vec<HandedIn> = Document::new(&*self.store, KEY).get_or_default().await?;
+        let handed_in: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
         Ok(Approvals {
             needed: match in_force {
                 Some(in_force) => self.approvals_needed(in_force, noted).await?,
@@ -126,8 +126,8 @@ impl Playbooks {
     }
 
     /// Records that a playbook was submitted. Its first author stays its author.
-    pub async fn note_submission(&self, new: &HandedIn) -> Result<(), PlaybookError> {
-        self.change_handed_in(&new.id, &|playbook| {
+    pub async fn note_submission(&self, new: &Submission) -> Result<(), PlaybookError> {
+        self.update_submission(&new.id, &|playbook| {
             let before = playbook.clone();
             let is_approver = |author: &Person| before.approvals.iter().any(|one| one.by.is(author));
             playbook.by = before.by.clone().or_else(|| new.by.clone().filter(|author| !is_approver(author)));
@@ -144,10 +144,10 @@ impl Playbooks {
 
     /// Gives the authors and approvals of a draft's version to the one that the same edits made of `base`.
     pub(crate) async fn carry_over(&self, from: &str, to: &str, base: &str) -> Result<(), PlaybookError> {
-        let all: Vec<HandedIn> = Document::new(&*self.store, KEY).get_or_default().await?;
+        let all: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
         let Some(known) = all.into_iter().find(|one| one.id == from && from != to) else { return Ok(()) };
-        self.change_handed_in(to, &|playbook| {
-            *playbook = HandedIn { id: to.to_owned(), began_from: Some(base.to_owned()), ..known.clone() };
+        self.update_submission(to, &|playbook| {
+            *playbook = Submission { id: to.to_owned(), began_from: Some(base.to_owned()), ..known.clone() };
             Ok(true)
         })
         .await
@@ -158,7 +158,7 @@ impl Playbooks {
         let id = written_id(id);
         self.row(id).await?;
         self.unschedule(id).await?;
-        self.change_handed_in(id, &|playbook| {
+        self.update_submission(id, &|playbook| {
             (playbook.approvals, playbook.rejection) = (Vec::new(), Some(rejection.clone()));
             Ok(true)
         })
@@ -170,7 +170,7 @@ impl Playbooks {
         let id = written_id(id);
         self.by_id(id).await?;
         let at = (self.clock)();
-        self.change_handed_in(id, &|playbook| {
+        self.update_submission(id, &|playbook| {
             if playbook.by.iter().chain(&playbook.co_authors).any(|author| author.is(person)) {
                 return Err(PlaybookError::OwnPlaybook(person.name.to_string()));
             }
@@ -204,14 +204,15 @@ impl Playbooks {
     }
 
     /// `change` says whether it changed anything; it may be asked several times.
-    async fn change_handed_in(
+    async fn update_submission(
         &self,
         id: &str,
-        change: &(dyn Fn(&mut HandedIn) -> Result<bool, PlaybookError> + Sync),
+        change: &(dyn Fn(&mut Submission) -> Result<bool, PlaybookError> + Sync),
     ) -> Result<(), PlaybookError> {
-        let edit = |list: &mut Vec<HandedIn>| {
+        let edit = |list: &mut Vec<Submission>| {
             let known = list.iter().find(|one| one.id == id).cloned();
-            let mut playbook = known.unwrap_or_else(|| HandedIn { id: id.to_owned(), ..HandedIn::default() });
+            let mut playbook =
+                known.unwrap_or_else(|| Submission { id: id.to_owned(), ..Submission::default() });
             if change(&mut playbook)? {
                 list.retain(|one| one.id != id);
                 list.push(playbook);

@@ -4,7 +4,7 @@
 //! the playbook's own id, which catalogue changes do not affect.
 
 use super::compiling::run_blocking;
-use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_mistakes};
+use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_diagnostics};
 use crate::catalogue::Catalogue;
 use crate::catalogue::edition::Edition;
 use crate::catalogue::offer::add_offerings;
@@ -92,7 +92,7 @@ impl Playbooks {
         let join = move || {
             let source = Source::from_canonical(&canonical).map_err(|error| error.to_string())?;
             let joined =
-                add_offerings(source, &edition, &dictionary).map_err(|found| list_mistakes(&found))?;
+                add_offerings(source, &edition, &dictionary).map_err(|found| list_diagnostics(&found))?;
             Ok(Arc::new(Playbook { id, ..joined }))
         };
         run_blocking(join).await?.map_err(PlaybookError::Unreadable)

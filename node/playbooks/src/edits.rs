@@ -328,5 +328,5 @@ pub(crate) async fn locate_problem(
         locate(&mut mistakes, &files, &edits);
         mistakes
     });
-    located.await.map_or_else(|failure| failure, |mistakes| problem.with_mistakes(mistakes))
+    located.await.map_or_else(|failure| failure, |mistakes| problem.with_diagnostics(mistakes))
 }

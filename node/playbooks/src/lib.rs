@@ -288,7 +288,7 @@ impl Playbooks {
         let (_, dictionary) = self.dictionary().await?;
         let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
         let playbook =
-            Arc::new(playbook.map_err(|mistakes| PlaybookError::Unreadable(list_mistakes(&mistakes)))?);
+            Arc::new(playbook.map_err(|mistakes| PlaybookError::Unreadable(list_diagnostics(&mistakes)))?);
         self.keep(Arc::clone(&playbook));
         Ok(playbook)
     }
@@ -359,7 +359,7 @@ impl Playbooks {
 }
 
 /// Mistakes for people, one a line.
-pub fn list_mistakes(mistakes: &[Diagnostic]) -> String {
+pub fn list_diagnostics(mistakes: &[Diagnostic]) -> String {
     mistakes.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
 }
 

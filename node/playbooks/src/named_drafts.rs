@@ -4,7 +4,7 @@
 //! version, so they never cover a later change. If another version was published meanwhile, publishing applies the edits to that one and
 //! carries the approvals over, unless it changed one of the same items.
 
-use crate::approvals::{HandedIn, Person};
+use crate::approvals::{Person, Submission};
 use crate::compiling::run_blocking;
 use crate::edits::{apply_all, conflicts};
 use crate::sent_files::SentFiles;
@@ -61,8 +61,8 @@ impl Draft {
     }
 
     /// The record of its version.
-    pub(crate) fn submission(&self) -> HandedIn {
-        HandedIn {
+    pub(crate) fn submission(&self) -> Submission {
+        Submission {
             id: self.version.clone(),
             by: self.authors.last().cloned(),
             co_authors: self.authors.clone(),
@@ -70,7 +70,7 @@ impl Draft {
             summary: Some(self.name.clone()),
             began_from: Some(self.base.clone()),
             draft: Some(self.id.clone()),
-            ..HandedIn::default()
+            ..Submission::default()
         }
     }
 }

@@ -468,7 +468,7 @@ caps: []
     }
 
     #[test]
-    fn only_what_differs_is_written_anew() {
+    fn only_changed_values_are_rewritten() {
         let set = |pointer: &'static str, value: Json| {
             move |all: &mut Json| *all.pointer_mut(pointer).unwrap() = value.clone()
         };

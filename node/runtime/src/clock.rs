@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leap_that_lasts_is_followed_and_can_be_mended() {
+    fn a_lasting_clock_jump_is_followed_and_can_be_corrected() {
         let days = 40 * 86_400_000;
         check(
             &[

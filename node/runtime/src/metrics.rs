@@ -122,10 +122,10 @@ pub(crate) fn set_certificate_days_left(days: f64) {
 }
 
 /// The state of the node at this moment.
-pub fn set_node_gauges(residency: Residency, in_hand: usize, ready: bool) {
+pub fn set_node_gauges(residency: Residency, in_flight: usize, ready: bool) {
     gauge!(CUSTOMERS).set(residency.customers as f64);
     gauge!(BYTES).set(residency.bytes as f64);
-    gauge!(CALLS).set(in_hand as f64);
+    gauge!(CALLS).set(in_flight as f64);
     gauge!(READY).set(f64::from(u8::from(ready)));
 }
 

@@ -7,9 +7,9 @@ use tokio::time::Instant;
 use tracing::warn;
 
 /// Log interval for an unchanged reason, so that a long wait does not flood the log.
-const TELL_EVERY: Duration = Duration::from_secs(60);
+const LOG_EVERY: Duration = Duration::from_secs(60);
 /// Shorter interval for a new reason: a starting server may return a different error on every attempt.
-const TELL_NEWS_EVERY: Duration = Duration::from_secs(10);
+const LOG_NEW_REASON_EVERY: Duration = Duration::from_secs(10);
 
 /// Why a starting node waits. Cheap to clone.
 #[derive(Clone, Default)]
@@ -25,7 +25,7 @@ impl StartWait {
     /// Notes what is not there yet, and what to do when that takes long.
     pub fn note(&self, reason: &str) {
         let mut last = self.0.lock();
-        let quiet = if last.reason == reason { TELL_EVERY } else { TELL_NEWS_EVERY };
+        let quiet = if last.reason == reason { LOG_EVERY } else { LOG_NEW_REASON_EVERY };
         reason.clone_into(&mut last.reason);
         if last.told_at.is_some_and(|told_at| told_at.elapsed() < quiet) {
             return;

@@ -4,7 +4,7 @@
 use super::membership::Membership;
 use actix_web::rt;
 use node_playbooks::Playbooks;
-use node_playbooks::{PlaybookError, directory, list_mistakes};
+use node_playbooks::{PlaybookError, directory, list_diagnostics};
 use node_runtime::error::NodeError;
 use node_runtime::start_wait::StartWait;
 use node_web::Core;
@@ -74,7 +74,7 @@ async fn store_directory(core: &Core, dir: &Path) -> Result<String, NodeError> {
 /// What an operator can do about a playbook that a node can't start with.
 pub(super) fn playbook_error(error: PlaybookError) -> NodeError {
     match error {
-        PlaybookError::Invalid(mistakes) => NodeError::Playbook(list_mistakes(&mistakes)),
+        PlaybookError::Invalid(mistakes) => NodeError::Playbook(list_diagnostics(&mistakes)),
         PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
             NodeError::Playbook(error.to_string())
         }

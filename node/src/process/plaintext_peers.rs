@@ -26,7 +26,7 @@ pub(crate) fn warning(core: &Core) -> Option<String> {
     let is_member = !core.node.ownership().decides_alone();
     core.options
         .exposed_peer_address()
-        .filter(|_| is_member && core.access.door() != AuthMode::Open)
+        .filter(|_| is_member && core.access.auth_mode() != AuthMode::Open)
         .map(describe)
 }
 

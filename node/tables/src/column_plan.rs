@@ -424,8 +424,12 @@ impl PlannedColumn {
             (FieldKind::Bool, ..) => "; name the words of the file in the mapping: `yes: [..]`, `no: [..]`",
             _ => "",
         };
-        let detail =
-            format!("column {}: `{}` can't be read as {}{hint}", self.name, shown(cell), self.kind.told());
+        let detail = format!(
+            "column {}: `{}` can't be read as {}{hint}",
+            self.name,
+            shown(cell),
+            self.kind.description()
+        );
         match (self.part, self.kind) {
             (Part::Own, FieldKind::Time | FieldKind::Day) => CellFault::new("bad_time", detail),
             (Part::Set, _) if self.rule.kind == CellType::OfTarget => {

@@ -11,7 +11,7 @@ pub struct Example {
 
 impl Example {
     /// `1.234` in line 7
-    fn told(&self) -> String {
+    fn description(&self) -> String {
         format!("`{}` in line {}", shown(&self.cell), self.line)
     }
 }
@@ -71,11 +71,11 @@ impl Evidence {
     }
 
     /// The cells that leave the choice open.
-    pub fn told(&self) -> String {
+    pub fn description(&self) -> String {
         let examples = match self.verdict() {
             Verdict::Mixed => [&self.first, &self.second],
             _ => [&self.ambiguous, &None],
         };
-        examples.into_iter().flatten().map(Example::told).collect::<Vec<_>>().join(" and ")
+        examples.into_iter().flatten().map(Example::description).collect::<Vec<_>>().join(" and ")
     }
 }

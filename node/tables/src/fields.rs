@@ -59,7 +59,7 @@ impl FieldKind {
     }
 
     /// What is expected, for people.
-    pub fn told(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             FieldKind::Text => "a text",
             FieldKind::Id => "an id",

@@ -127,7 +127,7 @@ impl Table {
             {
                 let cell = unwrapped(cells.get(column.place));
                 if numbers(column) {
-                    hear_number(column, line, cell, evidence);
+                    observe_number(column, line, cell, evidence);
                 } else {
                     let read = |order| DateStyle { order, short_years: false }.read(cell);
                     evidence.add(line, cell, read(DateOrder::DayFirst), read(DateOrder::MonthFirst));
@@ -186,7 +186,7 @@ impl fmt::Display for Table {
     }
 }
 
-fn hear_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut Evidence) {
+fn observe_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut Evidence) {
     // Most cells are digits alone, the same in every way.
     if cell.bytes().all(|byte| byte.is_ascii_digit()) {
         return;
@@ -248,7 +248,7 @@ impl OpenColumn<'_> {
     }
 
     fn unclear(&self, what: &str, readings: Option<(String, String)>, say: &str) -> TableError {
-        let (name, examples) = (&self.column.name, self.evidence.told());
+        let (name, examples) = (&self.column.name, self.evidence.description());
         TableError::Unclear(match readings.filter(|_| self.evidence.verdict() == Verdict::Ambiguous) {
             Some((first, second)) => format!("column {name}: {examples} is {first} or {second}; {say}"),
             None => format!("column {name} has {what} written in two ways, {examples}; correct it, or {say}"),
@@ -281,14 +281,14 @@ mod tests {
         let mapping = if mapping.is_empty() { Mapping::default() } else { Mapping::parse(mapping).unwrap() };
         let table =
             Table::find(&reopen, TextForm::plain(), &mapping, &tags()).map_err(|error| error.to_string())?;
-        let told = |row: io::Result<Row>| match row.unwrap() {
+        let description = |row: io::Result<Row>| match row.unwrap() {
             Row::Ready(row) => {
                 let json: serde_json::Value = serde_json::from_slice(&row.json).unwrap();
                 format!("{} {}", row.customer.as_str(), json["set"])
             }
             Row::Rejected(reject) => format!("{} {}", reject.line, reject.code),
         };
-        Ok(table.rows(reopen().unwrap()).map(told).collect())
+        Ok(table.rows(reopen().unwrap()).map(description).collect())
     }
 
     #[test]
@@ -314,9 +314,9 @@ mod tests {
             assert_eq!(read(file, mapping).unwrap(), mapped, "{file}");
         };
         let bill = "customer;bill\nc1;2.345\n";
-        let told = ["column bill: `2.345` in line 2 is 2.345 or 2345", "decimal: "];
-        check(bill, &told, "decimal: ','", &[r#"c1 {"bill":2345}"#]);
-        check(bill, &told, "decimal: '.'", &[r#"c1 {"bill":2.345}"#]);
+        let description = ["column bill: `2.345` in line 2 is 2.345 or 2345", "decimal: "];
+        check(bill, &description, "decimal: ','", &[r#"c1 {"bill":2345}"#]);
+        check(bill, &description, "decimal: '.'", &[r#"c1 {"bill":2.345}"#]);
         check(
             "customer,bill\nc1,\"2,345\"\n",
             &["is 2345 or 2.345"],

@@ -75,7 +75,7 @@ fn every_route_lets_in_the_roles_that_have_its_right_and_no_others() {
 }
 
 #[test]
-fn whoever_may_present_an_offer_may_record_an_opt_out_but_no_grant() {
+fn a_role_that_presents_offers_may_record_opt_outs_but_no_grants() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
     let consent = |state| json!({"purpose": "marketing", "channel": "any", "state": state});
@@ -264,7 +264,7 @@ fn private_tags_are_seen_by_admins_and_by_the_team_that_answers_for_them() {
 }
 
 #[test]
-fn a_marketer_stores_a_draft_and_a_publisher_puts_it_in_force() {
+fn a_marketer_stores_a_draft_and_a_publisher_activates_it() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
     let (_, marketer) = token(&client, &json!({"name": "mia", "role": "marketer"}));

@@ -51,7 +51,7 @@ fn the_status_says_what_became_of_an_event() {
 }
 
 #[test]
-fn a_batch_is_durable_as_a_whole_or_says_what_to_mend() {
+fn a_batch_is_fully_durable_or_lists_its_errors() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let send =

@@ -15,7 +15,7 @@ channels: {app: {kind: inbound}, web: {kind: inbound}}
 "#;
 
 #[test]
-fn a_question_that_cannot_be_decided_in_time_is_answered_with_what_was_told_last() {
+fn a_late_decision_falls_back_to_the_last_presented_offer() {
     let dir = tempfile::tempdir().unwrap();
     let playbook = dir.path().join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();

@@ -93,7 +93,7 @@ fn draft(changes: &[(&str, &str)]) -> Json {
 }
 
 #[test]
-fn an_exact_count_is_masked_for_whoever_reads_it() {
+fn an_exact_count_is_masked_per_reader() {
     let setup = start();
     let marketer = setup.token("marketer", None);
     let read = |token: &str, rule: &str| {

@@ -259,7 +259,7 @@ fn an_answer_is_compressed_for_whom_asks_and_head_leaves_the_body_away() {
 }
 
 #[test]
-fn a_request_whose_head_cannot_be_read_is_told_why() {
+fn a_malformed_request_head_gets_an_explanation() {
     let dir = tempfile::tempdir().unwrap();
     let (node, Client(address)) = start(dir.path(), |_| {});
     let check = |bytes: String, status: u16, code: &str, word: &str| {

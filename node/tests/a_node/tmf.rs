@@ -154,7 +154,7 @@ fn a_product_is_found_after_two_thousand_others() {
 }
 
 #[test]
-fn products_without_an_id_are_told_apart_by_what_they_say() {
+fn products_without_an_id_are_distinguished_by_content() {
     let site = Site::start();
     let post = |serial: &str, status: &str| {
         let mut sim = product("", "ann", "data", status);

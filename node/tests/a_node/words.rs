@@ -16,7 +16,7 @@ channels: {sms: {kind: file, path: sms.ndjson}, app: {kind: inbound}}
 "#;
 
 #[test]
-fn answers_tell_what_was_understood_otherwise_than_written() {
+fn responses_report_normalised_terms() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);
     let put = |said: Json| client.json("PUT", "/v1/customers/ann/consents", &said);

@@ -56,7 +56,7 @@ struct Description {
 struct DescriptionListener(RefCell<Vec<Description>>);
 
 impl DescriptionListener {
-    fn hear(&self, name: &KeyName, kind: &'static str, help: &SharedString) {
+    fn add_description(&self, name: &KeyName, kind: &'static str, help: &SharedString) {
         self.0.borrow_mut().push(Description {
             name: name.as_str().to_owned(),
             kind,
@@ -67,15 +67,15 @@ impl DescriptionListener {
 
 impl Recorder for DescriptionListener {
     fn describe_counter(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
-        self.hear(&name, "counter", &help);
+        self.add_description(&name, "counter", &help);
     }
 
     fn describe_gauge(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
-        self.hear(&name, "gauge", &help);
+        self.add_description(&name, "gauge", &help);
     }
 
     fn describe_histogram(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
-        self.hear(&name, "histogram", &help);
+        self.add_description(&name, "histogram", &help);
     }
 
     fn register_counter(&self, _: &Key, _: &Metadata<'_>) -> Counter {

@@ -5,13 +5,13 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeSet;
 
 /// Calls `look` with every object in the document.
-fn walk<'a>(json: &'a Json, look: &mut impl FnMut(&'a Map<String, Json>)) {
+fn visit_objects<'a>(json: &'a Json, look: &mut impl FnMut(&'a Map<String, Json>)) {
     match json {
         Json::Object(fields) => {
             look(fields);
-            fields.values().for_each(|value| walk(value, look));
+            fields.values().for_each(|value| visit_objects(value, look));
         }
-        Json::Array(items) => items.iter().for_each(|item| walk(item, look)),
+        Json::Array(items) => items.iter().for_each(|item| visit_objects(item, look)),
         _ => {}
     }
 }
@@ -32,7 +32,7 @@ fn every_route_is_described_and_every_reference_leads_somewhere() {
         "each group has routes"
     );
     let mut count = 0;
-    walk(document, &mut |fields| {
+    visit_objects(document, &mut |fields| {
         let Some(Json::String(path)) = fields.get("$ref") else { return };
         let pointer = path.strip_prefix('#').unwrap_or_else(|| panic!("{path} is outside"));
         assert!(document.pointer(pointer).is_some(), "{path} leads nowhere");
@@ -48,7 +48,7 @@ fn nothing_is_said_that_generators_do_not_read() {
     assert_eq!(ROUTES.description()["openapi"], "3.1.0");
     let is_or_null =
         |ways: &Json, null: Json| ways.as_array().is_some_and(|ways| ways.len() == 2 && ways[1] == null);
-    walk(ROUTES.description(), &mut |fields| {
+    visit_objects(ROUTES.description(), &mut |fields| {
         for key in ["const", "default", "oneOf", "allOf", "nullable", "$defs", "prefixItems"] {
             let is_schema = fields.contains_key("type") || key != "default";
             assert!(!fields.contains_key(key) || !is_schema, "{key} in {fields:?}");

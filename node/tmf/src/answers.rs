@@ -107,8 +107,8 @@ fn links(request: &HttpRequest, query: &ResourceQuery, total: usize) -> Option<H
 ///
 /// # Errors
 /// 400 `bad_request` without an id: the same notification again would count twice.
-pub fn event_of(heard: &Map<String, Json>) -> Result<(String, Option<Timestamp>), Problem> {
-    let text = |name: &str| heard.get(name).and_then(Json::as_str);
+pub fn event_of(received: &Map<String, Json>) -> Result<(String, Option<Timestamp>), Problem> {
+    let text = |name: &str| received.get(name).and_then(Json::as_str);
     let Some(id) =
         text("eventId").or_else(|| text("id")).filter(|id| !id.is_empty() && id.len() < ID_BYTES_MAX - 8)
     else {
@@ -134,21 +134,21 @@ pub fn event_of(heard: &Map<String, Json>) -> Result<(String, Option<Timestamp>)
 /// # Errors
 /// 400 `bad_request`; 422 `time_in_future`, since all that follows would be late.
 pub fn event_about(
-    heard: &Map<String, Json>,
+    received: &Map<String, Json>,
     kind: &str,
     now: Timestamp,
 ) -> Result<(String, Timestamp, Map<String, Json>), Problem> {
-    let (id, at) = event_of(heard)?;
+    let (id, at) = event_of(received)?;
     let at = at.unwrap_or(now);
     plausible_time("eventTime", at.max(now), now)?;
-    match heard.get("event").and_then(|event| event.get(kind)?.as_object()) {
+    match received.get("event").and_then(|event| event.get(kind)?.as_object()) {
         Some(resource) => Ok((id, at, resource.clone())),
         None => Err(Problem::bad("bad_request", format!("event.{kind} is missing: an object"))),
     }
 }
 
 /// A notification was taken.
-pub fn heard(event_id: &str) -> JsonResponse<Json> {
+pub fn received(event_id: &str) -> JsonResponse<Json> {
     let mut response = reply::json(&json!({"id": event_id, "callback": ""}));
     *response.http.status_mut() = StatusCode::CREATED;
     response

@@ -107,8 +107,8 @@ pub async fn listen(
     let Some((kind, what)) = CHANGES.into_iter().find_map(read) else {
         return Err(answers::missing("listener", &name));
     };
-    let heard = body.read(&core).await?;
-    let (event_id, at, said) = answers::event_about(&heard, kind.word(), (core.clock)())?;
+    let received = body.read(&core).await?;
+    let (event_id, at, said) = answers::event_about(&received, kind.word(), (core.clock)())?;
     let Some(id) = id_in(&said)? else {
         return Err(Problem::bad("bad_request", format!("event.{}.id is missing", kind.word())));
     };
@@ -118,7 +118,7 @@ pub async fn listen(
         _ => ResourceEdit::Merge(said),
     };
     make(&request, &core, CatalogueChange { kind, id, edit, event: Some((event_id.clone(), at)) }).await?;
-    Ok(answers::heard(&event_id))
+    Ok(answers::received(&event_id))
 }
 
 /// Under which the catalogue is changed now.
@@ -148,7 +148,7 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
     let [before, after] = [made.before, made.after].map(|one| one.map(|resource| view.addressed(resource)));
     let (before, after) = (before.as_ref(), after.as_ref());
     note_change(request, before.map(|_| id.to_string()), after.map(|_| id.to_string()));
-    ResourceNews { collection: &collection(kind), customers: &[], before, after }.tell(core).await;
+    ResourceNews { collection: &collection(kind), customers: &[], before, after }.notify(core).await;
     Ok(standing.or_else(|| after.cloned()).unwrap_or_default())
 }
 

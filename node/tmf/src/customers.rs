@@ -71,7 +71,7 @@ pub async fn create(
         before: None,
         after: Some(&body),
     };
-    news.tell_as(&core, if known.is_some() { "AttributeValueChange" } else { "Create" }).await;
+    news.notify_as(&core, if known.is_some() { "AttributeValueChange" } else { "Create" }).await;
     Ok(answers::created(&body))
 }
 
@@ -138,7 +138,7 @@ pub async fn update(
         before: Some(&kept),
         after: Some(&after),
     }
-    .tell(&core)
+    .notify(&core)
     .await;
     match caller.may(Right::SeeCustomer) {
         true => {
@@ -157,7 +157,7 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdP
     erase_customer(&core, &customer).await?;
     let gone = of_nothing(&request, &id);
     ResourceNews { collection: COLLECTION, customers: &[], before: Some(&gone), after: None }
-        .tell(&core)
+        .notify(&core)
         .await;
     Ok(())
 }

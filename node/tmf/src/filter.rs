@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn only_named_attributes_are_told_beside_id_and_href() {
+    fn only_selected_attributes_are_returned_with_id_and_href() {
         let check = |query: &str, expected: Json| {
             assert_eq!(told(&resources()[0], &ResourceQuery::read(query).unwrap()), expected, "{query}");
         };

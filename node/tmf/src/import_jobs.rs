@@ -150,7 +150,7 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
     if changed > 0 {
         let (collection, after) = ("productCatalogManagement/v4/catalog", &json!({"id": "catalogue"}));
         let news = ResourceNews { collection, customers: &[], before: None, after: Some(after) };
-        news.tell_as(core, "Batch").await;
+        news.notify_as(core, "Batch").await;
     }
     job["result"] = json!({"changed": changed, "unchanged": unchanged, "refused": mistakes.len()});
     let log: Vec<String> =

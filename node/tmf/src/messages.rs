@@ -225,7 +225,7 @@ pub async fn remove(
     MESSAGES.commit(&core, writes).await?;
     let customers: Vec<CustomerId> = stored.into_iter().map(|part| part.holder).collect();
     ResourceNews { collection: COLLECTION, customers: &customers, before: Some(&message), after: None }
-        .tell(&core)
+        .notify(&core)
         .await;
     Ok(())
 }
@@ -295,7 +295,7 @@ impl<'a> Change<'a> {
             before: before.as_ref(),
             after: Some(&message),
         }
-        .tell(core)
+        .notify(core)
         .await;
         Ok(message)
     }

@@ -31,10 +31,10 @@ pub struct ResourceNews<'a> {
 
 impl ResourceNews<'_> {
     /// Notifies the hubs if anything changed.
-    pub async fn tell(&self, core: &Core) {
+    pub async fn notify(&self, core: &Core) {
         let (before, after) = match (self.before, self.after) {
-            (None, _) => return self.tell_as(core, "Create").await,
-            (_, None) => return self.tell_as(core, "Delete").await,
+            (None, _) => return self.notify_as(core, "Create").await,
+            (_, None) => return self.notify_as(core, "Delete").await,
             (Some(before), Some(after)) => (before, after),
         };
         let names = [before, after].into_iter().filter_map(Json::as_object).flat_map(|all| all.keys());
@@ -43,13 +43,13 @@ impl ResourceNews<'_> {
             names.map(String::as_str).filter(differs).partition(|name| STATES.contains(name));
         for (changed, what) in [(others, "AttributeValueChange"), (states, "StateChange")] {
             if !changed.is_empty() {
-                self.tell_as(core, what).await;
+                self.notify_as(core, what).await;
             }
         }
     }
 
     /// Notifies with this event type. The change is already applied, so failures are not returned.
-    pub async fn tell_as(&self, core: &Core, what: &str) {
+    pub async fn notify_as(&self, core: &Core, what: &str) {
         if let Err(error) = Box::pin(self.keep(core, what)).await {
             warn!(collection = self.collection, %error, "could not notify hubs of a change");
         }

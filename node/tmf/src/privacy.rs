@@ -163,7 +163,7 @@ async fn withdrawals(
     let is_meant = |record: &&ConsentRecord| {
         // A deletion hides the opt-outs too.
         let needs_ending =
-            if source == DELETED { is_told(record) } else { record.state == ConsentState::Granted };
+            if source == DELETED { is_visible(record) } else { record.state == ConsentState::Granted };
         needs_ending && until.is_none_or(|until| record.at <= until)
     };
     let ended = |record: &ConsentRecord| {
@@ -284,7 +284,7 @@ fn customer_of(id: &str) -> Option<CustomerId> {
 }
 
 /// Hides consents that a deletion withdrew.
-fn is_told(record: &ConsentRecord) -> bool {
+fn is_visible(record: &ConsentRecord) -> bool {
     record.state != ConsentState::Unknown && record.source.as_deref() != Some(DELETED)
 }
 
@@ -330,7 +330,7 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
     let words = &playbook.vocabulary;
     let Party { ids: holders, view, .. } = Party::of(core, &customer).await?;
     let records = as_of((core.clock)(), view.consents);
-    let records: Vec<ConsentRecord> = records.into_iter().filter(is_told).collect();
+    let records: Vec<ConsentRecord> = records.into_iter().filter(is_visible).collect();
     let kept = PRIVACY.first(core, &holders, NAME).await?.map(|kept| kept.body);
     if records.is_empty() && kept.is_none() {
         return Ok(None);

@@ -27,17 +27,17 @@ pub async fn listen(
         Some("DeleteEvent") => true,
         _ => return Err(answers::missing("listener", &name)),
     };
-    let mut heard = body.read(&core).await?;
+    let mut received = body.read(&core).await?;
     let now = (core.clock)();
     // An event may carry an opt-out, so one from the future counts as of now.
-    if answers::event_of(&heard)?.1.is_some_and(|at| at > now) {
-        heard.remove("eventTime");
+    if answers::event_of(&received)?.1.is_some_and(|at| at > now) {
+        received.remove("eventTime");
     }
-    let (event_id, at, said) = answers::event_about(&heard, KIND, now)?;
+    let (event_id, at, said) = answers::event_about(&received, KIND, now)?;
     let customer = party_of(&said)?;
     match is_deletion || has_ended_status(&said) {
         true => withdraw(&core, &customer, Some(at)).await?,
         false => record_profile(&core, &customer, &said, &said, Some(at)).await?,
     }
-    Ok(answers::heard(&event_id))
+    Ok(answers::received(&event_id))
 }

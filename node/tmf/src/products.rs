@@ -154,9 +154,9 @@ pub async fn listen(
         "productDeleteEvent" => true,
         _ => return Err(answers::missing("listener", &kind)),
     };
-    let heard = body.read(&core).await?;
-    let (event_id, at) = answers::event_of(&heard)?;
-    let products = match heard.get("event").and_then(|event| event.get("product")) {
+    let received = body.read(&core).await?;
+    let (event_id, at) = answers::event_of(&received)?;
+    let products = match received.get("event").and_then(|event| event.get("product")) {
         Some(Json::Array(several)) if several.len() <= BATCH_MAX => several.clone(),
         Some(one @ Json::Object(_)) => vec![one.clone()],
         _ => {
@@ -181,7 +181,7 @@ pub async fn listen(
             ProductNews { event_id: Some(format!("{event_id}-{place}")), at, product, known, is_deletion };
         note(&request, &core, news).await?;
     }
-    Ok(answers::heard(&event_id))
+    Ok(answers::received(&event_id))
 }
 
 /// Applies what is said of a product, unless it is a repeat or late. Returns the product.
@@ -256,7 +256,9 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
     .await?;
     let before = known.as_ref().filter(|known| known.exists()).map(|known| &known.body);
     let (before, told) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
-    ResourceNews { collection: COLLECTION, customers: &[after.holder], before, after: told }.tell(core).await;
+    ResourceNews { collection: COLLECTION, customers: &[after.holder], before, after: told }
+        .notify(core)
+        .await;
     Ok(product)
 }
 

@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_be_read_is_told() {
+    fn an_unparsable_query_is_reported() {
         let check = |text: &str, code: &str| {
             assert_eq!(ResourceQuery::read(text).unwrap_err().code(), code, "{text}");
         };

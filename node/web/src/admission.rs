@@ -60,16 +60,16 @@ const RESET: HeaderName = HeaderName::from_static("ratelimit-reset");
 /// # Errors
 /// The answer to somebody who may not even ask.
 pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
-    let door = core.access.door();
+    let auth_mode = core.access.auth_mode();
     // A signed link is its own credential. Mail programs post to it from their origin, and its page from `null`.
     if !core.routes.is_signed(request.path()) {
-        origins::check(request, &core.options.web_origins, door)?;
+        origins::check(request, &core.options.web_origins, auth_mode)?;
     }
     if core.routes.is_public(request.path()) || is_browser_at_root(request) {
         request.extensions_mut().insert(Caller::Nobody);
         return Ok(());
     }
-    let needs_none = match door {
+    let needs_none = match auth_mode {
         AuthMode::Open => true,
         AuthMode::Machine => !comes_from_elsewhere(request.headers()),
         AuthMode::Closed => false,
@@ -96,7 +96,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
             }
             Ok(token) => Caller::Known(token),
             // It may be meant for the proxy; and SDKs that know keys always show one.
-            Err(_) if door == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anybody,
+            Err(_) if auth_mode == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anybody,
             // The page asks its reader to sign in again. Who guesses has waited.
             Err(why) if is_page => {
                 refuse_token(&why).await;
@@ -107,7 +107,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         },
         None if needs_none => Caller::Anybody,
         None if is_page => Caller::Nobody,
-        None => return Err(ask_for_token(door).into()),
+        None => return Err(ask_for_token(auth_mode).into()),
     };
     if let Some(token) = caller.token() {
         if let Some(allowance) = token.limit_rate(core.node.uptime_ms()) {
@@ -264,9 +264,9 @@ fn comes_from_elsewhere(headers: &HeaderMap) -> bool {
     }
 }
 
-fn ask_for_token(door: AuthMode) -> HttpResponse {
+fn ask_for_token(auth_mode: AuthMode) -> HttpResponse {
     metrics::count_refused_access("no_token");
-    let why = match door {
+    let why = match auth_mode {
         AuthMode::Machine => {
             "a request that comes through a proxy, or for a host of another name, needs a token here (or \
              set `access: open` if the proxy authenticates callers)"
@@ -427,7 +427,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_may_stand_behind_a_request_is_told_by_its_host_and_by_proxies() {
+    fn remote_callers_are_detected_by_host_and_proxy_headers() {
         let check = |name: &'static str, value: &'static str, expected: bool| {
             let mut headers = HeaderMap::new();
             headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_of_several_ids_are_one_order_and_no_row_is_skipped_or_told_twice() {
+    fn pages_of_several_ids_merge_without_gaps_or_duplicates() {
         let all = [
             vec![row(9, "a", 0), row(7, "b", 0), row(3, "c", 0), row(1, "d", 0)],
             vec![row(8, "e", 1), row(7, "b", 1), row(2, "f", 1)],

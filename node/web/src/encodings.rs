@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[actix_web::test]
-    async fn what_is_no_gzip_or_cut_off_is_told() {
+    async fn invalid_or_truncated_gzip_is_reported() {
         assert_eq!(read(b"{}".to_vec(), 1).await, Err(true));
         let whole = gzip(b"{\"channel\": \"app\"}");
         assert_eq!(read(whole[..whole.len() - 4].to_vec(), 9).await, Err(true));

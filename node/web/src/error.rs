@@ -80,7 +80,7 @@ impl Problem {
 
     /// Adds the diagnostics of a playbook.
     #[must_use]
-    pub fn with_mistakes(self, mistakes: Vec<MistakeAnswer>) -> Self {
+    pub fn with_diagnostics(self, mistakes: Vec<MistakeAnswer>) -> Self {
         Problem { mistakes, ..self }
     }
 
@@ -231,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_failed_call_tells_its_caller_what_to_do() {
+    fn every_call_error_has_a_remedy() {
         let check = |error: CallError, status: u16, code: &str, retry_after: Option<&str>| {
             let response = Problem::from(error).response();
             assert_eq!(response.status().as_u16(), status, "{code}");

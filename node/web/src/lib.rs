@@ -274,7 +274,7 @@ pub async fn observe_request(
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let watch = Stopwatch::start();
-    let in_hand = RequestInFlight::new(Arc::clone(&core));
+    let in_flight = RequestInFlight::new(Arc::clone(&core));
     let wants_head_only = request.method() == Method::HEAD;
     if wants_head_only {
         request.head_mut().method = Method::GET;
@@ -301,7 +301,7 @@ pub async fn observe_request(
     let response = maps.fold(response, |response, map| map(response));
     let response = encodings::compress_answer(accepted, hold_answer(&core, response));
     let mut response = if wants_head_only { reply::without_body(response) } else { response };
-    drop(in_hand);
+    drop(in_flight);
     let route = match page_session::is_page(response.request().path()) {
         true => &PAGE_METRICS,
         false => core.routes.metrics_of(response.request().match_name()),
@@ -310,7 +310,7 @@ pub async fn observe_request(
     page_session::set_cookies(&mut response, core.options.http_tls_certificate.is_some());
     let origin = response.request().headers().get(ORIGIN).cloned();
     let headers = response.headers_mut();
-    origins::tell(origin.as_ref(), &core.options.web_origins, headers);
+    origins::add_cors_headers(origin.as_ref(), &core.options.web_origins, headers);
     headers.insert(NODE, core.node_header.clone());
     if core.node.refuses_calls() {
         headers.insert(CONNECTION, HeaderValue::from_static("close"));

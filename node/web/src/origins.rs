@@ -51,7 +51,7 @@ pub fn check(request: &ServiceRequest, listed: &str, door: AuthMode) -> Result<(
 }
 
 /// Lets the pages of a listed site read an answer.
-pub fn tell(origin: Option<&HeaderValue>, listed: &str, answer: &mut HeaderMap) {
+pub fn add_cors_headers(origin: Option<&HeaderValue>, listed: &str, answer: &mut HeaderMap) {
     let Some(origin) = origin.filter(|origin| is_listed(origin, listed)) else { return };
     answer.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
     answer.append(VARY, HeaderValue::from_static("origin"));

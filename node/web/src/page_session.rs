@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_are_told_from_what_is_called_alike() {
+    fn console_paths_are_distinguished_from_similar_ones() {
         for (path, expected) in
             [("/console", true), ("/console/tonight", true), ("/consoles", false), ("/v1/console", false)]
         {

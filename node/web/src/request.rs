@@ -96,7 +96,7 @@ impl ArrivingBody {
 
     /// Something of use has come, however small: the sender is not slow.
     pub fn note_progress(&mut self) {
-        self.pace.begin_anew();
+        self.pace.reset_timeout();
     }
 }
 
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_that_is_no_json_is_told_from_one_of_another_shape() {
+    fn an_invalid_json_body_is_distinguished_from_a_wrong_shape() {
         let check = |body: &str, expected: &str| {
             let error = parse_object::<node_api::decision::DecisionQuestion>(body.as_bytes()).unwrap_err();
             assert!(error.to_string().starts_with(expected), "{body}: {error}");

@@ -129,12 +129,12 @@ impl Pace {
         self.bytes = self.bytes.saturating_add(bytes);
         self.waited = self.waited.saturating_add(waited);
         if self.bytes >= PACE_BYTES {
-            self.begin_anew();
+            self.reset_timeout();
         }
     }
 
     /// Something whole has passed, however small.
-    pub fn begin_anew(&mut self) {
+    pub fn reset_timeout(&mut self) {
         *self = Pace::new(self.patience);
     }
 }
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn large_ones_leave_room_for_small_ones_and_whoever_ends_makes_room() {
+    fn large_bodies_leave_budget_for_small_ones_and_release_theirs() {
         let waiting = waiting(16 * SMALL_BYTES);
         let mut large = HeldBytes::none(&waiting);
         large.hold(12 * SMALL_BYTES).unwrap();

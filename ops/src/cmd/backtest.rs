@@ -290,7 +290,7 @@ fn document(value: &PolicyValue) -> Value {
         "largest_weight": value.weight_max,
         "mean_weight": value.weight_mean,
         "enough": value.is_enough,
-        "told": told(value),
+        "told": describe(value),
     })
 }
 
@@ -313,7 +313,7 @@ fn table(value: &PolicyValue) -> String {
         format_count(value.effective_rows.round() as u64),
         format_number(value.weight_max),
         format_number(value.weight_mean),
-        told(value)
+        describe(value)
     )
 }
 
@@ -322,7 +322,7 @@ fn short(number: f64) -> String {
     format!("{number:.5}")
 }
 
-fn told(value: &PolicyValue) -> String {
+fn describe(value: &PolicyValue) -> String {
     let interval = value.gain.interval();
     if !value.is_enough {
         return "not enough data: the log rarely contains the actions that this policy would choose"
@@ -375,7 +375,7 @@ mod tests {
         let value = value(&LOG, &policy).expect("readable");
         assert_eq!((value.ips.value, value.snips.value, value.direct.value), (0.5, 0.5, 0.5));
         assert_eq!((value.weight_max, value.effective_rows, value.doubly_robust.value), (2.0, 2.0, 0.5));
-        assert!(told(&value).starts_with("not enough data"));
+        assert!(describe(&value).starts_with("not enough data"));
         assert_eq!(document(&value)["estimates"]["ips"]["value"], 0.5);
     }
 

@@ -211,7 +211,7 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
     paragraphs.extend(cluster.not_ready.as_ref().map(|why| format!("{node} is not ready: {why}")));
     paragraphs.push(Vec::from_iter(cluster.holds.iter().map(hold_line)).join("\n"));
     paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(gateway_down)).join("\n"));
-    paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_told)).join("\n"));
+    paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_text)).join("\n"));
     paragraphs.extend(consumers_table(&cluster.consumers));
     paragraphs.extend(cluster.token_warnings.iter().cloned());
     if let Some(CertificateAnswer { expires_at, warning: Some(why) }) = &cluster.certificate {
@@ -260,7 +260,7 @@ fn gateway_down(gateway: &GatewayAnswer) -> Option<String> {
 }
 
 /// How a source of events is, and why it stands still.
-fn source_told(SourceAnswer { source, partitions, lag, waiting, last_error, .. }: &SourceAnswer) -> String {
+fn source_text(SourceAnswer { source, partitions, lag, waiting, last_error, .. }: &SourceAnswer) -> String {
     let read = format!("source {source}: {partitions} partitions read here, {lag} records behind");
     match last_error {
         Some(why) => format!("{read}\nit is stalled, with {waiting} records in flight: {why}"),
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_that_is_down_is_told_with_what_waits() {
+    fn a_failed_gateway_is_printed_with_its_backlog() {
         let mut cluster = cluster();
         cluster["gateways"] = json!([
             {"channel": "push", "up": true, "down_since": null, "waiting": 2, "last_error": null},
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_is_told_with_its_lag_and_what_holds_it() {
+    fn a_source_is_printed_with_its_lag_and_error() {
         let mut cluster = cluster();
         cluster["sources"] = json!([
             {"source": "calls", "partitions": 2, "lag": 0, "waiting": 0, "last_error": null},
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_down_is_told_with_what_to_do() {
+    fn a_failed_node_is_printed_with_a_remedy() {
         let member = |node: &str, phase: &str, down_since: Value, shards: u32| {
             json!({"node": node, "phase": phase, "votes": true, "owned_count": shards, "down": !down_since.is_null(),
                    "down_since": down_since})
@@ -469,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_hears_of_others_is_told_with_what_to_do() {
+    fn peer_problems_are_printed_with_a_remedy() {
         let mut cluster = cluster();
         cluster["time_zones"] = json!("2026b");
         cluster["certificate"] = json!({"expires_at": "2026-03-09T00:00:00Z", "warning": "it expires soon"});

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Enough concurrency for a few thousand customers per second, without crowding out other callers.
-const IN_HAND_MAX: usize = 16;
+const IN_FLIGHT_MAX: usize = 16;
 /// So many customers of whom none can be decided say that something else is wrong than they.
 const HOPELESS: usize = 10;
 /// What a node that stood still has missed is asked for after it, as far as it is of the last second.
@@ -67,7 +67,8 @@ pub fn decide_all(
         }
     };
     let asked: Result<Vec<Vec<_>>, CallError> = thread::scope(|scope| {
-        let threads: Vec<_> = (0..IN_HAND_MAX.min(customers.len())).map(|_| scope.spawn(ask_some)).collect();
+        let threads: Vec<_> =
+            (0..IN_FLIGHT_MAX.min(customers.len())).map(|_| scope.spawn(ask_some)).collect();
         threads.into_iter().map(|one| one.join().expect("asking does not panic")).collect()
     });
     let mut answers: Vec<(usize, DecideOutcome)> = asked?.into_iter().flatten().collect();

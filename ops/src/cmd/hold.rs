@@ -99,7 +99,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_hold_is_told_with_who_set_it_why_and_how_it_ends() {
+    fn a_hold_is_printed_with_its_author_reason_and_release() {
         let hold = json!({"hold": "channel:sms", "by": "ann", "reason": "wrong price", "at": "2026-03-01T09:00:00Z",
                           "in_flight": 2});
         let text = held_words(&fixture(hold));

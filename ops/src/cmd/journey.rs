@@ -192,7 +192,7 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_plan_leads_by_name_unless_told_otherwise() {
+    fn a_migration_maps_steps_by_name_by_default() {
         let call = CallArgs { server: String::new(), token_file: None, authority: None, json: false };
         let steps = vec![("s2".to_owned(), "s9".to_owned()), ("s3".to_owned(), "end".to_owned())];
         let args = JourneyArgs { journey: "j".to_owned(), steps, rate: 1, call };

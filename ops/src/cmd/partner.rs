@@ -174,7 +174,7 @@ mod tests {
     use serde_json::{Value, json};
 
     #[test]
-    fn an_audience_is_told_in_words() {
+    fn an_audience_is_described_in_words() {
         let told = |customers: Value, seen: f64| {
             audience(&fixture(json!({"customers": customers, "smallest": 500, "looked_at": seen})))
         };

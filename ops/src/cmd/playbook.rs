@@ -257,7 +257,7 @@ fn apply(
         at: at.map(|at| at.trim().replacen(' ', "T", 1)),
         began_from: began_from.map(|id| find_stored(&client, id)).transpose()?,
     };
-    let outcome = client.post::<PlaybookAnswer>("/v1/playbooks", &upload).map_err(print_mistakes)?;
+    let outcome = client.post::<PlaybookAnswer>("/v1/playbooks", &upload).map_err(print_diagnostics)?;
     let unless = if outcome.approvals_missing > 0 { ", if somebody else approves it by then" } else { "" };
     let state = match outcome.scheduled_at {
         None if outcome.active => "is active".to_owned(),
@@ -305,7 +305,7 @@ pub fn request_files(files: &Files) -> Vec<PlaybookFile> {
 }
 
 /// Prints every mistake that a node found in a playbook.
-pub fn print_mistakes(error: CallError) -> Failure {
+pub fn print_diagnostics(error: CallError) -> Failure {
     match error {
         CallError::Refused(problem) if !problem.mistakes.is_empty() => {
             for MistakeAnswer { severity, file, line, what, fix, .. } in problem.mistakes.iter().cloned() {

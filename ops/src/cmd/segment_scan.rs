@@ -67,7 +67,7 @@ impl RejectedCustomers {
     }
 
     /// Prints the location of the rejects, if there are any.
-    pub fn tell(&self, bytes: u64) {
+    pub fn print_location(&self, bytes: u64) {
         if bytes > 0 {
             say(&format_args!("rejected and failed customers are listed in {}", self.0.display()));
         }

@@ -81,13 +81,13 @@ fn a_caller_who_hangs_up_in_the_middle_leaves_no_trace() {
     drop(stream);
     let again = node.client().lines("/v1/events", &body).ok();
     assert_eq!(again["rejected_count"], 0, "{again}");
-    let heard = node.client().value("ann", "heard");
-    assert_eq!(heard, 1, "a line of a broken stream may have been heard; sent again, it has one effect");
+    let received = node.client().value("ann", "heard");
+    assert_eq!(received, 1, "a line of a broken stream may have been heard; sent again, it has one effect");
     serves_on(node.client());
 }
 
 #[test]
-fn slow_callers_do_not_keep_others_waiting_and_are_shown_the_door() {
+fn slow_callers_block_nobody_and_are_disconnected() {
     let home = Home::new();
     let node = home.start();
     let mut slow: Vec<_> = (0..SLOW_CALLERS).map(|_| connect(node.client().address())).collect();
@@ -97,7 +97,7 @@ fn slow_callers_do_not_keep_others_waiting_and_are_shown_the_door() {
         }
         for customer in 0..20 {
             let id = format!("{customer}-{}", piece.len());
-            assert_eq!(node.client().hear(&event(&id, "ann", customer)).accepted, 1);
+            assert_eq!(node.client().send_event(&event(&id, "ann", customer)).accepted, 1);
         }
     }
     for stream in &mut slow {

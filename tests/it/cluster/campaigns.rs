@@ -8,7 +8,7 @@ use crate::playbooks::active;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 /// Customers of a round: some seconds at the run's pace.
 const CUSTOMERS: usize = 200;
@@ -29,7 +29,7 @@ fn a_campaign_asks_contacts_and_counts_everybody_once_whichever_nodes_are_killed
     until("every node to have the playbook", || {
         fleet.running().all(|node| active(node.client()) == applied).then_some(())
     });
-    let mut chance = Chance::of_this_run("a_campaign_asks");
+    let mut chance = Rng::of_this_run("a_campaign_asks");
     let rounds =
         std::env::var("RAPPORT_CAMPAIGN_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     for round in 0..rounds {
@@ -46,7 +46,7 @@ fn playbook(sms: &str) -> String {
     )
 }
 
-fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Chance, round: u64) {
+fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Rng, round: u64) {
     let customers: BTreeSet<String> = (0..CUSTOMERS).map(|number| format!("r{round}-{number}")).collect();
     for customer in &customers {
         fleet.node(0).client().grant(customer);
@@ -86,7 +86,7 @@ fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Chance, round: u64) {
 /// The idempotency keys that the gateway received for these customers: one per message, however often it was delivered.
 fn keys(gateway: &Gateway, customers: &BTreeSet<String>) -> BTreeMap<String, String> {
     let mut keys = BTreeMap::new();
-    for posted in gateway.heard() {
+    for posted in gateway.received() {
         let customer = posted.body["customer"].as_str().unwrap_or_default().to_owned();
         if customers.contains(&customer) {
             let before = keys.insert(customer.clone(), posted.key.clone());

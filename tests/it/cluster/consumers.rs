@@ -8,7 +8,7 @@ use crate::harness::{Gateway, Node, rapport, until};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tests::chance::Chance;
+use tests::chance::Rng;
 
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -47,16 +47,16 @@ fn lag_ms(node: &Node) -> u64 {
 /// Waits until the feed has delivered every fact, and checks that revisions give each customer's order.
 fn assert_all_arrive(gateway: &Gateway, node: &Node) {
     let expected = all_facts(node.client());
-    let heard = until("every fact to arrive", || {
-        let facts = gateway.heard().into_iter().flat_map(|post| post.body.as_array().unwrap().clone());
-        let heard: BTreeMap<String, Json> = facts.map(|fact| (fact["id"].to_string(), fact)).collect();
-        expected.iter().all(|fact| heard.contains_key(&fact["id"].to_string())).then_some(heard)
+    let received = until("every fact to arrive", || {
+        let facts = gateway.received().into_iter().flat_map(|post| post.body.as_array().unwrap().clone());
+        let received: BTreeMap<String, Json> = facts.map(|fact| (fact["id"].to_string(), fact)).collect();
+        expected.iter().all(|fact| received.contains_key(&fact["id"].to_string())).then_some(received)
     });
-    let others = heard.values().filter(|fact| fact["subject"] != "the-last-one");
+    let others = received.values().filter(|fact| fact["subject"] != "the-last-one");
     assert_eq!(others.count(), expected.len(), "the feed sent what did not happen");
     let mut revisions = BTreeMap::new();
     for fact in &expected {
-        let revision = heard[&fact["id"].to_string()]["revision"].as_u64().expect("a revision");
+        let revision = received[&fact["id"].to_string()]["revision"].as_u64().expect("a revision");
         assert!(revisions.insert(fact["subject"].to_string(), revision) <= Some(revision), "{fact}");
     }
 }
@@ -94,7 +94,7 @@ fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_ove
 #[test]
 #[ignore = "needs cql, --long"]
 fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
-    let (gateway, mut dice) = (Gateway::new(), Chance::of_this_run("after_twenty_kills"));
+    let (gateway, mut dice) = (Gateway::new(), Rng::of_this_run("after_twenty_kills"));
     let mut fleet = with_parallel_feed(&webhook(&gateway));
     let crowd = Crowd::begin(fleet.running());
     for _ in 0..setting("RAPPORT_TEST_KILLS", 20) {

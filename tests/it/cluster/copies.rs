@@ -16,7 +16,7 @@ fn copy(fleet: &Fleet, dir: &Path) -> Said {
 fn a_clusters_keyspace_is_copied_when_all_of_its_nodes_are_stopped() {
     let mut fleet = Fleet::of(&["n1"]);
     for n in 0..20 {
-        assert_eq!(fleet.node(0).client().hear(&event("e1", &format!("c{n}"), n)).accepted, 1);
+        assert_eq!(fleet.node(0).client().send_event(&event("e1", &format!("c{n}"), n)).accepted, 1);
     }
     let pilot = Home::new();
     let refused = copy(&fleet, &pilot.path().join("too-early"));
@@ -24,6 +24,6 @@ fn a_clusters_keyspace_is_copied_when_all_of_its_nodes_are_stopped() {
     fleet.take(0).kill();
     assert_eq!(copy(&fleet, &pilot.path().join("data")).done().json()["customers"], 20);
     let node = pilot.start();
-    assert_eq!(node.client().hear(&event("e1", "c7", 7)).duplicate, 1);
-    assert_eq!(node.client().hear(&event("e2", "c7", 8)).accepted, 1);
+    assert_eq!(node.client().send_event(&event("e1", "c7", 7)).duplicate, 1);
+    assert_eq!(node.client().send_event(&event("e2", "c7", 8)).accepted, 1);
 }

@@ -41,7 +41,7 @@ struct Shared {
 struct Seat {
     client: Client,
     is_asked: bool,
-    in_hand: Arc<AtomicU64>,
+    in_flight: Arc<AtomicU64>,
 }
 
 /// A channel's customer and recorded responses.
@@ -52,7 +52,7 @@ pub struct Channel {
 }
 
 /// The responses recorded by all channels.
-pub struct Told {
+pub struct Observations {
     channels: Vec<Channel>,
     promised: BTreeSet<String>,
     /// Calls that were not answered with 200 at once.
@@ -61,7 +61,7 @@ pub struct Told {
 
 impl Seat {
     fn of(client: Client) -> Seat {
-        Seat { client, is_asked: true, in_hand: Arc::default() }
+        Seat { client, is_asked: true, in_flight: Arc::default() }
     }
 }
 
@@ -105,9 +105,9 @@ impl Crowd {
     /// Takes a node out of rotation and drains its calls, before a planned stop.
     pub fn leaves(&self, ix: usize) {
         self.avoids(ix);
-        let in_hand = Arc::clone(&self.shared.seats.lock().unwrap()[ix].in_hand);
+        let in_flight = Arc::clone(&self.shared.seats.lock().unwrap()[ix].in_flight);
         until("the node to answer what it has in hand", || {
-            (in_hand.load(Ordering::Acquire) == 0).then_some(())
+            (in_flight.load(Ordering::Acquire) == 0).then_some(())
         });
     }
 
@@ -123,16 +123,16 @@ impl Crowd {
     }
 
     /// Ends the talk.
-    pub fn end(self) -> Told {
+    pub fn end(self) -> Observations {
         self.shared.stop.store(true, Ordering::Release);
         let channels = self.channels.into_iter().map(|channel| channel.join().expect("no panic")).collect();
         let failures = std::mem::take(&mut *self.shared.failures.lock().unwrap());
         let promised = std::mem::take(&mut *self.shared.promised.lock().unwrap());
-        Told { channels, promised, failures }
+        Observations { channels, promised, failures }
     }
 }
 
-impl Told {
+impl Observations {
     /// Events that were acknowledged.
     pub fn calls(&self) -> i64 {
         self.channels.iter().map(|channel| channel.acknowledged).sum()
@@ -234,15 +234,15 @@ fn contact(shared: &Shared, turn: usize, customer: &str, request: &str) -> Optio
 fn asked<T>(shared: &Shared, turn: usize, mut ask: impl FnMut(&Client) -> Result<T, String>) -> T {
     let deadline = Deadline::after_s(PATIENCE_S);
     for turn in turn.. {
-        let (node, in_hand) = {
+        let (node, in_flight) = {
             let seats = shared.seats.lock().unwrap();
             let there: Vec<&Seat> = seats.iter().filter(|seat| seat.is_asked).collect();
             let seat = there[turn % there.len()];
-            seat.in_hand.fetch_add(1, Ordering::AcqRel);
-            (seat.client.clone(), Arc::clone(&seat.in_hand))
+            seat.in_flight.fetch_add(1, Ordering::AcqRel);
+            (seat.client.clone(), Arc::clone(&seat.in_flight))
         };
         let answer = ask(&node);
-        in_hand.fetch_sub(1, Ordering::AcqRel);
+        in_flight.fetch_sub(1, Ordering::AcqRel);
         match answer {
             Ok(answer) => return answer,
             Err(why) => shared.failures.lock().unwrap().push(why),

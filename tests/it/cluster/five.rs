@@ -3,7 +3,7 @@
 use super::crowd::Crowd;
 use super::fleet::{Fleet, SHARDS, agreed, member, until_it_owns_nothing};
 use super::owners::Owners;
-use super::timeline::{now_ms, one_of_each_shard, told_until_all_are_served};
+use super::timeline::{now_ms, one_of_each_shard, report_failover};
 use crate::harness::wait::until;
 use crate::harness::{Node, event, rapport};
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ fn loses_its_leader(fleet: &mut Fleet, crowd: &Crowd, owners: &Owners) {
     owners.also(fleet);
     let died_ms = now_ms();
     node.kill();
-    told_until_all_are_served(fleet, "SIGKILL of the leader", died_ms, &customers);
+    report_failover(fleet, "SIGKILL of the leader", died_ms, &customers);
     crowd.answers(50);
     crowd.asks(leader, fleet.start(leader));
     owners.also(fleet);
@@ -88,7 +88,7 @@ fn falls_apart(fleet: &Fleet, crowd: &Crowd) {
         let refused = rapport(&["cluster", "freeze", "--server", fleet.node(other).server()]);
         assert!(refused.exit_code == 1 && refused.stderr.contains("no leader"), "{refused:?}");
         let answered = waiting.is_finished();
-        fleet.cuts.mend();
+        fleet.cuts.heal();
         let status = waiting.join().expect("no panic").ok();
         assert!(!answered || status != Some(200), "the minority acknowledged an event");
     });

@@ -2,7 +2,7 @@
 
 use super::fleet::Fleet;
 use crate::harness::{Gateway, Node, rapport, until};
-use crate::holds::{heard_by, until_settled, until_stopped, withdraw};
+use crate::holds::{received_by, until_settled, until_stopped, withdraw};
 use crate::outbound::{deliver, grant_all, named, playbook};
 use serde_json::json;
 
@@ -12,7 +12,7 @@ fn holds(node: &Node) -> usize {
 
 #[test]
 #[ignore = "needs cql"]
-fn every_node_goes_by_a_hold_whoever_dies_and_what_is_released_is_sent_once() {
+fn a_hold_survives_node_failures_and_released_messages_are_sent_once() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let mut gateway = Gateway::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", fleet.home(0).path());
@@ -50,11 +50,11 @@ fn every_node_goes_by_a_hold_whoever_dies_and_what_is_released_is_sent_once() {
     fleet.start(leader);
     fleet.settle();
     assert!(fleet.running().all(|node| holds(node) == 1), "also who has just been started");
-    assert_eq!(heard_by(&gateway), [""; 0], "nothing has left");
+    assert_eq!(received_by(&gateway), [""; 0], "nothing has left");
 
     let (without_consent, others) = customers.split_at(4);
     without_consent.iter().for_each(|customer| withdraw(fleet.node(0).client(), customer));
     fleet.node(2).client().send("DELETE", "/v1/holds/channel:sms", &[], b"").ok();
     until_settled(fleet.node(0).client(), &customers);
-    assert_eq!(heard_by(&gateway), others, "each once, and nobody without consent");
+    assert_eq!(received_by(&gateway), others, "each once, and nobody without consent");
 }

@@ -11,7 +11,7 @@ fn status(fleet: &Fleet, ix: usize) -> String {
 }
 
 /// Waits until a node's status contains all of `words`.
-fn until_told(fleet: &Fleet, ix: usize, words: &[&str]) {
+fn until_status_contains(fleet: &Fleet, ix: usize, words: &[&str]) {
     until(&format!("the status to say {words:?}"), || {
         let told = status(fleet, ix);
         words.iter().all(|words| told.contains(words)).then_some(())
@@ -22,7 +22,7 @@ fn until_told(fleet: &Fleet, ix: usize, words: &[&str]) {
 #[ignore = "needs cql"]
 fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
-    until_told(&fleet, 0, &["3 of 3 voters answer, a majority"]);
+    until_status_contains(&fleet, 0, &["3 of 3 voters answer, a majority"]);
     assert!(!status(&fleet, 0).contains("down"), "{}", status(&fleet, 0));
 
     // The leader goes last: it has to notice that nobody follows it.
@@ -31,7 +31,7 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
     let (first, second) = (fleet.name(others[0]), fleet.name(others[1]));
     fleet.take(others[0]).kill();
     let advice = format!("rapport node remove {first}");
-    until_told(
+    until_status_contains(
         &fleet,
         leader,
         &["2 of 3 voters answer, a majority", &format!("{first} is down since 20"), &advice],
@@ -39,7 +39,7 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
 
     fleet.take(others[1]).kill();
     let down = format!("{second} is down since 20");
-    until_told(
+    until_status_contains(
         &fleet,
         leader,
         &["1 of 3 voters answer, NO MAJORITY", "led by nobody", &down, "rapport cluster recover"],
@@ -55,15 +55,15 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
 
     // One of them is enough for a majority.
     fleet.start(others[1]);
-    until_told(&fleet, leader, &["2 of 3 voters answer, a majority", &advice]);
+    until_status_contains(&fleet, leader, &["2 of 3 voters answer, a majority", &advice]);
     fleet.start(others[0]);
     fleet.settle();
-    until_told(&fleet, leader, &["3 of 3 voters answer, a majority"]);
+    until_status_contains(&fleet, leader, &["3 of 3 voters answer, a majority"]);
 }
 
 #[test]
 #[ignore = "needs cql"]
-fn a_node_outside_the_cluster_says_how_it_gets_in_and_the_log_tells_of_each_change_once() {
+fn a_non_member_explains_how_to_join_and_each_change_is_logged_once() {
     let fleet = Fleet::of(&["n1", "n2"]);
     let newcomer = fleet.node(1);
     let taken = || newcomer.log().matches("acquired shards").count();

@@ -57,11 +57,11 @@ fn what_the_cluster_refused_never_comes_into_force() {
     fleet.start(1);
     fleet.start(2);
     fleet.settle();
-    in_force_everywhere(&fleet, &first);
+    active_everywhere(&fleet, &first);
     fleet.take(0).kill();
     fleet.start(0);
     fleet.settle();
-    in_force_everywhere(&fleet, &first);
+    active_everywhere(&fleet, &first);
     let noted = fleet.node(0).client().get("/v1/playbooks").ok()["activations"].clone();
     assert_eq!(ids(&noted), [first.as_str()], "{noted}");
 
@@ -75,12 +75,12 @@ fn what_the_cluster_refused_never_comes_into_force() {
 
     // With a majority it is taken, and a start with another directory does not undo it.
     let second = apply(fleet.node(1).server(), &taken).done().json()["id"].as_str().unwrap().to_owned();
-    in_force_everywhere(&fleet, &second);
+    active_everywhere(&fleet, &second);
     all_sell_three_offerings(&fleet);
     (0..3).for_each(|ix| fleet.take(ix).kill());
     fleet.start_all();
     fleet.settle();
-    in_force_everywhere(&fleet, &second);
+    active_everywhere(&fleet, &second);
     all_sell_three_offerings(&fleet);
     for node in fleet.running() {
         until("the start to tell of the other directory", || {
@@ -106,7 +106,7 @@ fn ids(noted: &Json) -> Vec<&str> {
 }
 
 /// Waits for nodes that follow, and looks that each names the same in every answer.
-fn in_force_everywhere(fleet: &Fleet, id: &str) {
+fn active_everywhere(fleet: &Fleet, id: &str) {
     let names_it = |node: &Node| {
         let listed = node.client().get("/v1/playbooks").ok();
         active(node.client()) == id

@@ -42,7 +42,7 @@ fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customer
     fleet.running().for_each(|node| told.audit(node.client()));
     for n in 0..20 {
         let customer = format!("crowd{}", n % 4);
-        let heard = fleet.node(n % 3).client().hear(&event(&format!("after {n}"), &customer, 1));
-        assert_eq!(heard.accepted, 1, "whoever was before, the owners of now may write");
+        let received = fleet.node(n % 3).client().send_event(&event(&format!("after {n}"), &customer, 1));
+        assert_eq!(received.accepted, 1, "whoever was before, the owners of now may write");
     }
 }

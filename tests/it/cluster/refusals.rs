@@ -56,7 +56,7 @@ fn a_newer_node() -> String {
 
 #[test]
 #[ignore = "needs cql"]
-fn who_may_not_join_is_told_why_and_what_to_do() {
+fn a_refused_join_reports_the_reason_and_remedy() {
     let mut fleet = Fleet::of(&["n1"]);
     let mut other = Fleet::of(&["m1"]);
     let server = fleet.node(0).server().to_owned();

@@ -3,7 +3,7 @@
 use super::crowd::Crowd;
 use super::fleet::{Fleet, signal, until_it_owns_nothing};
 use super::owners::Owners;
-use super::timeline::{now_ms, one_of_each_shard, told_until_all_are_served};
+use super::timeline::{now_ms, one_of_each_shard, report_failover};
 use crate::durability::assert_facts_equal_views;
 use crate::harness::client::counts;
 use crate::harness::raw::{answer, connect};
@@ -54,7 +54,7 @@ fn a_node_that_is_killed_or_stands_still_loses_its_shards_and_nothing_else() {
     owners.also(&fleet);
     let died_ms = now_ms();
     node.kill();
-    told_until_all_are_served(&fleet, "SIGKILL", died_ms, &customers);
+    report_failover(&fleet, "SIGKILL", died_ms, &customers);
     crowd.answers(100);
     crowd.asks(2, fleet.start(2));
     owners.also(&fleet);
@@ -88,13 +88,13 @@ fn stands_still(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
         let said = event(&format!("{ix} {id}"), customer, 1);
         until("an event to be heard", || {
             let reply = node.client().try_json("POST", "/v1/events", &said).ok()?;
-            let heard = (reply.status == 200).then(|| counts(&reply.json()))?;
-            (heard.accepted + heard.duplicate == 1).then_some(())
+            let received = (reply.status == 200).then(|| counts(&reply.json()))?;
+            (received.accepted + received.duplicate == 1).then_some(())
         });
     };
-    let heard = |node: &Node, customer: &str| node.client().value(customer, "heard").as_i64().unwrap_or(0);
+    let received = |node: &Node, customer: &str| node.client().value(customer, "heard").as_i64().unwrap_or(0);
 
-    let before: Vec<i64> = customers.iter().map(|customer| heard(node, customer)).collect();
+    let before: Vec<i64> = customers.iter().map(|customer| received(node, customer)).collect();
     customers.iter().for_each(|customer| hears(node, customer, "before"));
     signal(node, "-STOP");
     until_it_owns_nothing(other, fleet.name(ix));
@@ -127,7 +127,7 @@ fn stands_still(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
         if !acknowledged {
             hears(other, customer, "at once");
         }
-        assert_eq!(heard(other, customer), before + 3, "{customer}: acknowledged at once: {acknowledged}");
+        assert_eq!(received(other, customer), before + 3, "{customer}: acknowledged at once: {acknowledged}");
     }
 }
 
@@ -136,9 +136,9 @@ fn forwarded_answers_are_the_owners(fleet: &Fleet) {
     for n in 0..12 {
         let customer = format!("everywhere{n}");
         for (step, node) in fleet.running().enumerate() {
-            let heard = node.client().hear(&event(&format!("e{step}"), &customer, step as i64));
+            let received = node.client().send_event(&event(&format!("e{step}"), &customer, step as i64));
             // A call that was repeated inside may find itself done.
-            assert_eq!(heard.accepted + heard.duplicate, 1);
+            assert_eq!(received.accepted + received.duplicate, 1);
         }
         let views: Vec<Json> =
             fleet.running().map(|node| node.client().view(&customer)["tags"].clone()).collect();
@@ -162,8 +162,8 @@ fn lines_go_to_all_owners_and_count_once(fleet: &Fleet) {
     let lines: String = (0..CUSTOMERS * STEPS).map(|n| format!("{}\n", line(n))).collect();
     for (ix, node) in fleet.running().enumerate() {
         let answer = node.client().lines("/v1/events", &lines).ok();
-        let heard = if ix == 0 { "accepted" } else { "duplicate" };
-        assert_eq!(answer[heard], CUSTOMERS * STEPS, "node {ix}: {answer}");
+        let received = if ix == 0 { "accepted" } else { "duplicate" };
+        assert_eq!(answer[received], CUSTOMERS * STEPS, "node {ix}: {answer}");
         for n in 0..CUSTOMERS {
             let customer = format!("line{n}");
             let known = [node.client().value(&customer, "heard"), node.client().value(&customer, "step")];

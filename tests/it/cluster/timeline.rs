@@ -30,7 +30,7 @@ pub fn one_of_each_shard(fleet: &Fleet, of: impl Fn(u64) -> bool) -> Vec<String>
 }
 
 /// Waits until all of them are served, asked side by side at a node that runs, and prints where the time went since `died_ms`.
-pub fn told_until_all_are_served(fleet: &Fleet, what: &str, died_ms: i64, customers: &[String]) {
+pub fn report_failover(fleet: &Fleet, what: &str, died_ms: i64, customers: &[String]) {
     let server = fleet.running().next().expect("one runs").client();
     let asked = customers.len();
     std::thread::scope(|scope| {

@@ -64,7 +64,7 @@ fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
         let waits = node.log().matches("startup is waiting").count();
         assert!((1..=3).contains(&waits), "it says seldom that it waits: {}", node.log());
     }
-    assert_eq!(nodes[2].client().hear(&event("e1", "ann", 1)).accepted, 1);
+    assert_eq!(nodes[2].client().send_event(&event("e1", "ann", 1)).accepted, 1);
 
     nodes.iter().for_each(|node| signal(node, "-TERM"));
     for node in nodes {
@@ -75,7 +75,7 @@ fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
     let nodes: Vec<Node> = nodes.into_iter().map(Node::listening).collect();
     until_all_own_shards(&nodes);
     until("everybody to be served again", || {
-        let heard = nodes[0].client().try_json("POST", "/v1/events", &event("e1", "ann", 1)).ok()?;
-        (heard.status == 200 && heard.json()["duplicate"] == 1).then_some(())
+        let received = nodes[0].client().try_json("POST", "/v1/events", &event("e1", "ann", 1)).ok()?;
+        (received.status == 200 && received.json()["duplicate"] == 1).then_some(())
     });
 }

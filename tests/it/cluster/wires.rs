@@ -25,7 +25,7 @@ impl Cuts {
     }
 
     /// Everybody reaches everybody.
-    pub fn mend(&self) {
+    pub fn heal(&self) {
         self.0.lock().unwrap().clear();
     }
 
@@ -143,6 +143,6 @@ fn a_caller_is_known_by_its_greeting_and_apart_from_other_groups() {
     assert!(cuts.are_apart("a", "c") && !cuts.are_apart("a", "b"));
     cuts.isolate(&["a"]);
     assert!(cuts.are_apart("a", "b"));
-    cuts.mend();
+    cuts.heal();
     assert!(!cuts.are_apart("a", "c"));
 }

@@ -95,7 +95,7 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.see("2 of 9 used");
     let view = client.view("ann");
     assert_eq!((offers_of(&view["answers"]), offers_of(&view["orders"])), (vec!["tv", "data"], vec!["data"]));
-    until("the order arrives", || (gateway.heard().len() == 1).then_some(()));
+    until("the order arrives", || (gateway.received().len() == 1).then_some(()));
 
     browser.press("Ask in a week");
     browser.press_in("Pinned and suppressed", "Remove");

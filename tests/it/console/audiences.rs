@@ -111,7 +111,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     browser.press("Next");
     browser.press("Next");
     browser.press("Launch now");
-    until("the campaign's messages arrive", || (gateway.heard().len() == 3).then_some(()));
+    until("the campaign's messages arrive", || (gateway.received().len() == 3).then_some(()));
     assert_eq!(client.get("/v1/campaigns/autumn").ok()["audience"], id);
     until("the report counts them", || {
         let report = client.get("/v1/kpis?by=segment").ok();

@@ -63,7 +63,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     }
     browser.fill("Send test to", "+491701234567");
     browser.press("Send test message");
-    until("the test message arrives", || (gateway.heard().len() == 1).then_some(()));
+    until("the test message arrives", || (gateway.received().len() == 1).then_some(()));
     browser.look_over("campaign-review");
 
     // A text that changes after the review is not launched unseen.
@@ -131,8 +131,8 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     let counts = show("b-now-b")["counts"].take();
     let sent = counts["delivered"].as_u64().unwrap();
     assert_eq!((&counts["asked"], &counts["reasons"]), (&json!(10), &json!({"holdout": 10 - sent})));
-    until("the messages arrive", || (gateway.heard().len() as u64 == 1 + sent).then_some(()));
-    for message in &gateway.heard()[1..] {
+    until("the messages arrive", || (gateway.received().len() as u64 == 1 + sent).then_some(()));
+    for message in &gateway.received()[1..] {
         assert!(message.body["customer"].as_str() > Some("c-40"), "{}", message.body);
         assert_eq!(message.body["content"]["text"], "Eleven GB for you");
     }

@@ -89,7 +89,7 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     browser.see("Reply YES to book it");
     browser.see("The journey ends");
     browser.look_over("journey-dry-run");
-    assert!(sample.gateway.heard().is_empty());
+    assert!(sample.gateway.received().is_empty());
     browser.press("Review");
     browser.picture("journey-review");
     browser.press("Publish");
@@ -105,8 +105,9 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
 
     let event = json!({"specversion": "1.0", "id": "1", "source": "/app", "type": "telco.app.first_use", "subject": "c-2",
         "data": {"app": "care"}});
-    sample.client.hear(&event);
-    let sent = until("the welcome", || sample.gateway.heard().first().map(|one| one.body["content"].clone()));
+    sample.client.send_event(&event);
+    let sent =
+        until("the welcome", || sample.gateway.received().first().map(|one| one.body["content"].clone()));
     assert_eq!(sent["text"], "Welcome <script>!");
     browser.open("/console/journeys/id/first-days");
     browser.see("Wait 1 Wait 5 days");
@@ -198,7 +199,7 @@ fn a_dry_run_follows_a_customer_and_changes_nothing() {
     assert_eq!(run(json!({"journey": "bill-shock"})).ok()["obstacle"], "entry_condition");
     assert_eq!(run(json!({"journey": "port-out", "customer": "nobody"})).status, 404);
     assert_eq!(sample.client.get("/v1/journeys?journey=port-out").ok()["standing"], json!([]));
-    assert!(sample.gateway.heard().is_empty());
+    assert!(sample.gateway.received().is_empty());
 
     sample.client.tag("unasked", &json!({"age": 30, "zone": zone})).ok();
     let message = json!({"channel": "sms", "purpose": "marketing", "content": {"text": "Hi"}});

@@ -43,8 +43,8 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
     browser.press("Send test message");
     browser.see("Test message sent to +491701234567");
     browser.look_over("offer-editor");
-    let heard = sample.gateway.heard();
-    let sent = Vec::from_iter(heard.iter().map(|one| (&one.body["to"], &one.body["content"]["text"])));
+    let received = sample.gateway.received();
+    let sent = Vec::from_iter(received.iter().map(|one| (&one.body["to"], &one.body["content"]["text"])));
     assert_eq!(sent, [(&json!("+491701234567"), &json!("10 GB am Wochenende für 4,99 EUR"))]);
 
     browser.press("Review");

@@ -10,7 +10,7 @@ fn an_operator_finds_rejected_events_and_pauses_sending() {
     let Sample { node, client, gateway: _gateway } = Sample::start();
     let browser = Browser::start(node.server());
     let wrong = json!({"specversion": "1.0", "id": "=w-1", "source": "/shop", "type": "shop.unheard.of", "subject": "c-1"});
-    assert_eq!(client.hear(&wrong).rejected, 1);
+    assert_eq!(client.send_event(&wrong).rejected, 1);
     browser.open("/console/operations");
     browser.see("All nodes and gateways are healthy");
     browser.press("Live events");

@@ -65,7 +65,7 @@ impl Site {
         let client = Client::new(&format!("http://{}", cluster.nodes[0].address()));
         until("the node is ready", || (client.get("/readyz").status == 200).then_some(()));
         let event = |customer: &str, kind: &str, x: u32| {
-            assert_eq!(client.hear(&event_of(customer, kind, x)).accepted, 1);
+            assert_eq!(client.send_event(&event_of(customer, kind, x)).accepted, 1);
         };
         let (mut treated, mut control, mut accepted, mut left) = (0_u32, 0_u32, 0_u32, 0_u32);
         let mut march_buyers = Vec::new();
@@ -217,7 +217,7 @@ fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
             json!({"decision_id": decision["decision_id"], "offer": "pack", "response": "accepted"});
         site.client.respond(&customer, &response).ok();
         if body != "Short" {
-            left += site.client.hear(&event_of(&customer, "left", 0)).accepted;
+            left += site.client.send_event(&event_of(&customer, "left", 0)).accepted;
         }
     }
     until("all are counted", || {

@@ -48,7 +48,7 @@ fn is_empty(dir: &Path) -> bool {
 
 #[test]
 #[ignore = "needs llvm-tools, --long"]
-fn a_guided_build_goes_by_the_counts_and_the_builders_options_and_counts_no_more() {
+fn a_pgo_build_uses_the_profile_and_build_options_and_is_not_instrumented() {
     let (dir, built) = build_small(r#""$1" > trained"#);
     assert!(built.status.success() && said(&built).contains("-Cprofile-use="), "{}", said(&built));
     assert_eq!(fs::read_to_string(dir.path().join("trained")).unwrap(), "true true");

@@ -123,7 +123,7 @@ pub fn decisions_of(pair: usize, desk: &Desk) -> BTreeMap<String, Ledger> {
 pub fn say_again(client: &Client, customer: &str, ledger: &Ledger) -> Ledger {
     let mut said = ledger.clone();
     for (place, acknowledged) in &mut said.events {
-        let counts = client.hear(&event(customer, *place));
+        let counts = client.send_event(&event(customer, *place));
         assert_eq!(counts.accepted + counts.duplicate, 1);
         assert!(!*acknowledged || counts.duplicate == 1, "{customer}: acknowledged event {place} is news");
         *acknowledged = true;

@@ -19,7 +19,7 @@ pub struct Ledger {
 #[derive(Clone, Debug, Default)]
 pub struct Found {
     /// How many events were applied.
-    pub heard: u64,
+    pub received: u64,
     /// Digit k of base 16: how often event k was applied.
     pub applied: u64,
     /// The id of every contact.
@@ -66,8 +66,8 @@ fn of_events(ledger: &Ledger, found: &Found) -> Vec<String> {
         }
     }
     let applied: u64 = (0..16).map(times).sum();
-    if applied != found.heard {
-        complaints.push(format!("{} events are counted and {applied} applied", found.heard));
+    if applied != found.received {
+        complaints.push(format!("{} events are counted and {applied} applied", found.received));
     }
     complaints
 }
@@ -136,7 +136,7 @@ mod tests {
 
     fn found() -> Found {
         Found {
-            heard: 2,
+            received: 2,
             applied: 0x11,
             contacts: vec!["k1".into()],
             repeated: BTreeMap::from([("r1".into(), answer("k1"))]),
@@ -152,10 +152,10 @@ mod tests {
         };
         let contact = |id: &str| id.to_owned();
         check(&|_| {}, &[]);
-        check(&|it| (it.heard, it.applied) = (3, 0x111), &[]);
-        check(&|it| (it.heard, it.applied) = (1, 0x10), &["c: event 0 was acknowledged and is lost"]);
-        check(&|it| (it.heard, it.applied) = (3, 0x12), &["c: event 0 was applied 2 times"]);
-        check(&|it| it.heard = 5, &["c: 5 events are counted and 2 applied"]);
+        check(&|it| (it.received, it.applied) = (3, 0x111), &[]);
+        check(&|it| (it.received, it.applied) = (1, 0x10), &["c: event 0 was acknowledged and is lost"]);
+        check(&|it| (it.received, it.applied) = (3, 0x12), &["c: event 0 was applied 2 times"]);
+        check(&|it| it.received = 5, &["c: 5 events are counted and 2 applied"]);
         check(&|it| it.contacts.clear(), &["c: contact k1 was promised and is lost"]);
         check(&|it| it.contacts.push(contact("k1")), &["c: contact k1 is there twice"]);
         check(&|it| it.contacts.push(contact("k2")), &[]);

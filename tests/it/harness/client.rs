@@ -139,7 +139,7 @@ impl Client {
     }
 
     /// Posts one event.
-    pub fn hear(&self, event: &Json) -> Counts {
+    pub fn send_event(&self, event: &Json) -> Counts {
         counts(&self.json("POST", "/v1/events", event).ok())
     }
 

@@ -43,7 +43,7 @@ pub enum Answer {
 }
 
 struct State {
-    heard: Vec<Posted>,
+    received: Vec<Posted>,
     /// Posts that wait for their answer.
     held: usize,
     answer: Answer,
@@ -60,7 +60,7 @@ pub struct Gateway {
 impl Gateway {
     /// One that takes everything.
     pub fn new() -> Self {
-        let state = State { heard: Vec::new(), held: 0, answer: Answer::Status(200), stopping: false };
+        let state = State { received: Vec::new(), held: 0, answer: Answer::Status(200), stopping: false };
         // An OS-assigned port could be reassigned while the gateway is stopped.
         let listener = until("a port", || TcpListener::bind(("127.0.0.1", free_port())).ok());
         let mut gateway = Gateway {
@@ -84,8 +84,8 @@ impl Gateway {
     }
 
     /// Everything that was posted, in the order in which it came.
-    pub fn heard(&self) -> Vec<Posted> {
-        self.state().heard.clone()
+    pub fn received(&self) -> Vec<Posted> {
+        self.state().received.clone()
     }
 
     /// How many posts wait for their answer.
@@ -141,7 +141,7 @@ impl Drop for Gateway {
 fn serve(mut connection: TcpStream, state: &(Mutex<State>, Condvar)) {
     let Some(posted) = read(&connection) else { return };
     let mut open = state.0.lock();
-    open.heard.push(posted);
+    open.received.push(posted);
     open.held += 1;
     while open.answer == Answer::Hold && !open.stopping {
         state.1.wait(&mut open);

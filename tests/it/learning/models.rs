@@ -56,7 +56,7 @@ fn imported_models_give_tags_and_propensities_also_after_a_kill() {
 }
 
 #[test]
-fn people_like_these_are_a_segment_of_the_size_that_is_told() {
+fn lookalikes_are_a_segment_of_the_reported_size() {
     let home = home_of(PLAYBOOK);
     let node = home.start();
     // Two of three young customers with a contract watch TV. The private tag would identify them exactly.

@@ -86,7 +86,7 @@ async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
     }
     assert!(count > 0);
     if answers.iter().any(|answer| answer.exported() == Some(HAS_EVENTS)) {
-        heard_before(&region).await;
+        detects_duplicates(&region).await;
     }
     assert_eq!(region.drain(5_000).await, 0);
 }
@@ -99,7 +99,7 @@ async fn export(region: &Region, customer: &str) -> Json {
 }
 
 /// The story's own event, see `story.rs`.
-async fn heard_before(region: &Region) {
+async fn detects_duplicates(region: &Region) {
     let event = Event {
         id: "u1".into(),
         source: "/story".into(),

@@ -19,7 +19,7 @@ pub fn playbook(now: Timestamp) -> String {
 }
 
 /// Plays the scenario against successive nodes in an empty home.
-pub fn tell(home: Home, playbook: &str, now: Timestamp) -> Home {
+pub fn play(home: Home, playbook: &str, now: Timestamp) -> Home {
     let before = home.path().join("before");
     fs::create_dir(&before).unwrap();
     fs::write(before.join("playbook.yaml"), include_str!("before.yaml")).unwrap();
@@ -60,7 +60,7 @@ fn two_old_customers(client: &Client) {
     for (customer, age) in [("old", 70), ("erased", 20)] {
         client.grant(customer);
         client.tag(customer, &json!({"age": age, "hobby": "chess"})).ok();
-        hear(client, customer, "test.step", "before", &json!({"n": 1}), None);
+        send_event(client, customer, "test.step", "before", &json!({"n": 1}), None);
         decide(client, customer, "app");
     }
     client.send("DELETE", "/v1/customers/erased", &[], b"").ok();
@@ -91,18 +91,25 @@ fn tags_made_of_events(client: &Client, now: Timestamp) {
     client.tag("events", &json!({"age": 33, "mb_left": 9000.0, "bill_day": 3})).ok();
     for (days, mb, cell) in [(30, 700.5, "a"), (20, 1200.0, "b"), (1, 2900.0, "a"), (9, 800.25, "c")] {
         let at = now.plus_ms(-days * DAY_MS);
-        hear(client, "events", "test.usage", &format!("u{days}"), &json!({"mb": mb, "cell": cell}), Some(at));
+        send_event(
+            client,
+            "events",
+            "test.usage",
+            &format!("u{days}"),
+            &json!({"mb": mb, "cell": cell}),
+            Some(at),
+        );
     }
     let at = |minutes: i64| Some(now.plus_ms(-minutes * MINUTE_MS));
-    hear(client, "events", "test.drop", "d1", &json!({"cell": "a"}), at(50));
-    hear(client, "events", "test.fault", "f1", &json!({"cell": "a"}), at(40));
-    hear(client, "events", "test.bought", "b1", &json!({"offer": "data-s"}), at(30));
+    send_event(client, "events", "test.drop", "d1", &json!({"cell": "a"}), at(50));
+    send_event(client, "events", "test.fault", "f1", &json!({"cell": "a"}), at(40));
+    send_event(client, "events", "test.bought", "b1", &json!({"offer": "data-s"}), at(30));
     let location =
         json!([{"purpose": "location", "channel": "any", "state": "granted", "at": "2026-01-01T00:00:00Z"}]);
     client.json("PUT", "/v1/customers/events/consents", &location).ok();
     for minutes in [20, 15, 10] {
         let seen = json!({"lat": 52.5, "lon": 13.4});
-        hear(client, "events", "test.seen", &format!("s{minutes}"), &seen, at(minutes));
+        send_event(client, "events", "test.seen", &format!("s{minutes}"), &seen, at(minutes));
     }
     assert_eq!(client.value("events", "in_shop"), "shop");
     decide(client, "events", "app");
@@ -187,10 +194,10 @@ fn contacts(client: &Client, now: Timestamp) {
 fn journeys(client: &Client) {
     for (customer, age) in [("waits-for-a-day", 20), ("waits-for-an-event", 40), ("stands-at-an-offer", 60)] {
         client.tag(customer, &json!({"age": age})).ok();
-        hear(client, customer, "test.begin", "begin", &json!({}), None);
+        send_event(client, customer, "test.begin", "begin", &json!({}), None);
         assert_eq!(client.view(customer)["journeys"][0]["journey"], "patience", "{customer}");
     }
-    hear(client, "timer", "test.leaves", "leaves", &json!({}), None);
+    send_event(client, "timer", "test.leaves", "leaves", &json!({}), None);
     assert_eq!(client.view("timer")["journeys"][0]["step"], "rest");
 }
 
@@ -200,14 +207,14 @@ fn two_who_are_one(client: &Client, now: Timestamp) {
         client.grant(customer);
         client.tag(customer, &json!({"age": age})).ok();
         let usage = json!({"mb": 100.0 * f64::from(age), "cell": customer});
-        hear(client, customer, "test.usage", "u1", &usage, Some(now.plus_ms(-DAY_MS)));
+        send_event(client, customer, "test.usage", "u1", &usage, Some(now.plus_ms(-DAY_MS)));
         decide(client, customer, "app");
     }
     client.json("PUT", "/v1/customers/one/aliases/line:1", &json!({"line": "mobile"})).ok();
     client.json("POST", "/v1/customers/one/merge", &json!({"from": "one-too", "merge_id": "m1"})).ok();
     client.json("POST", "/v1/customers/apart/merge", &json!({"from": "apart-too", "merge_id": "m2"})).ok();
     client.json("POST", "/v1/customers/apart/unmerge", &json!({"merge_id": "m2"})).ok();
-    hear(client, "line:1", "test.step", "by-alias", &json!({"n": 1}), None);
+    send_event(client, "line:1", "test.step", "by-alias", &json!({"n": 1}), None);
 }
 
 /// So many that both arms and the control group have somebody in them.
@@ -249,14 +256,14 @@ fn messages(client: &Client) {
 }
 
 /// An event, which had to be accepted.
-fn hear(client: &Client, customer: &str, kind: &str, id: &str, data: &Json, at: Option<Timestamp>) {
+fn send_event(client: &Client, customer: &str, kind: &str, id: &str, data: &Json, at: Option<Timestamp>) {
     let mut event = json!({
         "specversion": "1.0", "id": id, "source": "/story", "type": kind, "subject": customer, "data": data
     });
     if let Some(at) = at {
         event["time"] = json!(at.to_string());
     }
-    assert_eq!(client.hear(&event).accepted, 1, "{event}");
+    assert_eq!(client.send_event(&event).accepted, 1, "{event}");
 }
 
 fn decide(client: &Client, customer: &str, channel: &str) -> Json {

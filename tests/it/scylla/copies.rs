@@ -18,7 +18,7 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     let owner = home(&server, &keyspace);
     let node = owner.start();
     for n in 0..CUSTOMERS {
-        assert_eq!(node.client().hear(&event("e1", &format!("c{n}"), n)).accepted, 1);
+        assert_eq!(node.client().send_event(&event("e1", &format!("c{n}"), n)).accepted, 1);
     }
     assert!(node.terminate().success());
 
@@ -50,6 +50,6 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     // Given back at once, and as it was.
     for home in [&owner, &pilot] {
         let node = home.start();
-        assert_eq!(node.client().hear(&event("e1", "c7", 7)).duplicate, 1);
+        assert_eq!(node.client().send_event(&event("e1", "c7", 7)).duplicate, 1);
     }
 }

@@ -16,7 +16,7 @@ const AHEAD_S: &str = "172800";
 
 #[test]
 #[ignore = "needs cassandra, --long"]
-fn a_server_that_forbids_stands_still_or_dies_is_told_of_and_loses_nothing() {
+fn a_server_that_denies_hangs_or_dies_is_reported_and_loses_nothing() {
     let settings = [
         ("RAPPORT_TEST_CQL_PASSWORDS", "1"),
         ("RAPPORT_TEST_CQL_AHEAD_S", AHEAD_S),
@@ -141,7 +141,7 @@ impl Outages<'_> {
         self.count += 1;
         let (client, customer) = (self.client, format!("c{}", self.count));
         let (before, during) = (event("before", &customer, 1), event("during", &customer, 2));
-        assert_eq!(client.hear(&before).accepted, 1, "{what}");
+        assert_eq!(client.send_event(&before).accepted, 1, "{what}");
         begin();
         let ready = |status| {
             until("readiness to change", || (client.get("/readyz").status == status).then_some(()));
@@ -158,7 +158,7 @@ impl Outages<'_> {
             (reply.status == 200).then(|| counts(&reply.json()))
         });
         assert_eq!(taken.accepted + taken.duplicate, 1, "{what}");
-        assert_eq!(client.hear(&before).duplicate, 1, "{what}");
+        assert_eq!(client.send_event(&before).duplicate, 1, "{what}");
         assert_eq!(client.value(&customer, "heard"), json!(2), "{what}: each event once");
     }
 }

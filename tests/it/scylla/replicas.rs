@@ -32,7 +32,7 @@ fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement()
         ("RAPPORT_KEYSPACE", KEYSPACE),
     ]);
     let node = home.start();
-    let mut talk = Talk { client: node.client(), heard: 0 };
+    let mut talk = Talk { client: node.client(), received: 0 };
     talk.steadily("all three are there");
 
     servers[2].kill();
@@ -55,7 +55,7 @@ fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement()
     let view = talk.view();
     node.kill();
     let node = home.start();
-    assert_eq!(Talk { client: node.client(), heard: 0 }.view(), view);
+    assert_eq!(Talk { client: node.client(), received: 0 }.view(), view);
 }
 
 fn three() -> Vec<OwnServer> {
@@ -80,7 +80,7 @@ fn three() -> Vec<OwnServer> {
 /// A client that sends events sequentially, retrying each until it is accepted.
 struct Talk<'a> {
     client: &'a Client,
-    heard: u32,
+    received: u32,
 }
 
 impl Talk<'_> {
@@ -88,17 +88,21 @@ impl Talk<'_> {
     fn steadily(&mut self, when: &str) {
         let mut in_a_row = 0;
         until(&format!("{STEADY} answers in a row while {when}"), || {
-            let before = self.heard;
-            in_a_row = if self.tell_once() { in_a_row + 1 } else { 0 };
-            assert!(self.heard <= before + 1);
+            let before = self.received;
+            in_a_row = if self.send_once() { in_a_row + 1 } else { 0 };
+            assert!(self.received <= before + 1);
             (in_a_row == STEADY).then_some(())
         });
-        assert_eq!(self.client.value(CUSTOMER, "heard"), json!(self.heard), "each event once while {when}");
+        assert_eq!(
+            self.client.value(CUSTOMER, "heard"),
+            json!(self.received),
+            "each event once while {when}"
+        );
     }
 
     /// Sends the next event, and returns whether it was accepted. If not, the next call resends it.
-    fn tell_once(&mut self) -> bool {
-        let number = self.heard + 1;
+    fn send_once(&mut self) -> bool {
+        let number = self.received + 1;
         let reply = self.client.json(
             "POST",
             "/v1/events",
@@ -107,7 +111,7 @@ impl Talk<'_> {
         if reply.status == 200 {
             let counts = counts(&reply.json());
             assert_eq!(counts.accepted + counts.duplicate, 1, "{reply}");
-            self.heard = number;
+            self.received = number;
         }
         reply.status == 200
     }
@@ -117,7 +121,7 @@ impl Talk<'_> {
         let client = self.client;
         until("readiness to go", || (client.get("/readyz").status == 503).then_some(()));
         for _ in 0..5 {
-            assert!(!self.tell_once(), "an acknowledgement while {when}");
+            assert!(!self.send_once(), "an acknowledgement while {when}");
         }
     }
 

@@ -47,7 +47,7 @@ impl Wire {
     }
 
     /// Lets new connections through again.
-    pub fn mend(&self) {
+    pub fn heal(&self) {
         self.state.is_cut.store(false, Ordering::Release);
     }
 

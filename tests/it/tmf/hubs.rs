@@ -10,16 +10,16 @@ fn subscribe(client: &Client, collection: &str, gateway: &Gateway, query: &str) 
 }
 
 /// The notifications about a kind of resource, once there are so many.
-fn heard(gateway: &Gateway, kind: &str, count: usize) -> Vec<Json> {
+fn received(gateway: &Gateway, kind: &str, count: usize) -> Vec<Json> {
     until(&format!("{count} notifications about {kind}"), || {
-        let all = gateway.heard().into_iter().map(|posted| posted.body);
+        let all = gateway.received().into_iter().map(|posted| posted.body);
         Some(all.filter(|told| told["event"][kind].is_object()).collect::<Vec<_>>())
             .filter(|all| all.len() >= count)
     })
 }
 
 #[test]
-fn a_hub_that_was_away_is_told_everything_in_order_also_after_a_kill() {
+fn an_unavailable_hub_catches_up_in_order_even_after_a_kill() {
     let (home, node) = start();
     let (client, mut gateway) = (node.client(), Gateway::new());
     gateway.stop();
@@ -46,7 +46,7 @@ fn a_hub_that_was_away_is_told_everything_in_order_also_after_a_kill() {
     gateway.start();
     let _node = home.start();
     for (kind, id, expected) in made {
-        for (told, what) in heard(&gateway, kind, expected.len()).iter().zip(expected) {
+        for (told, what) in received(&gateway, kind, expected.len()).iter().zip(expected) {
             assert_eq!(told["eventType"], format!("{}{}{what}Event", kind[..1].to_uppercase(), &kind[1..]));
             assert_eq!(told["event"][kind]["id"], id);
             assert_eq!(told["event"][kind]["name"].is_string(), kind == "productOffering", "{told}");
@@ -55,7 +55,7 @@ fn a_hub_that_was_away_is_told_everything_in_order_also_after_a_kill() {
 }
 
 #[test]
-fn a_hub_hears_the_events_it_asks_for_and_of_our_own_messages() {
+fn a_hub_receives_its_subscribed_events_including_our_own_messages() {
     let (_home, node) = start();
     let (client, gateway) = (node.client(), Gateway::new());
     refused(&subscribe(client, CUSTOMERS, &gateway, "eventType=CustomerJoy"), 400, "bad_request");
@@ -72,13 +72,14 @@ fn a_hub_hears_the_events_it_asks_for_and_of_our_own_messages() {
             &json!({"characteristic": [{"name": "age", "value": 30}]}),
         )
         .ok();
-    assert_eq!(heard(&gateway, "customer", 1)[0]["eventType"], "CustomerAttributeValueChangeEvent");
+    assert_eq!(received(&gateway, "customer", 1)[0]["eventType"], "CustomerAttributeValueChangeEvent");
 
     client.grant("ann");
     let decided = client.decide("ann", &json!({"channel": "sms", "direction": "outbound", "limit": 1})).ok();
     let id = format!("ann.{}", decided["items"][0]["contact_id"].as_str().unwrap());
     client.json("PATCH", &format!("{MESSAGES}/{id}"), &json!({"state": "completed"})).ok();
-    for (told, state) in heard(&gateway, "communicationMessage", 2).iter().zip(["inProgress", "completed"]) {
+    for (told, state) in received(&gateway, "communicationMessage", 2).iter().zip(["inProgress", "completed"])
+    {
         let message = &told["event"]["communicationMessage"];
         assert_eq!((&message["id"], &message["state"]), (&json!(id), &json!(state)));
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use storage::shared_log::{Head, LogState, LogStore, Segment, SharedLog};
 use storage::{FactPlace, StoreError, StoredFacts};
-use tests::chance::Chance;
+use tests::chance::Rng;
 use tokio::time::{Instant, sleep, timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -19,7 +19,7 @@ type Tombstone = (u32, i64);
 
 /// All that is stored, and the state of the network.
 pub struct World {
-    pub dice: Chance,
+    pub dice: Rng,
     began: Instant,
     /// The longest time that a request or an answer travels, and the share that takes far longer.
     pub latency_ms: u64,
@@ -68,7 +68,7 @@ pub struct SharedWorld(Arc<Mutex<World>>);
 impl SharedWorld {
     pub fn new(seed: u64) -> SharedWorld {
         SharedWorld(Arc::new(Mutex::new(World {
-            dice: Chance::of(seed),
+            dice: Rng::of(seed),
             began: Instant::now(),
             latency_ms: 3,
             straggling_percent: 0,

@@ -110,7 +110,7 @@ impl Examples {
             let missing: Vec<&Example> =
                 chunk.iter().copied().filter(|one| !cached.contains_key(&one.decision_id)).collect();
             let read =
-                try_join_all(missing.iter().map(|one| read_lesson(store, one, active, models))).await?;
+                try_join_all(missing.iter().map(|one| read_example(store, one, active, models))).await?;
             for (example, told) in missing.into_iter().zip(read) {
                 cached.insert(example.decision_id.clone(), told.as_ref().map(|told| told.lesson.clone()));
                 // The check takes no weights, so it gets the uniform part of the sample.
@@ -152,7 +152,7 @@ async fn follow(
     Ok(source.decision(store, &customer, playbook).await?.map(|sampled| (customer, sampled)))
 }
 
-async fn read_lesson(
+async fn read_example(
     store: &dyn Store,
     example: &Example,
     active: &Active,

@@ -76,7 +76,7 @@ impl Histories {
                 let Some(customer) = &turn.customer else { continue };
                 news_of(turn, &active.playbook)
                     .iter()
-                    .for_each(|news| self.hear(customer, news, turn.place, &active.playbook));
+                    .for_each(|news| self.observe(customer, news, turn.place, &active.playbook));
             }
         }
         self.places = places;
@@ -88,7 +88,7 @@ impl Histories {
         *self = Histories { learned_until: self.learned_until, ..Histories::default() };
     }
 
-    fn hear(&mut self, customer: &Arc<str>, news: &OfferNews, place: FactPlace, playbook: &Playbook) {
+    fn observe(&mut self, customer: &Arc<str>, news: &OfferNews, place: FactPlace, playbook: &Playbook) {
         let key = (CustomerId::hash_of(customer), Arc::clone(customer));
         match news {
             _ if self.ceiling.is_some_and(|ceiling| key.0 >= ceiling) => {}
@@ -137,9 +137,9 @@ impl Histories {
         // Steps without a message mature immediately. Wait for the messages of the same period, or the latest steps would all be
         // silent ones.
         let until = all().filter(|one| one.ripe_at > now).map(|one| one.at).min().unwrap_or(now);
-        let ripe = all().filter(|one| one.at < until);
+        let matured = all().filter(|one| one.at < until);
         let (count, news) =
-            (ripe.clone().count(), ripe.filter(|one| Some(one.at) >= self.learned_until).count());
+            (matured.clone().count(), matured.filter(|one| Some(one.at) >= self.learned_until).count());
         if count < STEPS_MIN || news * NEWS_PART < count {
             return Ok(None);
         }

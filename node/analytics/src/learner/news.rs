@@ -74,7 +74,7 @@ pub struct DecidedFact {
 /// The fields read from facts about an impression.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct ShowingFact {
+pub struct ImpressionFact {
     pub(super) decision_id: Option<String>,
     pub(super) trial: Option<String>,
     pub(super) trial_at: Option<String>,
@@ -95,7 +95,7 @@ struct ShownOffer {
     offer: Name,
 }
 
-impl ShowingFact {
+impl ImpressionFact {
     /// The offer that it is about, or a decision's first.
     pub(super) fn first_offer(&self) -> Option<&Name> {
         self.offer.as_ref().or(self.offers.first().map(|shown| &shown.offer))
@@ -116,10 +116,10 @@ impl ShowingFact {
 
 /// Extracts the offer-related facts of a turn.
 pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
-    let facts = decode::<ShowingFact>(&turn.body, &turn.personal);
+    let facts = decode::<ImpressionFact>(&turn.body, &turn.personal);
     let facts =
         facts.inspect_err(|_| debug!("a turn's facts can't be used for training")).unwrap_or_default();
-    let news = |fact: DecodedFact<ShowingFact>| match &*fact.kind {
+    let news = |fact: DecodedFact<ImpressionFact>| match &*fact.kind {
         "decision" => decided(fact, playbook).map(OfferNews::Decided),
         "contact" | "response" => fact.body.reached(),
         "outcome" => Some(OfferNews::Outcome(OutcomeFact {
@@ -159,7 +159,7 @@ pub(super) async fn turn_at(store: &dyn Store, place: FactPlace) -> Result<Optio
     Ok(page.turns.into_iter().find(|turn| turn.place == place))
 }
 
-fn decided(fact: DecodedFact<ShowingFact>, playbook: &Playbook) -> Option<DecidedFact> {
+fn decided(fact: DecodedFact<ImpressionFact>, playbook: &Playbook) -> Option<DecidedFact> {
     let direction = fact.body.direction();
     let offer = fact.body.offers.first().and_then(|shown| playbook.offer(&shown.offer));
     let (at, channel) = (fact.at, fact.body.channel?);

@@ -1,6 +1,6 @@
 //! Which decisions a turn brings to the learner's sample. The node that counts a log and the learner find them in the same way.
 
-use super::news::{OfferNews, ShowingFact, customer_key, logged, news_of, ripe_at};
+use super::news::{ImpressionFact, OfferNews, customer_key, logged, news_of, ripe_at};
 use super::sample::{Candidate, Pointer, Stratum, level_of};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
@@ -90,15 +90,15 @@ async fn candidates_of(
 
 /// The sources of a turn. Their order does not depend on the playbook.
 pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
-    let facts: Vec<DecodedFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
-    let id_of = |fact: &DecodedFact<ShowingFact>| fact.personal.as_ref()?.decision_id.clone();
+    let facts: Vec<DecodedFact<ImpressionFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
+    let id_of = |fact: &DecodedFact<ImpressionFact>| fact.personal.as_ref()?.decision_id.clone();
     let mut sources = Vec::new();
     for change in outcome_changes(&turn.body).unwrap_or_default() {
         let about_offer = facts.iter().filter(|fact| fact.body.first_offer() == Some(&change.offer));
         let (id, [shown, _, accepted]) = (about_offer.filter_map(id_of).next(), change.outcomes.signed());
         if let Some((decision_id, at)) = id.clone().zip(change.showing.decided_at).filter(|_| shown > 0) {
             let direction = if change.showing.is_outbound { Direction::Outbound } else { Direction::Inbound };
-            let ripe_at = ripe(playbook, &change.offer, &change.channel, direction, at);
+            let ripe_at = matured(playbook, &change.offer, &change.channel, direction, at);
             sources.push(Source::Decision(Sampled {
                 decision_id,
                 offer: Some(change.offer.clone()),
@@ -115,8 +115,8 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
 
 /// The trials that a turn begins, and those whose first outcome it has, with the time of each trial.
 pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp)> {
-    let facts: Vec<DecodedFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
-    let trial = |fact: DecodedFact<ShowingFact>| match fact.body.trial.as_deref() {
+    let facts: Vec<DecodedFact<ImpressionFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
+    let trial = |fact: DecodedFact<ImpressionFact>| match fact.body.trial.as_deref() {
         Some("treated") => Some((Stratum::Treated, fact.at)),
         Some(_) => Some((Stratum::Untreated, fact.at)),
         None => Some((Stratum::Outcomes, Timestamp::parse(&fact.body.trial_at?)?)),
@@ -167,13 +167,20 @@ impl Source {
         };
         Ok(row.and_then(|row| {
             let (decision, offer) = (&row.decision, first_offer(&row));
-            let ripe_at = ripe(playbook, offer.as_ref()?, &decision.channel, decision.direction, decision.at);
+            let ripe_at =
+                matured(playbook, offer.as_ref()?, &decision.channel, decision.direction, decision.at);
             Some(Sampled { decision_id: decision.decision_id.clone(), offer, at: decision.at, ripe_at })
         }))
     }
 }
 
-fn ripe(playbook: &Playbook, offer: &str, channel: &str, direction: Direction, at: Timestamp) -> Timestamp {
+fn matured(
+    playbook: &Playbook,
+    offer: &str,
+    channel: &str,
+    direction: Direction,
+    at: Timestamp,
+) -> Timestamp {
     playbook.offer(offer).map_or(at, |offer| ripe_at(offer, channel, direction, at))
 }
 

@@ -460,7 +460,7 @@ impl Activity {
     }
 
     /// Drops the parts that a stored day has no room for, before they are added to it.
-    pub fn trim_to_room_in(&mut self, day: &Activity) {
+    pub fn trim_to_fit(&mut self, day: &Activity) {
         fn trim<T>(added: &mut BTreeMap<String, T>, known: &BTreeMap<String, T>, prefix: &str, max: usize) {
             let mut room = max.saturating_sub(known.len());
             added.retain(|name, _| {
@@ -538,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_tells_what_happened_by_offer_and_channel() {
+    fn daily_activity_is_split_by_offer_and_channel() {
         let mut day = Activity::default();
         let shown = vec![OfferShown { offer: "xl".into() }, OfferShown { offer: "s".into() }];
         let decision = CountedBody {
@@ -563,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_tells_segments_and_arms_apart_and_what_was_paid() {
+    fn daily_activity_has_segments_arms_and_payments() {
         let mut day = Activity::default();
         let marked = CountedBody {
             segments: vec!["young".into(), "city".into()],

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_that_halves_is_told_and_chance_is_not() {
+    fn a_halved_rate_is_drift_and_noise_is_not() {
         let since = Day::parse("2026-02-01").expect("a day");
         let weeks = |last: u64| -> Vec<(String, Activity)> {
             let old = (0..OLD_DAYS).map(|n| (since.plus(n as i32 - 28), day(500, 45 + n as u64 % 10)));

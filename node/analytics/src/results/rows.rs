@@ -30,7 +30,7 @@ impl Total for GroupCounts {
 impl Total for Activity {
     fn add_all(&mut self, other: &Self) {
         let mut added = other.clone();
-        added.trim_to_room_in(self);
+        added.trim_to_fit(self);
         self.absorb(&added);
     }
 }

@@ -91,7 +91,7 @@ async fn submit(
         let has = |playbook: &Playbook| {
             playbook.audiences.contains_key(id) || playbook.results.segments.iter().any(|one| *one.id == *id)
         };
-        visit.teller.playbook().is_some_and(has)
+        visit.formatter.playbook().is_some_and(has)
     };
     let id = edited.map_or_else(|| form::id_from(name, is_taken), str::to_owned);
     let (verb, mut edits) = match edited {
@@ -147,7 +147,7 @@ pub(super) async fn act(
 
 /// Whether reports have room for a segment with this id.
 pub(super) fn can_track(visit: &Visit, id: &str) -> bool {
-    let segments = visit.teller.playbook().map_or(&[][..], |playbook| &playbook.results.segments);
+    let segments = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.results.segments);
     segments.len() < SEGMENTS_MAX && segments.iter().all(|segment| *segment.id != *id)
 }
 
@@ -204,7 +204,7 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
                         @if !is_list { button name="do" value="lookalikes" formnovalidate { "Find lookalikes" } }
                     }
                 }
-                @if let Some(playbook) = visit.teller.playbook().filter(|_| !is_list) {
+                @if let Some(playbook) = visit.formatter.playbook().filter(|_| !is_list) {
                     div { (ui::card("Estimate reach for", reach_fields(playbook, form))) }
                 }
             }

@@ -79,7 +79,7 @@ fn two_digits(number: f64, round: fn(f64) -> f64) -> String {
 
 /// The reach of the best offer among all customers, by the preferred channel if there is one.
 pub fn question(visit: &Visit) -> ReachBody {
-    let channel = visit.teller.playbook().and_then(|playbook| channels(playbook).pop());
+    let channel = visit.formatter.playbook().and_then(|playbook| channels(playbook).pop());
     ReachBody { channel: channel.unwrap_or(PREFERRED).into(), ..ReachBody::default() }
 }
 
@@ -164,7 +164,7 @@ pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
                         @for example in &found.examples {
                             li {
                                 code { (example.pseudonym) }
-                                @for (tag, value) in &example.tags { " · " bdi { (visit.teller.tag(tag)) } ": " (visit.teller.value(value)) }
+                                @for (tag, value) in &example.tags { " · " bdi { (visit.formatter.tag(tag)) } ": " (visit.formatter.value(value)) }
                             }
                         }
                     }

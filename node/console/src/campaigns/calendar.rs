@@ -23,7 +23,7 @@ const ROUNDS_MAX: usize = 3_660;
 
 /// `GET /console/campaigns/calendar?month=2027-01`
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let (today, zone) = (visit.teller.now().date(), visit.teller.now().time_zone());
+    let (today, zone) = (visit.formatter.now().date(), visit.formatter.now().time_zone());
     let asked = format!("{}-01", visit.query().text("month")).parse::<Date>();
     let first = asked.unwrap_or_else(|_| today.first_of_month());
     let monday = first.saturating_sub(first.weekday().to_monday_zero_offset().days());
@@ -32,7 +32,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let mut runs = all_runs(&visit).await?;
     runs.retain(|run| !run.archived && (!run.cancelled || run.counts.asked > 0));
     let rounds: Vec<_> = runs.iter().map(|run| (run, days_of(run, zone, monday, sunday))).collect();
-    let periods = visit.teller.playbook().map_or(&[][..], |playbook| &playbook.calendar);
+    let periods = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.calendar);
     let day = |day: Date| {
         let runs: Vec<_> =
             rounds.iter().filter(|(_, days)| days.contains(&day)).map(|(run, _)| *run).collect();
@@ -102,7 +102,7 @@ fn days_of(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) -> Ve
 }
 
 fn table(visit: &Visit, periods: &[CalendarEntry]) -> Markup {
-    let zone = visit.teller.now().time_zone();
+    let zone = visit.formatter.now().time_zone();
     let day = |day: &Date| Cell::markup(day, html! { (day.strftime("%-d %b %Y").to_string()) });
     let overlaps = |one: &CalendarEntry| {
         let others =

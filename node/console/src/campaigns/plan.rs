@@ -270,7 +270,7 @@ pub fn copy_of(run: &CampaignAnswer) -> Form {
 /// What a campaign sends.
 pub fn content(visit: &Visit, body: &CampaignBody) -> String {
     match (&body.offers, &body.use_case, &body.journey) {
-        (Some(ids), ..) => ids.iter().map(|id| visit.teller.offer(id)).collect::<Vec<_>>().join(", "),
+        (Some(ids), ..) => ids.iter().map(|id| visit.formatter.offer(id)).collect::<Vec<_>>().join(", "),
         (_, Some(id), _) => format!("Best offer of the use case “{}”", plain(id)),
         (_, _, Some(id)) => format!("Starts the journey “{}”", plain(id)),
         _ => "Best offer for each customer".to_owned(),
@@ -279,7 +279,7 @@ pub fn content(visit: &Visit, body: &CampaignBody) -> String {
 
 /// A request in words. The review shows the very request that it then sends.
 pub fn summary(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
-    let zone = visit.teller.now().time_zone();
+    let zone = visit.formatter.now().time_zone();
     let time = |text: &String| {
         let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned(zone.clone());
         Some(at.strftime("%A, %-d %B %Y, %H:%M %Z").to_string())
@@ -287,9 +287,10 @@ pub fn summary(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)
     let days = body.days.iter().flatten().map(|day| sentence(day));
     let window = days.chain(body.hours.iter().flatten().cloned()).collect::<Vec<_>>().join(", ");
     let budget = |parts: u64| {
-        let cost = visit.teller.playbook().and_then(|playbook| part_cost(playbook, body.channel.as_deref()?));
+        let cost =
+            visit.formatter.playbook().and_then(|playbook| part_cost(playbook, body.channel.as_deref()?));
         let money =
-            cost.map(|cost| format!(" ({})", visit.teller.money(cost * parts as f64))).unwrap_or_default();
+            cost.map(|cost| format!(" ({})", visit.formatter.money(cost * parts as f64))).unwrap_or_default();
         let order = if body.best_first == Some(true) { ", most valuable customers first" } else { "" };
         format!("{}{money}{order}", many(parts, "message part"))
     };

@@ -199,7 +199,7 @@ fn forecast(
     let about = if sample.is_all() && plan.holdout_percent.is_none() { "" } else { "about " };
     let count = |count: f64| format!("{about}{}", grouped(count.round() as u64));
     let cost =
-        plan::part_cost(playbook, by).map(|cost| format!("{about}{}", visit.teller.money(cost * paid)));
+        plan::part_cost(playbook, by).map(|cost| format!("{about}{}", visit.formatter.money(cost * paid)));
     let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
     html! {
         div.figures {

@@ -29,7 +29,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
         join(visit.api.get::<ResultsAnswer>(&report), results::lift_card(&visit, "campaign", &id)).await;
     let request = plan::body_of(&run);
     let mut settings = plan::summary(&visit, &request);
-    if let Some(playbook) = visit.teller.playbook() {
+    if let Some(playbook) = visit.formatter.playbook() {
         let holdouts = plan::holdouts(&request, playbook, (visit.core.clock)());
         settings.push(("Control group", plan::describe_holdouts(&holdouts, None)));
     }
@@ -49,7 +49,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
         div #run data-refresh=[(run.state != "ended").then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&visit, &run)))
             @if let Some(trouble) = &run.trouble {
-                (ui::notice(Tone::Bad, html! { "Failing since " (visit.teller.moment(trouble.since)) ": " (trouble.why) }))
+                (ui::notice(Tone::Bad, html! { "Failing since " (visit.formatter.moment(trouble.since)) ": " (trouble.why) }))
             }
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (PAGES) "/operations" } { "Operations" } ", so the campaign waits." }))
@@ -79,12 +79,12 @@ fn figures(visit: &Visit, run: &CampaignAnswer) -> Markup {
     let progress = html! {
         (ui::progress("Progress", done, 1.0))
         @if run.ranking { "Ranking customers" }
-        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (visit.teller.distance(at)) }
+        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (visit.formatter.distance(at)) }
         @else { (many(counts.walked, "customer")) " checked" }
     };
-    let cost = visit.teller.playbook().and_then(|playbook| plan::part_cost(playbook, &run.channel));
+    let cost = visit.formatter.playbook().and_then(|playbook| plan::part_cost(playbook, &run.channel));
     let spend = cost
-        .map_or_else(|| many(counts.parts, "part"), |cost| visit.teller.money(cost * counts.parts as f64));
+        .map_or_else(|| many(counts.parts, "part"), |cost| visit.formatter.money(cost * counts.parts as f64));
     let budget = html! {
         @match run.budget {
             Some(budget) => {

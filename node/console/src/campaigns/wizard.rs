@@ -55,7 +55,7 @@ async fn advance(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefus
     visit.require(Right::Draft)?;
     let missing =
         || Problem::new(StatusCode::CONFLICT, "no_playbook", "publish a playbook with an offer first");
-    let (playbook, now) = (visit.teller.playbook().ok_or_else(missing)?, (visit.core.clock)());
+    let (playbook, now) = (visit.formatter.playbook().ok_or_else(missing)?, (visit.core.clock)());
     if !form.has("channel") {
         // The first step's reach needs one.
         let channels = plan::channels(playbook);
@@ -174,7 +174,7 @@ fn content_step(visit: &Visit, form: &Form, playbook: &Playbook) -> Markup {
     let journeys = options("None", form.text("journey"), playbook.journeys.iter().map(|one| named(&one.id)));
     let (offer, chosen) = (form.field("offer", "Offer"), form.all("offer"));
     let fields = html! {
-        @if chosen.len() > 1 { (offer.checks(chosen.iter().map(|id| (id, visit.teller.offer(id))))) }
+        @if chosen.len() > 1 { (offer.checks(chosen.iter().map(|id| (id, visit.formatter.offer(id))))) }
         @else if offers.len() > LISTED_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
         (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, sentence(&channel(id))))))

@@ -101,11 +101,11 @@ fn confirmation<'a>(visit: &'a Visit, form: &Form, customer: &CustomerAnswer) ->
         }
         form.fail("reason", "Choose a reason.");
     }
-    let offer = visit.teller.playbook().and_then(|playbook| playbook.offer(id));
+    let offer = visit.formatter.playbook().and_then(|playbook| playbook.offer(id));
     let is_order = offer.is_some_and(|offer| offer.order().is_some() || offer.price_plan().is_some());
     let mut facts = vec![("Customer", html! { bdi { (name(customer)) } })];
-    facts.extend(form.has("offer").then(|| ("Offer", html! { bdi { (visit.teller.offer(id)) } })));
-    facts.extend(price(form).map(|price| ("Price", html! { (visit.teller.money(price)) })));
+    facts.extend(form.has("offer").then(|| ("Offer", html! { bdi { (visit.formatter.offer(id)) } })));
+    facts.extend(price(form).map(|price| ("Price", html! { (visit.formatter.money(price)) })));
     let order = offer.and_then(|offer| offer.order()).filter(|_| action == "accepted");
     facts.extend(order.map(|order| ("Order", html! { (sentence(&plain(order))) })));
     let (title, text, button, tone) = match action {

@@ -14,26 +14,27 @@ const UNGROUPED: &str = "everything else";
 
 /// What an agent needs first. Each figure comes from the first of a few customary tags that the customer has.
 pub(super) fn summary(visit: &Visit, customer: &CustomerAnswer) -> Markup {
-    let teller = &visit.teller;
+    let formatter = &visit.formatter;
     let tag = |ids: &[&'static str]| {
         let known = |id: &&'static str| Some((*id, &customer.tags.get(*id).filter(|tag| !tag.stale)?.value));
         ids.iter().filter_map(known).find(|(_, value)| !value.is_null())
     };
     let text = |ids: &[&'static str]| tag(ids).and_then(|(_, value)| value.as_str());
     let is_plan = |id: &str| {
-        let offer = teller.playbook().and_then(|playbook| playbook.offer(id));
+        let offer = formatter.playbook().and_then(|playbook| playbook.offer(id));
         offer.is_some_and(|offer| offer.family.split(['-', '_']).any(|word| word == "plan"))
     };
     let owned = customer.products.iter().map(|id| &**id).find(|id| is_plan(id));
-    let plan = text(&["plan", "tariff"]).or(owned).map(|id| sentence(&teller.offer(id)));
+    let plan = text(&["plan", "tariff"]).or(owned).map(|id| sentence(&formatter.offer(id)));
     let contract = text(&["contract"]).map(|kind| sentence(&plain(kind)));
     let plan_note = contract.clone().filter(|_| plan.is_some()).unwrap_or_default();
     let spend = tag(&["monthly_charges", "last_bill_amount", "topup_eur_30d", "arpu"]);
     let spend =
-        spend.and_then(|(id, value)| Some((teller.money(value.as_f64()?), sentence(&teller.tag(id)))));
+        spend.and_then(|(id, value)| Some((formatter.money(value.as_f64()?), sentence(&formatter.tag(id)))));
     let end = text(&["contract_end_at"]).and_then(Timestamp::parse).map(|at| {
-        let day = at.to_jiff().to_zoned(teller.now().time_zone().clone()).strftime("%-d %b %Y").to_string();
-        (day, sentence(&teller.distance(Time(at))))
+        let day =
+            at.to_jiff().to_zoned(formatter.now().time_zone().clone()).strftime("%-d %b %Y").to_string();
+        (day, sentence(&formatter.distance(Time(at))))
     });
     let complaints = tag(&["open_complaints"]).and_then(|(_, value)| value.as_u64());
     let topic = text(&["complaint_topic"]).map_or_else(|| "Unresolved".to_owned(), |it| sentence(&plain(it)));
@@ -62,13 +63,13 @@ pub(super) fn owned(visit: &Visit, customer: &CustomerAnswer) -> Markup {
             h2 { "Products and orders" }
             @if products.is_empty() && orders.is_empty() { p.quiet { "None." } }
             ul.plain {
-                @for one in products { li { bdi { (visit.teller.offer(one)) } } }
+                @for one in products { li { bdi { (visit.formatter.offer(one)) } } }
                 @for one in orders {
                     li {
-                        (sentence(&plain(&one.order))) " for " bdi { (visit.teller.offer(one.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&one.state)) }
+                        (sentence(&plain(&one.order))) " for " bdi { (visit.formatter.offer(one.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&one.state)) }
                         @if let Some(code) = &one.code { ", code " code { (code) } }
                         @if let Some(reason) = &one.reason { ", " bdi { (reason) } }
-                        span.quiet { " · " (visit.teller.moment(one.ordered_at)) }
+                        span.quiet { " · " (visit.formatter.moment(one.ordered_at)) }
                     }
                 }
             }
@@ -89,10 +90,10 @@ pub(super) fn tags(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     let Some(tags) = Some(&customer.tags).filter(|tags| !tags.is_empty()) else { return html! {} };
     let mut groups: BTreeMap<String, Vec<(String, &TagAnswer)>> = BTreeMap::new();
     for (id, tag) in tags {
-        let declared = visit.teller.playbook().and_then(|playbook| playbook.tag(id));
+        let declared = visit.formatter.playbook().and_then(|playbook| playbook.tag(id));
         let group = declared.and_then(|tag| tag.governance.as_ref()?.group.as_ref());
         let group = group.map_or(UNGROUPED, |group| group);
-        groups.entry(group.to_owned()).or_default().push((visit.teller.tag(id), tag));
+        groups.entry(group.to_owned()).or_default().push((visit.formatter.tag(id), tag));
     }
     groups.values_mut().for_each(|tags| tags.sort_by(|one, other| one.0.cmp(&other.0)));
     let is_one = groups.len() == 1;
@@ -109,7 +110,7 @@ pub(super) fn tags(visit: &Visit, customer: &CustomerAnswer) -> Markup {
 
 fn value(visit: &Visit, tag: &TagAnswer) -> Markup {
     html! {
-        @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (visit.teller.value(&tag.value)) }
+        @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (visit.formatter.value(&tag.value)) }
         @if tag.stale { span.quiet { " (out of date)" } }
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn now(visit: &Visit, look: &ExplanationAnswer, customer: &CustomerAn
                 h2 { "Alternatives" }
                 @for item in items.iter().skip(1).take(OTHERS_MAX) {
                     details.alternative {
-                        summary { bdi { (visit.teller.titled(&item.offer, item.title.as_deref())) } (price(visit, item)) }
+                        summary { bdi { (visit.formatter.titled(&item.offer, item.title.as_deref())) } (price(visit, item)) }
                         (offer(visit, look, customer, item, false))
                     }
                 }
@@ -44,13 +44,13 @@ fn nothing(visit: &Visit, look: &ExplanationAnswer) -> Markup {
     html! {
         p { strong { "Nothing to offer now." } @if let Some(most) = most { " Main reason: " (reason(&most.code)) "." } }
         @if let Some(at) = look.decision.next_free_at {
-            p { "More offers become available " (visit.teller.distance(at)) ", " (visit.teller.moment(at)) "." }
+            p { "More offers become available " (visit.formatter.distance(at)) ", " (visit.formatter.moment(at)) "." }
         }
     }
 }
 
 fn price(visit: &Visit, item: &ItemAnswer) -> Markup {
-    html! { @if let Some(price) = item.price.filter(|price| *price != 0.0) { span.price { (visit.teller.money(price)) } } }
+    html! { @if let Some(price) = item.price.filter(|price| *price != 0.0) { span.price { (visit.formatter.money(price)) } } }
 }
 
 fn offer(
@@ -64,7 +64,7 @@ fn offer(
     let (named, priced) = ([("offer", &*item.offer)], [("offer", &*item.offer), ("price", &*quoted)]);
     let words = item.content["script"].as_str().unwrap_or(&item.script);
     html! {
-        @if is_first { h3 { bdi { (visit.teller.titled(&item.offer, item.title.as_deref())) } (price(visit, item)) } }
+        @if is_first { h3 { bdi { (visit.formatter.titled(&item.offer, item.title.as_deref())) } (price(visit, item)) } }
         @if !words.is_empty() { blockquote dir="auto" { (words) } }
         (why(visit, look, customer, item))
         @if visit.may(Right::Respond) {
@@ -85,7 +85,7 @@ fn offer(
 
 /// The reasons for an offer, and where it was presented before.
 fn why(visit: &Visit, look: &ExplanationAnswer, customer: &CustomerAnswer, item: &ItemAnswer) -> Markup {
-    let teller = &visit.teller;
+    let formatter = &visit.formatter;
     let id = &item.offer;
     let speaks = look.speaks_for.get(id).map_or(&[][..], Vec::as_slice);
     let pinned = look.decision.pinned.as_ref().filter(|pinned| pinned.offer == *id);
@@ -98,7 +98,7 @@ fn why(visit: &Visit, look: &ExplanationAnswer, customer: &CustomerAnswer, item:
             @for one in speaks { li { bdi { (sentence(one)) } } }
             @if speaks.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
             @if let Some(told) = told {
-                li { "Already presented by " (channel(&told.channel)) ", " (teller.moment(told.sent_at)) }
+                li { "Already presented by " (channel(&told.channel)) ", " (formatter.moment(told.sent_at)) }
             }
         }
     }

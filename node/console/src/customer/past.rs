@@ -18,7 +18,7 @@ pub(super) fn section(visit: &Visit, customer: &CustomerAnswer, decisions: &[Dec
         .iter()
         .map(|one| (one.at, Some(&one.channel), outcome(one, customer), words(visit, one, decisions)));
     let answers = customer.answers.iter().filter(|one| one.contact_id.is_none()).map(|one| {
-        let title = html! { p { bdi { (visit.teller.titled(&one.offer, one.title.as_deref())) } } };
+        let title = html! { p { bdi { (visit.formatter.titled(&one.offer, one.title.as_deref())) } } };
         (one.at, one.channel.as_ref(), answer(&one.answer), title)
     });
     let mut all = Vec::from_iter(contacts.chain(answers));
@@ -30,7 +30,7 @@ pub(super) fn section(visit: &Visit, customer: &CustomerAnswer, decisions: &[Dec
             ol.past {
                 @for (at, by, outcome, words) in all.iter().take(SHOWN_MAX) {
                     li {
-                        span.quiet { (visit.teller.moment(*at)) }
+                        span.quiet { (visit.formatter.moment(*at)) }
                         div {
                             p { strong { @if let Some(by) = by { (sentence(&channel(by))) } @else { "Several channels" } } " · " (outcome) }
                             (words)
@@ -54,7 +54,7 @@ fn words(visit: &Visit, one: &ContactAnswer, decisions: &[DecisionAnswer]) -> Ma
     let said = one.text.as_deref().map(str::to_owned).or(content);
     let title = match one.journey.as_deref() {
         Some(journey) => sentence(&plain(journey)),
-        None => visit.teller.titled(&one.offer, one.title.as_deref()),
+        None => visit.formatter.titled(&one.offer, one.title.as_deref()),
     };
     html! {
         p { bdi { (title) } }

@@ -73,7 +73,7 @@ fn consent(
             span {
                 (sentence(&label))
                 @if let Some(one) = newest.filter(|one| *one.channel == *by) {
-                    span.quiet.small { (visit.teller.moment(one.at)) }
+                    span.quiet.small { (visit.formatter.moment(one.at)) }
                 }
             }
             (ui::badge(state, tone))
@@ -94,7 +94,7 @@ pub(super) async fn data(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     let body = html! {
         @if let Err(why) = &open { (refusal("The erasure request", why)) }
         @if let Some(one) = request {
-            (ui::notice(Tone::Warn, html! { "Erasure requested " (visit.teller.moment(one.at)) " by " bdi { (one.by) } "." }))
+            (ui::notice(Tone::Warn, html! { "Erasure requested " (visit.formatter.moment(one.at)) " by " bdi { (one.by) } "." }))
         }
         p.quiet.small {
             @if visit.may(Right::SeePrivate) { "The download holds everything that is stored about the customer." }
@@ -130,7 +130,7 @@ pub(super) async fn requests(visit: &Visit) -> Markup {
         Ok(open) => Table::new("erasure-requests", &open.requests)
             .title("Erasure requests")
             .column("Customer", customer)
-            .column("Requested", |one| Cell::time(&visit.teller, one.at))
+            .column("Requested", |one| Cell::time(&visit.formatter, one.at))
             .column("Recorded by", |one| Cell::text(&one.by))
             .empty(ui::empty("No open erasure requests", "Requests that agents record appear here.", ""))
             .show(visit),

@@ -42,7 +42,7 @@ pub(super) async fn resolve(visit: &Visit) -> Result<Result<CustomerAnswer, Http
         _ => {}
     }
     let typed = visit.customer_id()?;
-    let lacks_country = visit.teller.playbook().is_some_and(|playbook| playbook.phone_country().is_none());
+    let lacks_country = visit.formatter.playbook().is_some_and(|playbook| playbook.phone_country().is_none());
     let found = html! {
         @if customers.is_empty() {
             strong { "No customer found for “" bdi { (typed.as_str()) } "”. " } "Check the spelling"

@@ -16,7 +16,7 @@ const DAY_MS: i64 = 86_400_000;
 
 /// Journeys, messages that wait, and what becomes possible.
 pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> Markup {
-    let (teller, outbox) = (&visit.teller, &customer.outbox);
+    let (formatter, outbox) = (&visit.formatter, &customer.outbox);
     let journeys = &customer.journeys;
     let (waits, asks) = (&outbox.waiting, &outbox.deferred);
     let free = look.and_then(|look| look.decision.next_free_at);
@@ -30,20 +30,20 @@ pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&Expla
                 @for one in journeys {
                     li {
                         strong { (sentence(&plain(&one.journey))) } " "
-                        @if let Some(offer) = &one.offer { "offers " bdi { (teller.titled(offer, one.title.as_deref())) } } @else { "is at “" (plain(&one.step)) "”" }
+                        @if let Some(offer) = &one.offer { "offers " bdi { (formatter.titled(offer, one.title.as_deref())) } } @else { "is at “" (plain(&one.step)) "”" }
                         span.quiet {
-                            @if let Some(at) = one.next_at { " · continues " (teller.distance(at)) ", " (teller.moment(at)) }
+                            @if let Some(at) = one.next_at { " · continues " (formatter.distance(at)) ", " (formatter.moment(at)) }
                             @else { " · waits for an event" }
                         }
                     }
                 }
                 @for one in waits {
-                    li { "A message waits, next try " (teller.moment(one.next_at)) }
+                    li { "A message waits, next try " (formatter.moment(one.next_at)) }
                 }
                 @for one in asks {
-                    li { (sentence(&channel(&one.channel))) " message, deferred until " (teller.moment(one.next_at)) }
+                    li { (sentence(&channel(&one.channel))) " message, deferred until " (formatter.moment(one.next_at)) }
                 }
-                @if let Some(at) = free { li { "More offers become available " (teller.distance(at)) } }
+                @if let Some(at) = free { li { "More offers become available " (formatter.distance(at)) } }
             }
         }
     }
@@ -51,7 +51,7 @@ pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&Expla
 
 /// Pins and blocks, and what is suppressed after the customer's responses.
 pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
-    let (teller, overrides, refusals) = (&visit.teller, &customer.overrides, &customer.refusals);
+    let (formatter, overrides, refusals) = (&visit.formatter, &customer.overrides, &customer.refusals);
     if overrides.is_empty() && refusals.is_empty() {
         return html! {};
     }
@@ -62,18 +62,18 @@ pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
                 @for one in overrides {
                     li.row {
                         span {
-                            bdi { (teller.offer(&one.offer)) } ": "
+                            bdi { (formatter.offer(&one.offer)) } ": "
                             strong { (if one.action == "pin" { "pinned" } else { "blocked" }) }
-                            span.quiet { " until " (teller.moment(one.expires_at)) ", " bdi { (one.reason) } " (" bdi { (one.by) } ")" }
+                            span.quiet { " until " (formatter.moment(one.expires_at)) ", " bdi { (one.reason) } " (" bdi { (one.by) } ")" }
                         }
                         @if visit.may(Right::Override) { (button(visit, "release", "Remove", "small quiet", &[("offer", &*one.offer)])) }
                     }
                 }
                 @for one in refusals {
                     li {
-                        bdi { (suppressed(teller, one)) } ": " strong { "suppressed" }
+                        bdi { (suppressed(formatter, one)) } ": " strong { "suppressed" }
                         span.quiet {
-                            @if one.until.is_some() { " until " (teller.moment(one.until)) } @else { " for good" }
+                            @if one.until.is_some() { " until " (formatter.moment(one.until)) } @else { " for good" }
                             @if let Some(after) = &one.after { ", the customer " (answer(after)) }
                         }
                     }
@@ -83,10 +83,10 @@ pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     }
 }
 
-fn suppressed(teller: &Formatter, one: &RefusalAnswer) -> String {
+fn suppressed(formatter: &Formatter, one: &RefusalAnswer) -> String {
     let id = plain(&one.id);
     match &*one.scope {
-        "offer" => teller.titled(&one.id, one.title.as_deref()),
+        "offer" => formatter.titled(&one.id, one.title.as_deref()),
         "family" => format!("Everything like “{id}”"),
         "group" => format!("All of “{id}”"),
         "partner" => format!("Everything of the partner “{id}”"),
@@ -95,17 +95,17 @@ fn suppressed(teller: &Formatter, one: &RefusalAnswer) -> String {
 }
 
 /// How much of each frequency cap is used.
-pub(super) fn caps(teller: &Formatter, customer: &CustomerAnswer) -> Markup {
+pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
     let row = |cap: &CapAnswer| {
         let name = sentence(&plain(&cap.id));
         html! {
             li {
                 div.row {
                     span { (name) }
-                    span.quiet { (cap.used) " of " (cap.limit) " used" (window(teller.playbook(), &cap.id)) }
+                    span.quiet { (cap.used) " of " (cap.limit) " used" (window(formatter.playbook(), &cap.id)) }
                 }
                 (ui::progress(&name, f64::from(cap.used), f64::from(cap.limit)))
-                @if let Some(at) = cap.next_free_at { span.quiet.small { "Next contact possible " (teller.distance(at)) } }
+                @if let Some(at) = cap.next_free_at { span.quiet.small { "Next contact possible " (formatter.distance(at)) } }
             }
         }
     };

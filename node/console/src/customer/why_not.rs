@@ -26,7 +26,7 @@ impl ExplainedOffer {
     /// The offer that is called so, else the first in whose title the words stand.
     pub(super) fn of(visit: &Visit, words: &str) -> Self {
         let words = words.to_owned();
-        let playbook = visit.teller.playbook();
+        let playbook = visit.formatter.playbook();
         let offer = playbook.filter(|_| !words.is_empty()).and_then(|playbook| find(playbook, &words));
         let any = playbook.and_then(|playbook| Some(playbook.offers.first()?.id.to_string()));
         ExplainedOffer { words, offer, any }
@@ -48,7 +48,7 @@ fn find(playbook: &Playbook, words: &str) -> Option<String> {
 
 /// The question and its answer.
 pub(super) fn section(visit: &Visit, asked: &ExplainedOffer, look: &ExplanationAnswer) -> Markup {
-    let offers = visit.teller.playbook().map_or(&[][..], |playbook| &playbook.offers);
+    let offers = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.offers);
     html! {
         section.card #why-not {
             h2 { "Why not another offer?" }
@@ -81,7 +81,7 @@ fn answer(visit: &Visit, asked: &ExplainedOffer, look: &ExplanationAnswer) -> Ma
             }
             @if let Some(text) = condition(visit, fate).filter(|_| !lacks_profiling) { p { bdi { (text) } "." } }
             @if let Some(at) = fate.next_free_at {
-                p { "It becomes available " (visit.teller.distance(at)) ", " (visit.teller.moment(at)) "." }
+                p { "It becomes available " (visit.formatter.distance(at)) ", " (visit.formatter.moment(at)) "." }
             }
             @if visit.may(Right::Override) && fate.stage != "shown" {
                 div.actions { (button(visit, "pin", "Pin for when it is available", "small", &[("offer", &*fate.offer)])) }
@@ -95,7 +95,7 @@ fn condition(visit: &Visit, fate: &CandidateAnswer) -> Option<String> {
     let (needed, actual) = (fate.needed.as_deref()?, fate.actual.as_deref().unwrap_or_default());
     let in_words = |text: &str| {
         let word = |word: &str| match word.split_once('.') {
-            Some(("t", id)) => visit.teller.tag(id),
+            Some(("t", id)) => visit.formatter.tag(id),
             Some(("c", name)) => format!("the {name}"),
             _ => word.to_owned(),
         };

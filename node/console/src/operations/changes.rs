@@ -28,7 +28,7 @@ pub fn table(visit: &Visit, audit: &AuditPage) -> Markup {
             Cell::text(describe(visit, &one.what)).note(short(one.about.as_deref().unwrap_or_default()))
         })
         .column("By", |one| Cell::text(&one.who))
-        .column("Time", |one| Cell::time(&visit.teller, one.at))
+        .column("Time", |one| Cell::time(&visit.formatter, one.at))
         .status(
             "Result",
             |one| if one.code.is_some() { ("Refused", Tone::Bad) } else { ("Done", Tone::Good) },

@@ -51,7 +51,7 @@ fn tables(visit: &Visit, answer: &RecentEventsAnswer) -> Markup {
     let events = Table::new("events", &answer.events)
         .title("Latest events")
         .column("Type", |one| Cell::text(one.kind.as_deref().unwrap_or("Unreadable")).note(text(&one.id)))
-        .column("Time", |one| Cell::markup(one.at.0, visit.teller.second(one.at)))
+        .column("Time", |one| Cell::markup(one.at.0, visit.formatter.second(one.at)))
         .column("Customer (pseudonym)", |one| Cell::text(text(&one.customer)))
         .column("Result", |one| {
             let (word, tone) =

@@ -49,7 +49,7 @@ pub async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         })
         .column("Channel", |one| Cell::text(sentence(&channel(&one.channel))))
         .column("Reason", |one| Cell::text(sentence(&waiting(&one.reason))))
-        .column("Next attempt", |one| Cell::time(&visit.teller, one.next_at));
+        .column("Next attempt", |one| Cell::time(&visit.formatter, one.next_at));
     let body = html! {
         (reasons.show(&visit))
         @if !all.is_empty() { (messages.show(&visit)) }

@@ -23,8 +23,8 @@ pub fn show(visit: &Visit, cluster: &ClusterAnswer) -> Markup {
             (true, None) => ("Idle", Tone::Neutral),
             (true, Some(_)) => ("Healthy", Tone::Good),
         })
-        .column("Last response", |one| Cell::time(&visit.teller, one.answered_at))
-        .column("Down since", |one| Cell::time(&visit.teller, one.down_since))
+        .column("Last response", |one| Cell::time(&visit.formatter, one.answered_at))
+        .column("Down since", |one| Cell::time(&visit.formatter, one.down_since))
         .column("Queued", |one| Cell::count(one.waiting as u64))
         .empty(ui::empty("No gateways", "The playbook has no channel that sends messages.", ""));
     let node_table = Table::new("nodes", members)
@@ -39,7 +39,7 @@ pub fn show(visit: &Visit, cluster: &ClusterAnswer) -> Markup {
             (false, false) => ("Up", Tone::Good),
         })
         .column("Phase", |one| Cell::text(sentence(&plain(&one.phase))))
-        .column("Down since", |one| Cell::time(&visit.teller, one.down_since))
+        .column("Down since", |one| Cell::time(&visit.formatter, one.down_since))
         .column("Shards", |one| Cell::count(one.owned_count as u64))
         .column("Moving", |one| Cell::count((one.incoming_count + one.outgoing_count) as u64));
     html! {

@@ -52,7 +52,7 @@ pub fn list(visit: &Visit, holds: &HoldsAnswer) -> Markup {
             (ui::notice(Tone::Warn, html! { div.row {
                 span {
                     strong { (subject(&hold.scope, hold.id.as_deref().unwrap_or_default())) " is paused" }
-                    " since " (visit.teller.moment(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
+                    " since " (visit.formatter.moment(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
                 }
                 @if visit.may(Right::Release) {
                     (visit.button("/console/operations/resume", "Resume", "small", &[("hold", hold.hold.as_str())]))
@@ -64,7 +64,7 @@ pub fn list(visit: &Visit, holds: &HoldsAnswer) -> Markup {
 
 fn page(visit: &Visit, form: &Form) -> HttpResponse {
     let mut scopes = vec![("all", "")];
-    if let Some(playbook) = visit.teller.playbook() {
+    if let Some(playbook) = visit.formatter.playbook() {
         scopes.extend(playbook.adapters().map(|(id, _)| ("channel", id)));
         scopes.extend(playbook.calendar.iter().map(|entry| ("campaign", &*entry.id)));
         scopes.extend(playbook.journeys.iter().map(|journey| ("journey", &*journey.id)));

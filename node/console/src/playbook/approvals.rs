@@ -45,7 +45,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         Table::new(id, rows)
             .column("Change", |one: &Entry| Cell::link(&one.title, &one.path).note(one.kind))
             .column("From", |one| Cell::text(&one.author))
-            .column("Submitted", |one| Cell::time(&visit.teller, one.at))
+            .column("Submitted", |one| Cell::time(&visit.formatter, one.at))
     };
     let inbox = table("waiting", &waiting)
         .title("Waiting for approval")
@@ -65,7 +65,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 /// The latest first.
 async fn entries(visit: &Visit) -> Result<Vec<Entry>, ApiRefusal> {
     let (drafts, mut entries) = (drafts::load(visit).await?, Vec::new());
-    if visit.teller.playbook().is_some() {
+    if visit.formatter.playbook().is_some() {
         let ProposalsAnswer { proposals, offers } = visit.api.get("/v1/proposals").await?;
         let files = proposals.iter().filter(|one| one.state != ProposalState::InForce);
         let files = files.map(|one| {
@@ -178,7 +178,7 @@ pub(super) async fn update(
 async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiRefusal> {
     let version = find(visit, id).await?;
     let (entry, state, path) = (&version.entry, version.state, visit.request.path());
-    let active = visit.teller.playbook().map(|it| node_playbooks::editions::written_id(&it.id).to_owned());
+    let active = visit.formatter.playbook().map(|it| node_playbooks::editions::written_id(&it.id).to_owned());
     let (from, heading) = match state {
         State::Active => (None, "Changes since the files were last uploaded"),
         State::Earlier => (active, "What rolling back to it would change"),
@@ -197,10 +197,10 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     };
     let about = html! {
         "Version " (versions::short(id)) ", submitted "
-        (visit.teller.moment(entry.submitted_at.unwrap_or(entry.stored_at)))
+        (visit.formatter.moment(entry.submitted_at.unwrap_or(entry.stored_at)))
         @if let Some(author) = &entry.handed_in_by { " by " bdi { (author) } }
         @for approval in &entry.approved_by { ", approved by " bdi { (approval.who) } }
-        @if let Some(at) = version.published_at { ", published " (visit.teller.moment(at)) }
+        @if let Some(at) = version.published_at { ", published " (visit.formatter.moment(at)) }
     };
     let badge = ui::badge(state.badge().0, state.badge().1);
     let body = html! {

@@ -126,7 +126,7 @@ pub(crate) fn direct_action(visit: &Visit) -> &'static str {
     if working_draft::get(visit).is_some() {
         return "review";
     }
-    let needs_approval = visit.teller.playbook().is_some_and(|playbook| playbook.approvals > 0);
+    let needs_approval = visit.formatter.playbook().is_some_and(|playbook| playbook.approvals > 0);
     if visit.may(Right::Publish) && !needs_approval { "publish" } else { "submit" }
 }
 

@@ -56,8 +56,8 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         })
         .status("Status", status)
         .column("Authors", |one| Cell::text(one.authors.join(", ")))
-        .column("Updated", |one| Cell::time(&visit.teller, one.updated_at))
-        .column("Scheduled for", |one| Cell::time(&visit.teller, one.scheduled_at))
+        .column("Updated", |one| Cell::time(&visit.formatter, one.updated_at))
+        .column("Scheduled for", |one| Cell::time(&visit.formatter, one.scheduled_at))
         .empty(ui::empty(
             "No drafts",
             "Edit an offer, a journey or an audience, and choose “Save as draft”.",
@@ -116,8 +116,8 @@ pub(super) async fn act(
         "submit" => (Some((Method::POST, api_path(&id, "/submit"))), "Submitted for review."),
         "publish" => (Some(publish(None)), "The draft was published."),
         "schedule" => {
-            let at = playbook::Timestamp::parse_in(form.required("at"), visit.teller.now().time_zone());
-            if at.is_some_and(|at| at.ms() <= visit.teller.now().timestamp().as_millisecond()) {
+            let at = playbook::Timestamp::parse_in(form.required("at"), visit.formatter.now().time_zone());
+            if at.is_some_and(|at| at.ms() <= visit.formatter.now().timestamp().as_millisecond()) {
                 form.fail("at", "Choose a time in the future.");
             }
             (Some(publish(Some(form.text("at")))), "The draft is scheduled.")
@@ -184,7 +184,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         }
     };
     let about = html! {
-        (many(draft.edits.len() as u64, "change")) ", updated " (visit.teller.moment(draft.updated_at))
+        (many(draft.edits.len() as u64, "change")) ", updated " (visit.formatter.moment(draft.updated_at))
         @if !draft.authors.is_empty() { " by " bdi { (draft.authors.join(", ")) } }
         @if !draft.approved_by.is_empty() { ", approved by " bdi { (draft.approved_by.join(", ")) } }
     };
@@ -227,10 +227,10 @@ fn notices(visit: &Visit, draft: &DraftAnswer) -> Markup {
             (ui::notice(Tone::Bad, html! { "Rejected by " bdi { (rejection.who) } ": " bdi { (rejection.reason) } }))
         }
         @if let Some(error) = &draft.error {
-            (ui::notice(Tone::Bad, html! { "It was not published at " (visit.teller.moment(draft.scheduled_at)) ": " (error) }))
+            (ui::notice(Tone::Bad, html! { "It was not published at " (visit.formatter.moment(draft.scheduled_at)) ": " (error) }))
         } @else if let Some(at) = draft.scheduled_at {
             (ui::notice(Tone::Info, html! {
-                "It will be published " (visit.teller.distance(at)) " (" (visit.teller.moment(at)) ")"
+                "It will be published " (visit.formatter.distance(at)) " (" (visit.formatter.moment(at)) ")"
                 @if draft.approvals_missing > 0 { ", if it is approved by then" } "."
             }))
         }
@@ -267,7 +267,7 @@ fn decision(visit: &Visit, draft: &DraftAnswer, form: &Form, items: &[ItemChange
     let is_last = draft.approvals_missing <= usize::from(approves);
     let is_scheduled = draft.state == DraftState::Scheduled;
     let fields = html! { (visit.form_fields()) input type="hidden" name="version" value=(draft.version); };
-    let zone = format!("Time zone: {}.", visit.teller.now().time_zone().iana_name().unwrap_or("UTC"));
+    let zone = format!("Time zone: {}.", visit.formatter.now().time_zone().iana_name().unwrap_or("UTC"));
     html! {
         @if draft.conflicts.is_empty() {
             form method="post" action=(path(&draft.id)) {

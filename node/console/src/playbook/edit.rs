@@ -62,7 +62,7 @@ pub(super) async fn archive(
     let (ArchivePath { section, id, action }, mut form) =
         (path.into_inner(), visit.read_form(payload).await?);
     let mut item = change::item(&visit, Some(&form), &section, &id).await?;
-    let now = visit.teller.now();
+    let now = visit.formatter.now();
     if !form.has("at") {
         form.set("at", now.strftime("%Y-%m-%dT%H:%M:%S%:z"));
     }

@@ -9,10 +9,10 @@ use maud::{Markup, html};
 use node_api::impact::ImpactAnswer;
 
 pub(super) fn section(visit: &Visit, impact: &ImpactAnswer) -> Markup {
-    ui::card("Who is affected", told(visit, impact))
+    ui::card("Who is affected", describe(visit, impact))
 }
 
-fn told(visit: &Visit, impact: &ImpactAnswer) -> Markup {
+fn describe(visit: &Visit, impact: &ImpactAnswer) -> Markup {
     let looked = Looked { walked: impact.walked, share: impact.share };
     let (offers, steps) = (&impact.offers, &impact.steps);
     let stand: u64 = steps.iter().map(|step| step.people).sum();
@@ -22,7 +22,7 @@ fn told(visit: &Visit, impact: &ImpactAnswer) -> Markup {
             @for one in offers {
                 li {
                     strong {
-                        bdi { (visit.teller.offer(&one.offer)) }
+                        bdi { (visit.formatter.offer(&one.offer)) }
                     } ": " (who_may_have_it(one.gains, one.loses, looked))
                 }
             }

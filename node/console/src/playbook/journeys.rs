@@ -49,14 +49,14 @@ pub(super) fn configure(pages: &mut web::ServiceConfig) {
 
 fn find(visit: &Visit, id: &str) -> Result<Arc<Journey>, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
-    let found = visit.teller.playbook().and_then(|playbook| playbook.journeys.get(id)).cloned();
+    let found = visit.formatter.playbook().and_then(|playbook| playbook.journeys.get(id)).cloned();
     found.ok_or_else(|| Problem::missing("unknown_journey", "the active playbook has no such journey").into())
 }
 
 /// `GET /console/journeys`
 async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
-    let playbook = visit.teller.playbook();
+    let playbook = visit.formatter.playbook();
     let rows = Vec::from_iter(playbook.iter().flat_map(|playbook| playbook.journeys.iter()));
     let figures =
         recent::figures(&visit, Listed::Journeys, &Vec::from_iter(rows.iter().map(|one| &*one.id))).await;
@@ -98,7 +98,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 
 /// What a step does in the active playbook.
 pub(super) fn describe_step(visit: &Visit, journey: &str, step: &str) -> Option<String> {
-    let playbook = visit.teller.playbook()?;
+    let playbook = visit.formatter.playbook()?;
     let item = compiled::item(playbook, playbook.journeys.get(journey)?);
     Some(steps::describe(visit, &item["steps"][steps::position(&item, step)?]))
 }

@@ -74,8 +74,8 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .column("Entry", |entry| {
             name(&entry.id).note(if entry.exclusive { "Other marketing waits" } else { "" })
         })
-        .column("Starts", |entry| Cell::time(&visit.teller, Time(entry.from)))
-        .column("Ends", |entry| Cell::time(&visit.teller, Time(entry.to)))
+        .column("Starts", |entry| Cell::time(&visit.formatter, Time(entry.from)))
+        .column("Ends", |entry| Cell::time(&visit.formatter, Time(entry.to)))
         .column("Customers", |entry| rule(entry.segment.as_ref(), "All"))
         .actions(|entry| edit::link(&visit, "calendar", &entry.id));
     let actions = html! {

@@ -38,7 +38,7 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
     // With unsaved changes, the texts shown are not those that an experiment would start from.
     let testable = visit.may(Right::Draft)
         && question.edits.is_empty()
-        && visit.teller.playbook().is_some_and(|playbook| playbook.writes_offer(&question.offer));
+        && visit.formatter.playbook().is_some_and(|playbook| playbook.writes_offer(&question.offer));
     html! {
         div #previews aria-live="polite" {
             @match &answer {
@@ -94,7 +94,7 @@ fn previews(visit: &Visit, answer: &MessagePreviewAnswer, tested: Option<&str>) 
                         }
                     }
                     @if message.is_sent && !message.missing.is_empty() {
-                        @let names = message.missing.iter().map(|name| visit.teller.tag(name.trim_start_matches("t.")));
+                        @let names = message.missing.iter().map(|name| visit.formatter.tag(name.trim_start_matches("t.")));
                         p.note.warn { "Not sent to customers without: " (Vec::from_iter(names).join(", ")) }
                     }
                     @if let Some(offer) = tested.filter(|_| message.language.is_none()) {

@@ -120,7 +120,7 @@ impl<'a> Editor<'a> {
     /// Fills in what the form does not have yet.
     async fn open(visit: &'a Visit, form: &mut Form) -> Result<Self, ApiRefusal> {
         let (is_partner, is_fresh) = (visit.caller.partner().is_some(), !form.has(form::TOKEN_FIELD));
-        let (playbook, own) = match visit.teller.playbook().filter(|_| is_partner) {
+        let (playbook, own) = match visit.formatter.playbook().filter(|_| is_partner) {
             Some(playbook) => (playbook, partner::offers(visit).await?),
             None => (visit.require(Right::Draft).and_then(|()| active(visit))?, Vec::new()),
         };
@@ -136,7 +136,7 @@ impl<'a> Editor<'a> {
             None => json!({}),
         };
         if let Some(id) = source.as_ref().filter(|_| is_fresh && edited.is_none()) {
-            form.set("title", format!("Copy of {}", visit.teller.offer(id)));
+            form.set("title", format!("Copy of {}", visit.formatter.offer(id)));
             ["valid.from", "valid.to"].into_iter().for_each(|name| form.set(name, ""));
         }
         if is_fresh {
@@ -322,7 +322,7 @@ impl<'a> Editor<'a> {
         } else {
             format!(
                 "Edit {}",
-                self.item["title"].as_str().map_or_else(|| visit.teller.offer(&self.id), str::to_owned)
+                self.item["title"].as_str().map_or_else(|| visit.formatter.offer(&self.id), str::to_owned)
             )
         };
         let fields = |inputs: &[Input]| html! { div.fields { @for input in inputs { (input.show(form)) } } };

@@ -33,9 +33,9 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     }
     visit.require(Right::SeePlaybooks)?;
     let figures = recent::figures(&visit, Listed::Offers, &[]).await;
-    let playbook = visit.teller.playbook();
+    let playbook = visit.formatter.playbook();
     let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &figures));
-    let now_ms = visit.teller.now().timestamp().as_millisecond();
+    let now_ms = visit.formatter.now().timestamp().as_millisecond();
     let may_edit = visit.may(Right::Draft) && playbook.is_some();
     let new =
         html! { @if may_edit { (ui::link_button(&format!("{PAGES}/offers/new"), "New offer", "primary")) } };
@@ -44,14 +44,16 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .key(|(offer, _)| format!("{}\n{} {} {}", offer.title, offer.id, offer.group, offer.family))
         .column("Offer", |(offer, _)| Cell::link(&offer.title, offer_path(&offer.id)).note(category(offer)))
         .status("Status", |(offer, _)| status(offer, now_ms))
-        .column("Price", |(offer, _)| Cell::money(&visit.teller, offer.price.filter(|price| *price != 0.0)))
+        .column("Price", |(offer, _)| {
+            Cell::money(&visit.formatter, offer.price.filter(|price| *price != 0.0))
+        })
         .empty(ui::empty("No offers yet", "An offer is something to sell, say or ask.", &new));
     if visit.may(Right::Report) {
         table = table
             .column("Impressions", |(_, it)| it.map_or_else(Cell::none, |it| Cell::count(it.reached)))
             .column("Accepted", |(_, it)| it.map_or_else(Cell::none, |it| Cell::count(it.accepted)))
             .column("Acceptance rate", |(_, it)| Cell::percent(it.and_then(|it| it.rate)))
-            .column("Cost", |(_, it)| Cell::money(&visit.teller, it.map(|it| it.cost)));
+            .column("Cost", |(_, it)| Cell::money(&visit.formatter, it.map(|it| it.cost)));
     }
     if may_edit {
         table = table.actions(|(offer, _)| {
@@ -121,7 +123,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
     let offer = playbook
         .offer(id)
         .ok_or_else(|| Problem::missing("unknown_offer", "the active playbook has no such offer"))?;
-    let state = status(offer, visit.teller.now().timestamp().as_millisecond());
+    let state = status(offer, visit.formatter.now().timestamp().as_millisecond());
     let figures = recent::figures(visit, Listed::Offers, &[]).await.remove(id);
     let lift = Box::pin(results::lift_card(visit, "offer", id)).await;
     let messages = match offer.kind {
@@ -157,7 +159,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
                 (ui::figure("Impressions", grouped(figures.reached), "Last 30 days"))
                 (ui::figure("Accepted", grouped(figures.accepted), "Last 30 days"))
                 (ui::figure("Acceptance rate", figures.rate.map_or_else(|| "–".to_owned(), percent), "Of impressions"))
-                (ui::figure("Cost", visit.teller.money(figures.cost), "Messages and acceptances"))
+                (ui::figure("Cost", visit.formatter.money(figures.cost), "Messages and acceptances"))
             }
         }
         div.columns {
@@ -183,14 +185,15 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
 }
 
 fn details(visit: &Visit, playbook: &Playbook, offer: &Offer) -> Markup {
-    let moment =
-        |at: Option<_>, open: &str| at.map_or_else(|| html! { (open) }, |at| visit.teller.moment(Time(at)));
+    let moment = |at: Option<_>, open: &str| {
+        at.map_or_else(|| html! { (open) }, |at| visit.formatter.moment(Time(at)))
+    };
     let control =
         control_group(playbook, &offer.id).map(|group| percent(f64::from(group.buckets) / 10_000.0));
     let facts = [
         (
             "Price",
-            html! { (offer.price.map_or_else(|| "None".to_owned(), |price| visit.teller.money(price))) },
+            html! { (offer.price.map_or_else(|| "None".to_owned(), |price| visit.formatter.money(price))) },
         ),
         ("Starts", moment(offer.valid.from(), "Open")),
         ("Ends", moment(offer.valid.to(), "Open")),

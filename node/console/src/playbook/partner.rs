@@ -80,7 +80,7 @@ pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
         .search("Search offers")
         .column("Offer", |one| Cell::link(title(one), offer_path(&one.id)))
         .status("Status", |one| status(one.state))
-        .column("Fee per lead", |one| Cell::money(&visit.teller, one.item["partner_pays"].as_f64()))
+        .column("Fee per lead", |one| Cell::money(&visit.formatter, one.item["partner_pays"].as_f64()))
         .column("Leads (30 days)", |one| {
             let (count, shown) = leads(&counted, one);
             Cell::number(count, shown)
@@ -122,11 +122,11 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiRef
     };
     let about = html! {
         @if offer.proposed_at.is_some() {
-            "Proposed " (visit.teller.moment(offer.proposed_at)) "."
+            "Proposed " (visit.formatter.moment(offer.proposed_at)) "."
             @if offer.is_published { " Customers still get the published version." }
         }
     };
-    let money = |key: &str| html! { (item[key].as_f64().map_or_else(|| "None".to_owned(), |it| visit.teller.money(it))) };
+    let money = |key: &str| html! { (item[key].as_f64().map_or_else(|| "None".to_owned(), |it| visit.formatter.money(it))) };
     let day = |key: &str| html! { (item["valid"][key].as_str().unwrap_or("Open")) };
     let facts = [("Price", money("price")), ("First day", day("from")), ("Last day", day("to"))];
     let header =

@@ -136,8 +136,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
     let minimum =
         playbook.partners.iter().find(|one| *one.id == *target.partner).map_or(0, |one| one.audience_min);
     let fields = html! { (visit.form_fields()) input type="hidden" name="seen" value=(id); };
-    let about =
-        html! { "Proposed by the partner " bdi { (target.partner) } ", " (visit.teller.moment(proposal.at)) };
+    let about = html! { "Proposed by the partner " bdi { (target.partner) } ", " (visit.formatter.moment(proposal.at)) };
     let decision = html! {
         form method="post" action=(visit.request.path()) {
             (fields)

@@ -50,7 +50,7 @@ pub(super) fn warnings(visit: &Visit, items: &[ItemChange], fix: impl maud::Rend
             @if change.is_large_price_change {
                 (ui::notice(Tone::Warn, html! {
                     strong { "Large price change. " } bdi { (name(change)) }
-                    " goes from " (visit.teller.money(old)) " to " (visit.teller.money(new))
+                    " goes from " (visit.formatter.money(old)) " to " (visit.formatter.money(new))
                     @if old > 0.0 {
                         ", " (percent((new / old - 1.0).abs())) (if new < old { " less" } else { " more" })
                     } "."
@@ -58,7 +58,7 @@ pub(super) fn warnings(visit: &Visit, items: &[ItemChange], fix: impl maud::Rend
             }
             @if let Some(item) = change.after.as_ref().filter(|_| !change.old_price_in.is_empty()) {
                 (ui::notice(Tone::Warn, html! {
-                    strong { "The old price, " (visit.teller.money(old)) ", still appears in:" }
+                    strong { "The old price, " (visit.formatter.money(old)) ", still appears in:" }
                     @let places = change.old_price_in.iter().map(|path| label(item, &Vec::from_iter(path.split('.'))));
                     p { (Vec::from_iter(places).join(", ")) }
                     (fix)
@@ -165,7 +165,7 @@ fn value(visit: &Visit, path: &[String], value: &Json) -> String {
     let path = Vec::from_iter(path.iter().map(String::as_str));
     match (&path[..], value, value.as_f64()) {
         (_, Json::Null, _) => String::new(),
-        (["price" | "cost" | "partner_pays"], _, Some(amount)) => visit.teller.money(amount),
+        (["price" | "cost" | "partner_pays"], _, Some(amount)) => visit.formatter.money(amount),
         (["prior", _] | [.., "share"], _, Some(share)) => percent(share),
         (["rules", _] | [.., "match" | "when" | "segment"], Json::String(rule), _) => {
             rules::sentence(visit, rule)

@@ -61,7 +61,7 @@ impl Version {
         let Some(schedule) = &self.schedule else { return html! {} };
         let is_sound = schedule.error.is_none() && schedule.overwrites.is_empty();
         let text = html! {
-            bdi { (self.title()) } " is scheduled for " (visit.teller.moment(schedule.at))
+            bdi { (self.title()) } " is scheduled for " (visit.formatter.moment(schedule.at))
             @if schedule.approvals_missing > 0 { ", if it is approved by then" } "."
             @if let Some(error) = &schedule.error { " It could not be activated: " (error) }
             @else if !is_sound {
@@ -111,7 +111,7 @@ pub(super) async fn load(visit: &Visit) -> Result<Vec<Version>, ApiRefusal> {
 pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let versions = load(&visit).await?;
     let findings =
-        findings::section(&visit, visit.teller.playbook().map_or("", |playbook| &playbook.id)).await;
+        findings::section(&visit, visit.formatter.playbook().map_or("", |playbook| &playbook.id)).await;
     let table = Table::new("versions", &versions)
         .column("Change", |one| {
             Cell::link(one.title(), format!("{PAGES}/settings/versions/id/{}", one.entry.id))
@@ -119,10 +119,10 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .status("Status", |one| one.state.badge())
         .column("Author", |one| Cell::text(one.entry.handed_in_by.as_deref().unwrap_or_default()))
         .column("Submitted", |one| {
-            Cell::time(&visit.teller, one.entry.submitted_at.unwrap_or(one.entry.stored_at))
+            Cell::time(&visit.formatter, one.entry.submitted_at.unwrap_or(one.entry.stored_at))
         })
         .search("Search versions")
-        .column("Published", |one| Cell::time(&visit.teller, one.published_at))
+        .column("Published", |one| Cell::time(&visit.formatter, one.published_at))
         .column("Version", |one| Cell::text(short(&one.entry.id)))
         .empty(ui::empty("No playbook yet", "Publish the first one with “rapport playbook apply DIR”.", ""));
     let header = Header::new("Versions").back("Settings", &format!("{PAGES}/settings"));

@@ -35,7 +35,7 @@ pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
 }
 
 pub(super) fn offer_cell(visit: &Visit, offer: &KpiAnswer, query: &str) -> Cell {
-    Cell::link(visit.teller.offer(&offer.id), address("offer", &offer.id) + query)
+    Cell::link(visit.formatter.offer(&offer.id), address("offer", &offer.id) + query)
 }
 
 /// The acceptance rate with its interval.
@@ -56,7 +56,7 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, visit: &'a Visit) -> Tabl
         .column("Accepted", |one| Cell::count(one.accepted))
         .column("Declined", |one| Cell::count(one.rejected))
         .column("Acceptance rate", rate_cell)
-        .column("Cost", |one| Cell::money(&visit.teller, one.cost))
+        .column("Cost", |one| Cell::money(&visit.formatter, one.cost))
 }
 
 pub(super) fn by_day(visit: &Visit, days: &[KpiAnswer]) -> Markup {
@@ -100,7 +100,7 @@ pub(super) fn outcomes(visit: &Visit, total: &KpiAnswer) -> Markup {
         .column("Total amount", |(_, one)| {
             number((!is_survey(one) && one.amount != 0.0).then_some(one.amount), 2)
         })
-        .column("Worth", |(_, one)| Cell::money(&visit.teller, one.worth))
+        .column("Worth", |(_, one)| Cell::money(&visit.formatter, one.worth))
         .column("Survey score", |(_, one)| number(is_survey(one).then_some(one.mean), 0))
         .show(visit)
 }
@@ -110,7 +110,7 @@ pub(super) fn drifts(visit: &Visit, kpis: &KpisAnswer) -> Markup {
         strong { "Rates that changed in the last week" }
         ul.plain {
             @for one in &kpis.drifts {
-                @let name = if one.by == "offer" { visit.teller.offer(&one.id) } else { sentence(&channel(&one.id)) };
+                @let name = if one.by == "offer" { visit.formatter.offer(&one.id) } else { sentence(&channel(&one.id)) };
                 li {
                     bdi { (name) } ": " (label(&one.rate).to_lowercase()) " " (rate(one.now.rate)) ", after "
                     (rate(one.before.rate)) " in the four weeks before."

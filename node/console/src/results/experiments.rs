@@ -34,7 +34,7 @@ pub(super) type Reported<'a> = (&'a Experiment, Option<ResultsAnswer>);
 
 /// The playbook's experiments, in the order in which they take customers.
 pub(super) async fn all(visit: &Visit) -> Result<Vec<Reported<'_>>, ApiRefusal> {
-    let experiments = visit.teller.playbook().map_or(&[][..], |playbook| &playbook.experiments);
+    let experiments = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.experiments);
     let ids = Vec::from_iter(experiments.iter().map(|one| &*one.id));
     let mut reports: BTreeMap<_, _> = reports(visit, "experiment", &ids, &Period::default()).await?;
     Ok(experiments.iter().map(|one| (one, reports.remove(&*one.id))).collect())
@@ -47,7 +47,7 @@ pub(super) fn is_running(visit: &Visit, experiment: &Experiment, report: Option<
 fn status(visit: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>) -> (&'static str, Tone) {
     if !experiment.enabled || report.is_some_and(|report| report.stopped.is_some()) {
         ("Stopped", Tone::Neutral)
-    } else if experiment.until.is_some_and(|until| until.to_jiff() <= visit.teller.now().timestamp()) {
+    } else if experiment.until.is_some_and(|until| until.to_jiff() <= visit.formatter.now().timestamp()) {
         ("Ended", Tone::Neutral)
     } else {
         (RUNNING, Tone::Info)
@@ -138,7 +138,7 @@ fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option
 pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
     let period = Period::read(&visit, LIFETIME);
     let report = report_of(&visit, "experiment", &id, &period).await?;
-    let mut experiments = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
+    let mut experiments = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
     let experiment = experiments.find(|one| *one.id == **id);
     let (title, baseline) = (label(&id), report.against.as_deref().filter(|_| experiment.is_some()));
     let mut header = Header::new(&title).back("Experiments", &format!("{PAGES}/experiments"));
@@ -253,14 +253,14 @@ fn setup(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mark
         ("Taking part", html! { (percent(share)) }),
         ("Stops automatically", html! { (stop) }),
     ];
-    facts.extend(experiment.until.map(|until| ("Ends", visit.teller.moment(node_api::time::Time(until)))));
+    facts.extend(experiment.until.map(|until| ("Ends", visit.formatter.moment(node_api::time::Time(until)))));
     let body = html! {
         (ui::facts(&facts))
         @for arm in &experiment.arms {
             h3 { bdi { (label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
             @for (offer, contents) in arm.content.iter().filter(|_| visit.may(Right::SeePlaybooks)) {
                 @for (key, content) in contents.keys().filter_map(|key| Some((key, contents.get(key)?.value()))) {
-                    p.small.quiet { a href=(offer_path(offer)) { bdi { (visit.teller.offer(offer)) } } ", " (channel(key)) }
+                    p.small.quiet { a href=(offer_path(offer)) { bdi { (visit.formatter.offer(offer)) } } ", " (channel(key)) }
                     (bubble(&to_json(&content)))
                 }
             }

@@ -29,7 +29,7 @@ const IMPRESSIONS_MIN: u64 = 20;
 /// `GET /console/home`
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Report)?;
-    let (query, today) = (visit.query(), visit.teller.now().date());
+    let (query, today) = (visit.query(), visit.formatter.now().date());
     let chosen = CALENDAR.iter().copied().find(|key| *key == query.text("period"));
     let mut period = Period::of(chosen.unwrap_or("this-month"), today);
     let mut overview = load(&visit, &period).await;
@@ -111,7 +111,7 @@ fn dashboard(visit: &Visit, overview: &OverviewAnswer, key: &str) -> Markup {
         (best_and_worst(visit, &overview.offers, key))
         @if !overview.months.is_empty() { (months(visit, &overview.months)) }
         p.quiet.small {
-            @if overview.counted_until.is_some() { "Counted until " (visit.teller.moment(overview.counted_until)) ". " }
+            @if overview.counted_until.is_some() { "Counted until " (visit.formatter.moment(overview.counted_until)) ". " }
             a href={ (PAGES) "/reports?period=" (key) } { "Figures by day, channel and outcome" }
         }
     }
@@ -240,7 +240,7 @@ fn tiles(visit: &Visit, overview: &OverviewAnswer) -> Markup {
 /// Offers for sale or retention by acceptance rate. No offer is in both lists.
 fn best_and_worst(visit: &Visit, offers: &[KpiAnswer], key: &str) -> Markup {
     let is_for_sale = |id: &str| {
-        let offer = visit.teller.playbook().and_then(|playbook| playbook.offer(id));
+        let offer = visit.formatter.playbook().and_then(|playbook| playbook.offer(id));
         offer.is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
     };
     let mut ranked =

@@ -38,11 +38,11 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     models.models.sort_by_key(|card| !card.decides);
     let mut items: Vec<&LearnedPriorAnswer> = learning.items.iter().collect();
     items.sort_by_key(|one| std::cmp::Reverse(one.shown));
-    let days = kpis(&visit, &Period::of("last-91-days", visit.teller.now().date()), "day").await?;
+    let days = kpis(&visit, &Period::of("last-91-days", visit.formatter.now().date()), "day").await?;
     let priors = Table::new("learned", &items)
         .title("Acceptance rate by offer and channel")
         .search("Search offers")
-        .column("Offer", |one| Cell::text(visit.teller.offer(&one.offer)))
+        .column("Offer", |one| Cell::text(visit.formatter.offer(&one.offer)))
         .column("Channel", |one| Cell::text(sentence(&channel(&one.channel))))
         .column("Impressions", |one| Cell::count(one.shown))
         .column("Accepted", |one| Cell::count(one.accepted))
@@ -91,7 +91,7 @@ fn overview(visit: &Visit, learning: &LearningAnswer) -> Markup {
     ];
     if let Some((offer, reward)) = model.best_for_all.as_ref().zip(model.best_for_all_reward) {
         facts.push(("Value per top offer", html! {
-            (decimals(model.reward, 2)) ", against " (decimals(reward, 2)) " if everybody got " bdi { (visit.teller.offer(offer)) }
+            (decimals(model.reward, 2)) ", against " (decimals(reward, 2)) " if everybody got " bdi { (visit.formatter.offer(offer)) }
         }));
     }
     let why = model
@@ -119,7 +119,7 @@ fn title_of(id: &str) -> &str {
 /// A model that is not in use is folded.
 fn model_card(visit: &Visit, card: &ModelCard) -> Markup {
     let own = MODELS.iter().find(|model| !card.imported && *model.0 == *card.id);
-    let title = own.map_or_else(|| sentence(&visit.teller.tag(&card.id)), |model| model.1.to_owned());
+    let title = own.map_or_else(|| sentence(&visit.formatter.tag(&card.id)), |model| model.1.to_owned());
     // The other sentences of the API are about the model's present state.
     let does = own.map(|model| model.2).filter(|does| !does.is_empty()).unwrap_or(&card.does);
     let (status, tone) = match (card.decides, own) {
@@ -133,9 +133,9 @@ fn model_card(visit: &Visit, card: &ModelCard) -> Markup {
             p { (does) }
             p.quiet.small {
                 @if let Some(count) = card.learned_from { "Learned from " (many(count, "example")) ". " }
-                @if card.since.is_some() { "In this form since " (visit.teller.moment(card.since)) ". " }
+                @if card.since.is_some() { "In this form since " (visit.formatter.moment(card.since)) ". " }
                 @if card.changed_at.is_some() {
-                    "Customers began to respond differently on " (visit.teller.moment(card.changed_at)) ", so older examples count less."
+                    "Customers began to respond differently on " (visit.formatter.moment(card.changed_at)) ", so older examples count less."
                 }
             }
             div.model-parts {
@@ -196,7 +196,7 @@ fn ranking(card: &ModelCard, gate: &ModelGate) -> Markup {
 
 fn importance(visit: &Visit, card: &ModelCard) -> Markup {
     let (first, rest) = card.importance.split_at(BARS_MAX.min(card.importance.len()));
-    let first = first.iter().map(|one| (sentence(&visit.teller.tag(&one.tag)), one.share));
+    let first = first.iter().map(|one| (sentence(&visit.formatter.tag(&one.tag)), one.share));
     let rest = (!rest.is_empty())
         .then(|| (many(rest.len() as u64, "other"), rest.iter().map(|one| one.share).sum()));
     html! {
@@ -228,7 +228,8 @@ fn calibration(card: &ModelCard) -> Markup {
 
 fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
     let names = |tags: &[playbook::Name]| {
-        let names = Vec::from_iter(tags.iter().take(NAMED_MAX).map(|tag| visit.teller.tag(tag))).join(", ");
+        let names =
+            Vec::from_iter(tags.iter().take(NAMED_MAX).map(|tag| visit.formatter.tag(tag))).join(", ");
         html! { bdi { (names) } @if tags.len() > NAMED_MAX { ", …" } }
     };
     let unused = |group: &LeftOutTags| {

@@ -238,7 +238,7 @@ pub(super) fn net_columns<'a, T>(
     visit: &Visit,
     net: fn(&T) -> Option<&NetValueAnswer>,
 ) -> Table<'a, T> {
-    let currency = visit.teller.playbook().map_or("", |playbook| &playbook.tenant.currency);
+    let currency = visit.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
     let amount = move |of: fn(&NetValueAnswer) -> f64| {
         move |row: &T| net(row).map(of).map_or_else(Cell::none, |it| Cell::number(cents(it), decimals(it, 0)))
     };

@@ -40,13 +40,13 @@ pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         offers.sort_by_key(|one| Reverse(one.offered));
         let query = Period::query(&visit);
         let name =
-            |one: &KpiAnswer| match visit.teller.playbook().and_then(|playbook| playbook.offer(&one.id)) {
+            |one: &KpiAnswer| match visit.formatter.playbook().and_then(|playbook| playbook.offer(&one.id)) {
                 None if one.offered == 0 => Cell::text(label(&one.id)).note("Messages without an offer"),
                 _ => activity::offer_cell(&visit, one, &query),
             };
         let table = Table::new("offers", &offers).search("Search offers").column("Offer", name);
         let table = activity::columns(table, &visit).empty(activity::nothing()).show(&visit);
-        let use_cases = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
+        let use_cases = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
         let use_cases = Vec::from_iter(use_cases.map(|one| (&*one.id, label(&one.id))));
         Ok(html! { (table) @if !use_cases.is_empty() { (compared(&visit, "use_case", &use_cases).await?) } })
     };
@@ -57,7 +57,7 @@ pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 pub(super) async fn campaigns(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let body = async {
         let runs: CampaignsAnswer = visit.api.get("/v1/campaigns").await?;
-        let calendar = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.calendar);
+        let calendar = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.calendar);
         let mut all =
             Vec::from_iter(runs.campaigns.iter().map(|run| (&*run.run, crate::campaigns::title(run))));
         all.extend(calendar.map(|entry| (&*entry.id, label(&entry.id))));
@@ -69,7 +69,7 @@ pub(super) async fn campaigns(visit: Visit) -> Result<HttpResponse, ApiRefusal> 
 /// `GET /console/reports/journeys`
 pub(super) async fn journeys(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Report)?;
-    let journeys = visit.teller.playbook().into_iter().flat_map(|playbook| playbook.journeys.iter());
+    let journeys = visit.formatter.playbook().into_iter().flat_map(|playbook| playbook.journeys.iter());
     let all = Vec::from_iter(journeys.map(|one| (&*one.id, label(&one.id))));
     page(&visit, "Journeys", RECENT, compared(&visit, "journey", &all).await)
 }
@@ -97,7 +97,7 @@ async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
         .column("Customers", |row| count(&row.2, |figures| figures.reached))
         .column("Sent", |row| count(&row.2, |figures| figures.sent))
         .column("Accepted", |row| count(&row.2, |figures| figures.accepted))
-        .column("Cost", |row| Cell::money(&visit.teller, row.2.as_ref().map(|figures| figures.cost)));
+        .column("Cost", |row| Cell::money(&visit.formatter, row.2.as_ref().map(|figures| figures.cost)));
     Ok(html! {
         (net_columns(table, visit, |row| row.3.as_ref()).empty(activity::nothing()).show(visit))
         p.quiet.small {
@@ -115,7 +115,7 @@ pub(super) async fn segments(visit: Visit, kind: web::Path<String>) -> Result<Ht
         let period = Period::read(&visit, CALENDAR);
         let (activity, report) =
             (kpis(&visit, &period, "segment").await?, programme_report(&visit, &period).await?);
-        let declared = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
+        let declared = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
         let ids = declared.map(|one| &*one.id).filter(|id| is_audience(&visit, id) == of_audiences);
         let rows = Vec::from_iter(ids.map(|id| {
             let figures = activity.items.iter().find(|one| one.id == id).cloned().unwrap_or_default();

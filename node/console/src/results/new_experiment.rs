@@ -279,7 +279,7 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
         }
     };
     let about =
-        html! { bdi { (visit.teller.offer(form.text("offer"))) } ", " (channel(form.text("channel"))) };
+        html! { bdi { (visit.formatter.offer(form.text("offer"))) } ", " (channel(form.text("channel"))) };
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
         form method="post" action={ (PAGES) "/experiments/new" } {

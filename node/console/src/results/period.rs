@@ -33,7 +33,7 @@ impl Period {
             return Period { from, to, ..Period::default() };
         }
         let key = choices.iter().copied().find(|key| *key == query.text("period"));
-        Period::of(key.unwrap_or(choices[0]), visit.teller.now().date())
+        Period::of(key.unwrap_or(choices[0]), visit.formatter.now().date())
     }
 
     pub fn of(key: &'static str, today: Date) -> Period {

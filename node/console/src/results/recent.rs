@@ -49,7 +49,7 @@ impl Figures {
 /// The figures by id. An id is missing if nothing is known of it, or if the reader may not read reports. Campaigns and journeys
 /// are read one by one, so only the first hundred `ids`; the other lists need none.
 pub async fn figures(visit: &Visit, listed: Listed, ids: &[&str]) -> BTreeMap<String, Figures> {
-    let period = Period::of("last-30-days", visit.teller.now().date());
+    let period = Period::of("last-30-days", visit.formatter.now().date());
     let word = match listed {
         Listed::Offers => "offer",
         Listed::Audiences => "segment",

@@ -29,7 +29,7 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiRefusal> 
     let (report, days, parts) =
         join3(programme_report(&visit, &period), kpis(&visit, &period, "day"), kpis(&visit, &period, by))
             .await;
-    let declared = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
+    let declared = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     let mut choices = vec![(String::new(), "All customers".to_owned())];
     choices.extend(declared.map(|one| (one.id.to_string(), segment_name(&visit, &one.id))));
     let body = html! {
@@ -72,7 +72,7 @@ pub(super) async fn programme_report(
     visit: &Visit,
     period: &Period,
 ) -> Result<Option<ResultsAnswer>, ApiRefusal> {
-    let mut holdouts = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
+    let mut holdouts = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
     let Some(holdout) = holdouts.find(|holdout| holdout.matches.is_none()) else { return Ok(None) };
     report_of(visit, "experiment", &holdout.id, period).await.map(Some)
 }
@@ -100,7 +100,7 @@ pub(super) fn segment_name(visit: &Visit, id: &str) -> String {
 }
 
 pub(super) fn is_audience(visit: &Visit, id: &str) -> bool {
-    visit.teller.playbook().is_some_and(|playbook| playbook.audiences.contains_key(id))
+    visit.formatter.playbook().is_some_and(|playbook| playbook.audiences.contains_key(id))
 }
 
 #[derive(serde::Deserialize)]
@@ -113,7 +113,7 @@ pub(super) struct ReportPath {
 pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiRefusal> {
     let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::read(&visit, LIFETIME));
     let (title, tab) = match kind.as_str() {
-        "offer" => (visit.teller.offer(id), "offers"),
+        "offer" => (visit.formatter.offer(id), "offers"),
         "campaign" => {
             let run = visit.api.get::<CampaignAnswer>(&format!("/v1/campaigns/{}", encode(id))).await;
             (run.map_or_else(|_| label(id), |run| crate::campaigns::title(&run)), "campaigns")
@@ -141,7 +141,7 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
                 (ui::card("Funnel", lift::funnel_of(report)))
                 (groups(&visit, report, "Group"))
                 (by_segment(&visit, report))
-                p.quiet.small { "Counted until " (visit.teller.moment(report.counted_until)) "." }
+                p.quiet.small { "Counted until " (visit.formatter.moment(report.counted_until)) "." }
             }
             _ => { (ui::card("", activity::nothing())) }
         }
@@ -174,7 +174,7 @@ pub(super) fn groups(visit: &Visit, report: &ResultsAnswer, noun: &str) -> Marku
         .column("Clicked", |group| Cell::count(group.clicked))
         .column("Accepted", |group| Cell::count(group.accepted))
         .column(&value, |group| Cell::number(group.value, written(group.value)))
-        .column("Cost", |group| Cell::money(&visit.teller, group.cost))
+        .column("Cost", |group| Cell::money(&visit.formatter, group.cost))
         .show(visit)
 }
 

@@ -50,7 +50,7 @@ impl Setting<'_> {
             Setting::Objective("incremental") => "Rank by incremental value".to_owned(),
             Setting::Objective(_) => "Rank by expected value".to_owned(),
             Setting::Group(group, both) => lever(format!("the group {}", label(group)), both),
-            Setting::Offer(offer, both) => lever(visit.teller.offer(offer), both),
+            Setting::Offer(offer, both) => lever(visit.formatter.offer(offer), both),
         }
     }
 }
@@ -58,7 +58,7 @@ impl Setting<'_> {
 pub(super) fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet, so there is no strategy to show";
-    visit.teller.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())
+    visit.formatter.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())
 }
 
 fn objective(playbook: &Playbook) -> &'static str {
@@ -259,7 +259,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
         }
         h3 { "Offers" }
         div.fields.levers { @for (name, _) in form.pairs() { @if let Some(id) = name.strip_prefix("offer.") {
-            (form.field(name, &visit.teller.offer(id)).unit("%").placeholder("0").number())
+            (form.field(name, &visit.formatter.offer(id)).unit("%").placeholder("0").number())
         } } }
         @if unlisted > 0 { p.hint { (grouped(unlisted)) " more have a lever. Choose one below to change it." } }
         div.with-button {

@@ -103,7 +103,7 @@ fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Marku
     let underserved =
         sample.underserved.iter().fold([0, 0], |[old, new], one| [old + one.before, new + one.after]);
     let name = |one: &OfferShift| {
-        one.offer.as_ref().map_or_else(|| "No offer".to_owned(), |id| visit.teller.offer(id))
+        one.offer.as_ref().map_or_else(|| "No offer".to_owned(), |id| visit.formatter.offer(id))
     };
     let percent = |count: u64| Cell::number(share(count) * 100.0, rate(share(count)));
     let offers = Table::new("offer-mix", &sample.offers)
@@ -128,7 +128,7 @@ fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Marku
     // Offers without a group stand for themselves.
     let mut groups = BTreeMap::<String, [u64; 2]>::new();
     for one in sample.offers.iter().filter(|one| one.offer.is_some()) {
-        let offer = one.offer.as_ref().and_then(|id| visit.teller.playbook()?.offer(id));
+        let offer = one.offer.as_ref().and_then(|id| visit.formatter.playbook()?.offer(id));
         let group = offer.filter(|it| !it.group.is_empty()).map_or_else(|| name(one), |it| label(&it.group));
         let [before, after] = groups.entry(group).or_default();
         (*before, *after) = (*before + one.before, *after + one.after);

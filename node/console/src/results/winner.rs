@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 /// Whether the offers already have the variant's texts.
 pub(super) fn is_in_use(visit: &Visit, arm: &ExperimentArm) -> bool {
     arm.content.iter().all(|(offer, texts)| {
-        let offer = visit.teller.playbook().and_then(|playbook| playbook.offer(offer));
+        let offer = visit.formatter.playbook().and_then(|playbook| playbook.offer(offer));
         let own = |key: &str| Some(offer?.content.get(key)?.value());
         texts.keys().all(|key| own(key) == texts.get(key).map(|text| text.value()))
     })

@@ -218,7 +218,7 @@ impl<'a> Terms<'a> {
     /// `None` before the first playbook.
     pub fn of(visit: &'a Visit) -> Option<Terms<'a>> {
         Some(Terms {
-            playbook: visit.teller.playbook()?,
+            playbook: visit.formatter.playbook()?,
             mask: TagMask::of_request(&visit.request, &visit.core),
             is_partner: visit.caller.partner().is_some(),
         })

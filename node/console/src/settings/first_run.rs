@@ -76,7 +76,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 /// Whether no playbook has been activated yet. A node that is still loading its own is not empty.
 pub async fn is_empty(visit: &Visit) -> bool {
     let has_none = |all: PlaybooksAnswer| all.active.is_none();
-    visit.teller.playbook().is_none()
+    visit.formatter.playbook().is_none()
         && (!visit.may(Right::SeePlaybooks) || visit.api.get("/v1/playbooks").await.is_ok_and(has_none))
 }
 
@@ -131,7 +131,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 
 /// Each step is ticked by the state of the node, however it came about.
 pub async fn checklist(visit: &Visit) -> Markup {
-    let done = match visit.teller.playbook() {
+    let done = match visit.formatter.playbook() {
         None => [false; 4],
         Some(playbook) => {
             let has_decided = |kpis: KpisAnswer| kpis.total.decisions > 0;
@@ -177,7 +177,7 @@ async fn has_customers(visit: &Visit) -> bool {
 /// The page of a step, by its place in the checklist.
 fn step_page(visit: &Visit, at: usize, form: &Form, body: &Markup) -> HttpResponse {
     let Step { title, about, .. } = STEPS[at];
-    let is_possible = at == 0 || visit.teller.playbook().is_some();
+    let is_possible = at == 0 || visit.formatter.playbook().is_some();
     let body = html! {
         (Header::new(title).back("Setup", PATH).about(about))
         div.narrow { @if is_possible { (form.errors()) (body) } @else { (no_playbook(visit)) } }

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn each_change_is_told_once_with_what_waits() {
+    fn each_health_change_is_reported_once_with_the_backlog() {
         let (health, playbook) = (GatewayHealth::default(), playbook(SMS));
         let sms = Name::from("sms");
         let adapter = playbook.adapter("sms").expect("an adapter");

@@ -46,16 +46,16 @@ const REPORT_PAUSE: Duration = Duration::from_millis(100);
 const CLEARED_FOR_MS: i64 = 1_000;
 
 /// The entrance of a channel's lane.
-pub(super) struct Lane {
+pub(super) struct ChannelQueue {
     entrance: QueueSender,
     context: Arc<GatewayContext>,
 }
 
-impl Lane {
+impl ChannelQueue {
     /// A lane, and the future that sends its messages until the lane is dropped.
     pub fn begin(channel: Name, context: Arc<GatewayContext>) -> (Self, impl Future<Output = ()>) {
         let (entrance, messages) = line(WAITING_MAX);
-        let sender = Rc::new(LaneSender {
+        let sender = Rc::new(QueueWorker {
             channel,
             context: Arc::clone(&context),
             breaker: RefCell::default(),
@@ -64,7 +64,7 @@ impl Lane {
             transport: Transport::new(Arc::clone(&context.core.outbound)),
             began: Instant::now(),
         });
-        (Lane { entrance, context }, sender.send_all(messages))
+        (ChannelQueue { entrance, context }, sender.send_all(messages))
     }
 
     /// Enqueues a message. If the queue is full, it is reported to its customer as definitely not sent.
@@ -86,7 +86,7 @@ impl Lane {
 }
 
 /// What the attempts of a lane share.
-struct LaneSender {
+struct QueueWorker {
     channel: Name,
     context: Arc<GatewayContext>,
     breaker: RefCell<Breaker>,
@@ -110,7 +110,7 @@ struct Route {
     remote_sessions: Vec<String>,
 }
 
-impl LaneSender {
+impl QueueWorker {
     async fn send_all(self: Rc<Self>, mut messages: MessageQueue) {
         let mut slots = AttemptSlots::new(1);
         loop {
@@ -169,7 +169,7 @@ impl LaneSender {
         let now = (self.context.clock)();
         if let Some(trial) = &queued.trial {
             if now < queued.message.begin_by {
-                trial.tell(self.hand_over(queued, &route).await.result);
+                trial.deliver_result(self.hand_over(queued, &route).await.result);
             }
             return;
         }
@@ -230,7 +230,7 @@ impl LaneSender {
         match OrderResult::in_answer(&answer, contact_id).filter(|_| is_order) {
             Some(reported) => {
                 self.context.health.note_result(&queued.message, &result);
-                self.tell(queued, &Command::ReportOrder(reported), REPORT_TRIES_MAX).await;
+                self.deliver_result(queued, &Command::ReportOrder(reported), REPORT_TRIES_MAX).await;
             }
             None => self.report(queued, result, (self.context.clock)()).await,
         }
@@ -358,10 +358,10 @@ impl LaneSender {
         let is_essential = result == DispatchResult::Sent || queued.message.is_at_most_once;
         let tries = if is_essential { REPORT_TRIES_MAX } else { 1 };
         let command = Command::Dispatched(DispatchReport { contact_id, attempt, result, at });
-        self.tell(queued, &command, tries).await;
+        self.deliver_result(queued, &command, tries).await;
     }
 
-    async fn tell(&self, queued: &QueuedMessage, command: &Command, tries: u32) {
+    async fn deliver_result(&self, queued: &QueuedMessage, command: &Command, tries: u32) {
         for round in 1..=tries {
             let router = &self.context.router;
             match router.call(&queued.message.customer, command.clone(), Priority::Event).await {

@@ -22,7 +22,7 @@ pub struct Trial {
 
 impl Trial {
     /// Returns the result to the requester.
-    pub(super) fn tell(&self, result: DispatchResult) {
+    pub(super) fn deliver_result(&self, result: DispatchResult) {
         // The requester may have disconnected.
         let _ = self.heard.try_send(result);
     }

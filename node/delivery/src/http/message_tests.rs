@@ -14,7 +14,7 @@ use engine::decision::{Item, Moment};
 use engine::links::parts_sent;
 use learning::active::Active;
 use node_api::message_test::{
-    MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage, told,
+    MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage, describe_result,
 };
 use node_api::playbook_edit::ItemEdit;
 use node_api::value;
@@ -153,7 +153,7 @@ pub async fn send(
             TurnError::Overloaded { what: "the channel's messages", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
-    let (result, detail) = told(result);
+    let (result, detail) = describe_result(result);
     let content = value::to_json(&item.content);
     let answer =
         MessageTestAnswer { contact_id, channel, to: test.to, result: result.into(), detail, content };

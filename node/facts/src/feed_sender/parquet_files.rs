@@ -104,7 +104,7 @@ impl FeedRun<'_> {
                     *pause = sender.pause();
                 }
                 Err(why) => {
-                    self.note_trouble(why, false).await?;
+                    self.record_failure(why, false).await?;
                     self.wait(pause.next()).await?;
                 }
             }

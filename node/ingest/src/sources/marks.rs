@@ -77,7 +77,7 @@ mod tests {
     use storage::Memory;
 
     #[tokio::test]
-    async fn a_mark_only_grows_until_the_topic_is_made_anew() {
+    async fn a_mark_only_grows_until_the_topic_is_recreated() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let marks = SourceMarks::new(Arc::clone(&store), "b1", "rapport", "usage");
         let save = async |next, newest_ms| {

@@ -36,7 +36,7 @@ const POLL_FOR: Duration = Duration::from_millis(100);
 /// How often offsets are committed: what a dead node has read since is read again.
 const COMMIT_EVERY: Duration = Duration::from_secs(1);
 /// Failed attempts before the error is reported to operators.
-const TOLD_AFTER: u32 = 3;
+const REPORT_AFTER_FAILURES: u32 = 3;
 const RECONNECT_AFTER: Duration = Duration::from_secs(5);
 /// How long the brokers may take to say who they are.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -52,8 +52,8 @@ const METADATA_MS: &str = "10000";
 const REFUSED_LOGGED_MAX: usize = 20;
 
 /// Consumes a source until stopped, and reconnects after fatal errors.
-pub fn read_source(source: &EventSource, context: &SourceContext, told_to_stop: &AtomicBool) {
-    let stops = || told_to_stop.load(Ordering::Acquire);
+pub fn read_source(source: &EventSource, context: &SourceContext, stop_requested: &AtomicBool) {
+    let stops = || stop_requested.load(Ordering::Acquire);
     while !stops() {
         let result = GroupMember::join(source, context).and_then(|mut member| {
             while !stops() {
@@ -151,7 +151,7 @@ impl<'a> GroupMember<'a> {
             self.commit(CommitMode::Async);
             self.commit_at = Instant::now() + COMMIT_EVERY;
         }
-        self.tell(errors);
+        self.report_status(errors);
         Ok(())
     }
 
@@ -498,7 +498,7 @@ impl<'a> GroupMember<'a> {
     }
 
     /// Says how the source is: an error stays until records are settled again and the brokers answer.
-    fn tell(&mut self, errors: Vec<String>) {
+    fn report_status(&mut self, errors: Vec<String>) {
         let lag = self.consumer.context().group().lag;
         let waiting = self.partitions.values().map(|own| own.waiting().count()).sum();
         let partitions = self.partitions.len();
@@ -506,7 +506,7 @@ impl<'a> GroupMember<'a> {
             (status.partitions, status.lag, status.waiting) = (partitions, lag, waiting);
         });
         // What helps at the second try is no news.
-        let stands = self.partitions.values().any(|own| own.tried_in_vain >= TOLD_AFTER);
+        let stands = self.partitions.values().any(|own| own.tried_in_vain >= REPORT_AFTER_FAILURES);
         match errors.into_iter().next().filter(|_| stands) {
             Some(why) => self.context.health.note_error(&self.source.id, Some(why)),
             None if waiting == 0 && self.has_recovered() => {

@@ -238,7 +238,7 @@ mod tests {
     }
 
     /// The customer, the type, source and id, the time in milliseconds and the data of an event.
-    fn told(read: Result<(CustomerId, Event), FieldError>) -> Result<String, String> {
+    fn describe(read: Result<(CustomerId, Event), FieldError>) -> Result<String, String> {
         let (customer, event) = read.map_err(|unfit| format!("{}: {}", unfit.code, unfit.detail))?;
         let at = event.at.map_or(0, Timestamp::ms);
         let mb = event.data.at("mb").map_or("-".to_owned(), |mb| format!("{mb:?}"));
@@ -246,7 +246,7 @@ mod tests {
     }
 
     fn check(record: &SourceRecord, mapping: Option<&RecordMapping>, expected: Result<&str, &str>) {
-        let read = told(record.read("usage", mapping, Timestamp::from_ms(NOW)));
+        let read = describe(record.read("usage", mapping, Timestamp::from_ms(NOW)));
         match (&read, expected) {
             (Ok(read), Ok(expected)) => assert_eq!(read, expected, "{record:?}"),
             (Err(read), Err(expected)) => assert!(read.contains(expected), "{read}: {record:?}"),

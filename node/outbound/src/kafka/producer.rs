@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_that_nobody_made_is_told_by_name_and_found_once_it_is_there() {
+    fn a_missing_topic_is_named_and_found_once_created() {
         let brokers = brokers();
         let address = brokers.bootstrap_servers();
         let kafka = Kafka::default();

@@ -14,7 +14,7 @@ pub const DECISIONING: &str = "decisioning";
 /// Resources of one kind, deleted ones included: every node has all of them in memory.
 const RESOURCES_MAX: usize = 250_000;
 /// Events of a resource that are known by their ids. Earlier ones are known by their time.
-const HEARD_MAX: usize = 8;
+const SEEN_EVENTS_MAX: usize = 8;
 
 /// What a client asks.
 #[derive(Clone, Debug)]
@@ -112,7 +112,7 @@ impl CatalogueChange {
             id: Name::clone(&self.id),
             edition: edition.number() + 1,
             at: known.map_or(at, |known| known.at.max(at)),
-            heard: heard.take(HEARD_MAX).cloned().collect(),
+            heard: heard.take(SEEN_EVENTS_MAX).cloned().collect(),
             is_on_sale,
             body,
         });

@@ -89,7 +89,7 @@ pub async fn put(
         let errors = errors.map(|one| MistakeAnswer { file: "item".to_owned(), line: 1, ..one }).collect();
         let problem =
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid_playbook", "the offer has errors");
-        return Err(problem.with_mistakes(view.redact_all(errors, &format!("{id} {item}"))));
+        return Err(problem.with_diagnostics(view.redact_all(errors, &format!("{id} {item}"))));
     }
     let proposal = OfferProposal { at: (core.clock)(), item, refused: None };
     let insert = |all: &mut BTreeMap<String, OfferProposal>| {

@@ -1,7 +1,7 @@
 //! Routes that store, activate, list and show playbooks.
 
 use crate::Playbooks;
-use crate::approvals::{Approval, Approvals, HandedIn, Person};
+use crate::approvals::{Approval, Approvals, Person, Submission};
 use crate::destinations::new_addresses;
 use crate::drafts::Changes;
 use crate::editions::written_id;
@@ -96,8 +96,14 @@ pub async fn store(
     let (id, mut answer) = (&accepted.playbook.id, playbook_answer(&accepted, true, false));
     info!(playbook = %id, "stored a playbook");
     let (by, at) = (caller.token().map(|token| person(token)), Some((core.clock)()));
-    let submission =
-        HandedIn { id: id.to_string(), by, at, summary: upload.summary, began_from, ..HandedIn::default() };
+    let submission = Submission {
+        id: id.to_string(),
+        by,
+        at,
+        summary: upload.summary,
+        began_from,
+        ..Submission::default()
+    };
     playbooks.note_submission(&submission).await?;
     note_addresses(request, core, &accepted.playbook);
     note_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));

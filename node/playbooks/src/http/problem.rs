@@ -12,7 +12,7 @@ impl From<PlaybookError> for Problem {
         match error {
             PlaybookError::Invalid(mistakes) => {
                 Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid_playbook", text)
-                    .with_mistakes(mistakes.iter().map(MistakeAnswer::of).collect())
+                    .with_diagnostics(mistakes.iter().map(MistakeAnswer::of).collect())
             }
             PlaybookError::StageSkipped(_) => {
                 Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "stage_skipped", text)

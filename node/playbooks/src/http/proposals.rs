@@ -57,7 +57,7 @@ pub async fn put(
     let proposed = core.state::<Playbooks>().propose(&view.partner.id, files, &playbook).await;
     let (proposal, sound) = proposed.map_err(Problem::from).map_err(|problem| {
         let mistakes = view.redact_all(problem.answer().mistakes, &written);
-        problem.with_mistakes(mistakes)
+        problem.with_diagnostics(mistakes)
     })?;
     let warnings = view.redact_all(sound.warnings.iter().map(MistakeAnswer::of).collect(), &written);
     Ok(reply::json(&ProposalAnswer { warnings, ..answer(view.partner, proposal, false) }))
@@ -222,7 +222,7 @@ mod tests {
     use super::in_two_digits;
 
     #[test]
-    fn counts_are_told_in_two_digits() {
+    fn counts_are_rounded_to_two_digits() {
         let told = [0.0, 9.0, 99.0, 100.0, 129.9, 1_999.0, 123_456.0].map(in_two_digits);
         assert_eq!(told, [0, 9, 99, 100, 120, 1_900, 120_000]);
     }

@@ -181,7 +181,7 @@ async fn read_frames(
     mut incoming: SplitStream<Stream>,
     answers: &mpsc::Sender<Bytes>,
 ) -> Result<(), String> {
-    let in_hand = Arc::new(Semaphore::new(context.bounds.in_flight_max.max(1)));
+    let in_flight = Arc::new(Semaphore::new(context.bounds.in_flight_max.max(1)));
     // Notifications were lost while the other node had no connection.
     context.handler.get().inspect(|handler| handler.record_changed(None));
     loop {
@@ -195,7 +195,7 @@ async fn read_frames(
             Frame::Ask { id, left_ms, calls } => {
                 let deadline = Instant::now() + Duration::from_millis(left_ms).min(PATIENCE_MAX);
                 let places = u32::try_from(calls.len()).unwrap_or(u32::MAX);
-                match Arc::clone(&in_hand).try_acquire_many_owned(places) {
+                match Arc::clone(&in_flight).try_acquire_many_owned(places) {
                     Ok(permit) => {
                         let (context, answers) = (Arc::clone(context), answers.clone());
                         tokio::spawn(async move {

@@ -87,7 +87,7 @@ pub fn follow_files<T: Renewable>(jobs: &Jobs, name: &'static str, tls: T, clock
     jobs.on_every_node(Job::periodic(name, LOOK_EVERY).stops(StopPhase::Last), async move |job| {
         let mut follower = Follower::of(tls.clone());
         loop {
-            follower.tell_end(clock());
+            follower.report_expiry(clock());
             let tls = tls.clone();
             follower.look(spawn_blocking(move || tls.read()).await?, clock());
             job.idle().await;
@@ -130,7 +130,7 @@ impl<T: Renewable> Follower<T> {
                 let file = self.tls.certificate_path().display().to_string();
                 info!(file, expires_at, "new connections use the new certificate");
                 (self.refused, self.told_at) = (None, None);
-                self.tell_end(now);
+                self.report_expiry(now);
             }
             Err(why) => {
                 warn!(reason = why, "kept the current certificates: the new files are unusable");
@@ -140,7 +140,7 @@ impl<T: Renewable> Follower<T> {
     }
 
     /// Says how many days are left: always as a metric, and once a day in the log when they are few.
-    fn tell_end(&mut self, now: Timestamp) {
+    fn report_expiry(&mut self, now: Timestamp) {
         let Some(expires_at) = self.tls.expires_at() else { return };
         let days_left = days_until(expires_at, now);
         self.tls.measure(days_left);

@@ -278,7 +278,7 @@ async fn a_call_goes_to_the_other_node_and_its_answer_comes_back() {
 }
 
 #[tokio::test]
-async fn many_calls_go_together_and_each_hears_its_own_answer() {
+async fn multiplexed_calls_each_get_their_own_reply() {
     let (a, b) = (peers("a"), peers("b"));
     b.set_handler(Arc::new(Echo::default()));
     let address = format!("localhost:{}", b.address().expect("TCP").port());
@@ -303,7 +303,7 @@ async fn many_calls_go_together_and_each_hears_its_own_answer() {
 }
 
 #[tokio::test]
-async fn whoever_is_not_whom_one_expects_is_refused_with_the_reason() {
+async fn an_unexpected_peer_is_refused_with_the_reason() {
     let (a, b) = (peers("a"), peers("b"));
     b.set_handler(Arc::new(Echo::default()));
     not_sent(&ask(&a, &b, "c", call("x")).await, "node b now has the address of node c");
@@ -324,7 +324,7 @@ async fn whoever_is_not_whom_one_expects_is_refused_with_the_reason() {
 }
 
 #[tokio::test]
-async fn a_node_of_another_protocol_hears_which_one_is_spoken_here() {
+async fn an_incompatible_peer_receives_our_protocol_version() {
     let b = peers("b");
     let socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
     let mut stream = super::inbound::framed(super::tls::plain(socket), BOUNDS.frame_bytes_max);

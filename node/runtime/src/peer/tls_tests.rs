@@ -84,7 +84,7 @@ fn now() -> Timestamp {
 }
 
 #[tokio::test]
-async fn with_certificates_only_nodes_of_the_same_authority_are_heard() {
+async fn tls_accepts_only_peers_of_the_same_authority() {
     let [ours, theirs] = [(); 2].map(|()| (tempfile::tempdir().expect("a directory"), Authority::new()));
     let tls = ours.1.sign(ours.0.path(), "node", 2090).tls();
     let b = listening("b", Some(tls.clone()));
@@ -103,7 +103,7 @@ async fn with_certificates_only_nodes_of_the_same_authority_are_heard() {
 }
 
 #[tokio::test]
-async fn tls_on_one_side_only_is_named_as_that_whoever_asks() {
+async fn one_sided_tls_is_diagnosed_in_both_directions() {
     let dir = tempfile::tempdir().expect("a directory");
     let tls = Authority::new().sign(dir.path(), "node", 2090).tls();
     let (with, without) = (listening("a", Some(tls)), listening("b", None));

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, timeout_at};
 
 /// How long a lot that has some of its places waits for the others. What is left of it would have to queue once more.
-const LOT_WAIT_MAX: Duration = Duration::from_millis(50);
+const BATCH_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// How urgent a call is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,12 +48,12 @@ impl Priority {
 /// Counts the calls in flight.
 #[derive(Clone, Debug)]
 pub struct Admission {
-    in_hand: Arc<CallsInHand>,
+    in_flight: Arc<InFlightCalls>,
     in_flight_max: usize,
 }
 
 #[derive(Debug, Default)]
-struct CallsInHand {
+struct InFlightCalls {
     count: AtomicUsize,
     /// Calls so far that somebody waits for. Wraps around.
     live_total: AtomicUsize,
@@ -65,12 +65,12 @@ struct CallsInHand {
 
 /// A permit for one call, released on drop.
 #[derive(Debug)]
-pub struct Ticket(Arc<CallsInHand>);
+pub struct Ticket(Arc<InFlightCalls>);
 
 impl Admission {
     /// Admits at most `in_flight_max` calls at once.
     pub fn new(in_flight_max: usize) -> Self {
-        Admission { in_hand: Arc::default(), in_flight_max }
+        Admission { in_flight: Arc::default(), in_flight_max }
     }
 
     /// A ticket, or `None` when the share of this class is full. Every class gets at least one.
@@ -80,20 +80,20 @@ impl Admission {
         }
         let share = self.share(priority);
         let more = |count| (count < share).then_some(count + 1);
-        let admitted = self.in_hand.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, more);
-        admitted.is_ok().then(|| Ticket(Arc::clone(&self.in_hand)))
+        let admitted = self.in_flight.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, more);
+        admitted.is_ok().then(|| Ticket(Arc::clone(&self.in_flight)))
     }
 
     /// Tickets for up to `count` calls of a bulk load, after the lots that came before; none when there was none until then. The
     /// caller holds no ticket while it waits.
-    pub async fn admit_lot(&self, count: usize, until: Instant) -> Vec<Ticket> {
+    pub async fn admit_batch(&self, count: usize, until: Instant) -> Vec<Ticket> {
         let mut tickets = Vec::with_capacity(count);
-        let Ok(_turn) = timeout_at(until, self.in_hand.lots.lock()).await else { return tickets };
+        let Ok(_turn) = timeout_at(until, self.in_flight.lots.lock()).await else { return tickets };
         let Some(first) = self.admit_until(until).await else { return tickets };
         tickets.push(first);
         // More than half of the places may never be free at once.
         let awaited_count = count.min(self.share(Priority::Batch) / 2);
-        let until = until.min(Instant::now() + LOT_WAIT_MAX);
+        let until = until.min(Instant::now() + BATCH_WAIT_MAX);
         while tickets.len() < awaited_count
             && let Some(ticket) = self.admit_until(until).await
         {
@@ -108,7 +108,7 @@ impl Admission {
     async fn admit_until(&self, until: Instant) -> Option<Ticket> {
         loop {
             // Listens before it looks: a call that ends in between is not missed.
-            let ended = self.in_hand.ended.notified();
+            let ended = self.in_flight.ended.notified();
             if let Some(ticket) = self.admit(Priority::Batch) {
                 return Some(ticket);
             }
@@ -116,18 +116,18 @@ impl Admission {
         }
     }
 
-    pub fn in_hand(&self) -> usize {
-        self.in_hand.count.load(Ordering::Acquire)
+    pub fn in_flight(&self) -> usize {
+        self.in_flight.count.load(Ordering::Acquire)
     }
 
     /// Counts a call that somebody waits for.
     pub fn count_live_call(&self) {
-        self.in_hand.live_total.fetch_add(1, Ordering::Relaxed);
+        self.in_flight.live_total.fetch_add(1, Ordering::Relaxed);
     }
 
     /// A number that changes with every call that is not bulk input.
     pub fn live_total(&self) -> usize {
-        self.in_hand.live_total.load(Ordering::Relaxed)
+        self.in_flight.live_total.load(Ordering::Relaxed)
     }
 
     fn share(&self, priority: Priority) -> usize {
@@ -158,32 +158,32 @@ mod tests {
         assert_eq!(batch.len(), 60);
         assert_eq!(tickets.each_ref().map(Vec::len), [20, 15, 5]);
         drop(batch);
-        assert_eq!(admission.in_hand(), 40);
+        assert_eq!(admission.in_flight(), 40);
         assert!(admission.admit(Priority::Batch).is_some());
     }
 
     #[tokio::test]
-    async fn whoever_waits_is_admitted_when_a_call_ends_and_refused_when_none_does() {
+    async fn a_waiter_is_admitted_when_a_call_ends_and_refused_otherwise() {
         let admission = Admission::new(1);
         let held = admission.admit(Priority::Care);
         let soon = Instant::now() + Duration::from_millis(1);
-        assert!(admission.admit_lot(1, soon).await.is_empty());
+        assert!(admission.admit_batch(1, soon).await.is_empty());
 
         let later = Instant::now() + Duration::from_secs(60);
         let waiting = (0..3).map(|_| async {
-            assert_eq!(admission.admit_lot(2, later).await.len(), 1, "the one before ends");
+            assert_eq!(admission.admit_batch(2, later).await.len(), 1, "the one before ends");
         });
         let (_, ()) = join(join_all(waiting), async { drop(held) }).await;
-        assert_eq!(admission.in_hand(), 0);
+        assert_eq!(admission.in_flight(), 0);
     }
 
     #[tokio::test(start_paused = true)]
     async fn lots_are_admitted_whole_and_in_the_order_in_which_they_came() {
         let admission = Admission::new(100);
         let later = Instant::now() + Duration::from_secs(60);
-        let mut held = admission.admit_lot(60, later).await;
+        let mut held = admission.admit_batch(60, later).await;
         let (mut first, mut second) =
-            (pin!(admission.admit_lot(20, later)), pin!(admission.admit_lot(5, later)));
+            (pin!(admission.admit_batch(20, later)), pin!(admission.admit_batch(5, later)));
         assert!(first.as_mut().now_or_never().is_none());
         held.truncate(50);
         assert!(second.as_mut().now_or_never().is_none(), "it would fit, and does not overtake");

@@ -87,7 +87,7 @@ impl Router {
     async fn answer_in_turn(&self, calls: Vec<(usize, (CustomerId, Command))>, answers: &mut Answers) {
         let mut waiting = calls.into_iter();
         while waiting.len() > 0 {
-            let admitted = match self.admit_lot(waiting.len()).await {
+            let admitted = match self.admit_batch(waiting.len()).await {
                 Ok(admitted) => admitted,
                 Err(error) => return waiting.for_each(|(ix, _)| answers[ix] = Some(Err(error.clone()))),
             };

@@ -121,13 +121,13 @@ impl Router {
     /// Admits one call of bulk input. Waits for a permit up to the call timeout, so that bulk senders get backpressure instead of
     /// partial failures.
     pub async fn admit_bulk(&self) -> Result<AdmittedCall<'_>, CallError> {
-        self.admit_lot(1).await?.pop().ok_or_else(|| self.overloaded())
+        self.admit_batch(1).await?.pop().ok_or_else(|| self.overloaded())
     }
 
     /// Admits at least one of so many calls of a bulk load, as [`Router::admit_bulk`] does, and as many more as there is room for.
-    pub(super) async fn admit_lot(&self, count: usize) -> Result<Vec<AdmittedCall<'_>>, CallError> {
+    pub(super) async fn admit_batch(&self, count: usize) -> Result<Vec<AdmittedCall<'_>>, CallError> {
         self.node.open_region()?;
-        let tickets = self.admission.admit_lot(count, Instant::now() + self.deadline).await;
+        let tickets = self.admission.admit_batch(count, Instant::now() + self.deadline).await;
         if tickets.is_empty() {
             return Err(self.overloaded());
         }
@@ -154,7 +154,7 @@ impl Router {
 
     /// Calls admitted and not yet answered.
     pub fn calls_in_hand(&self) -> usize {
-        self.admission.in_hand()
+        self.admission.in_flight()
     }
 
     /// A number that changes with every call that is not bulk input.
@@ -163,7 +163,7 @@ impl Router {
     }
 
     /// Fires customers' due timers while the node is serving.
-    pub fn wake_customers(&self) -> LocalBoxFuture<'_, ()> {
+    pub fn fire_timers(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             let Ok(region) = self.node.open_region() else { return };
             let entries = || AdmittedCall {

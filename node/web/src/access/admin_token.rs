@@ -24,20 +24,20 @@ const SECRET_BYTES_MAX: usize = 512;
 /// # Errors
 /// The file can't be read or written or holds no token, or the store failed.
 pub async fn provide_admin_token(
-    book: &TokenRegistry,
+    registry: &TokenRegistry,
     file: Option<&Path>,
 ) -> Result<Option<String>, NodeError> {
     let Some(file) = file else {
-        if book.door() != AuthMode::Closed || book.has_admin() {
+        if registry.auth_mode() != AuthMode::Closed || registry.has_admin() {
             return Ok(None);
         }
         let secret = new_secret().map_err(|error| NodeError::system("a token", &error))?;
-        let is_first = book.admit_admin(&secret, "first admin", true).await.map_err(access_error)?;
+        let is_first = registry.admit_admin(&secret, "first admin", true).await.map_err(access_error)?;
         return Ok(is_first.then_some(secret));
     };
     let (secret, is_ours) = match read_token(file)? {
         Some(secret) => (secret, false),
-        None if book.has_admin() => {
+        None if registry.has_admin() => {
             info!("an admin has a token already: admin_token_file is not written");
             return Ok(None);
         }
@@ -54,7 +54,7 @@ pub async fn provide_admin_token(
             }
         }
     };
-    match (book.admit_admin(&secret, FILE_TOKEN, is_ours).await.map_err(access_error)?, is_ours) {
+    match (registry.admit_admin(&secret, FILE_TOKEN, is_ours).await.map_err(access_error)?, is_ours) {
         (true, true) => info!(file = %file.display(), "wrote a token for an admin"),
         (true, false) => {}
         (false, true) => {
@@ -118,20 +118,20 @@ mod tests {
     use std::sync::Arc;
     use storage::{Memory, Store};
 
-    async fn book(store: &Arc<dyn Store>) -> TokenRegistry {
+    async fn registry(store: &Arc<dyn Store>) -> TokenRegistry {
         let clock = Arc::new(|| Timestamp::from_ms(1));
-        let book = TokenRegistry::new(Arc::clone(store), clock, AccessMode::Tokens, false);
-        book.begin().await.expect("read");
-        book
+        let registry = TokenRegistry::new(Arc::clone(store), clock, AccessMode::Tokens, false);
+        registry.begin().await.expect("read");
+        registry
     }
 
     #[tokio::test]
     async fn the_first_start_shows_a_token_and_no_other_does() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let first = book(&store).await;
+        let first = registry(&store).await;
         let shown = provide_admin_token(&first, None).await.expect("a store").expect("a token");
         assert!(first.check(&shown).expect("known").role.as_ref().expect("a role").is_admin());
-        assert!(provide_admin_token(&book(&store).await, None).await.expect("a store").is_none());
+        assert!(provide_admin_token(&registry(&store).await, None).await.expect("a store").is_none());
     }
 
     #[tokio::test]
@@ -139,7 +139,7 @@ mod tests {
         let (dir, store) =
             (tempfile::tempdir().expect("a directory"), Arc::new(Memory::default()) as Arc<dyn Store>);
         let file = dir.path().join("admin-token");
-        let first = book(&store).await;
+        let first = registry(&store).await;
         assert_eq!(provide_admin_token(&first, Some(&file)).await.expect("written"), None);
         let secret = fs::read_to_string(&file).expect("written");
         assert!(first.check(secret.trim()).is_ok());
@@ -147,7 +147,7 @@ mod tests {
 
         let given = dir.path().join("given");
         fs::write(&given, "a-secret-that-somebody-made\n").expect("written");
-        let next = book(&store).await;
+        let next = registry(&store).await;
         for _ in 0..2 {
             provide_admin_token(&next, Some(&given)).await.expect("read");
         }

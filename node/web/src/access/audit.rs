@@ -92,7 +92,7 @@ impl AuditLog {
     pub async fn keep(&self, entry: AuditEntry) {
         let (stored, is_stored) = oneshot::channel();
         let Ok(place) = self.waiting.try_reserve() else {
-            return tell_lost(&entry, "too many entries are queued for the store");
+            return log_lost(&entry, "too many entries are queued for the store");
         };
         place.send(WaitingEntry { entry: Some(entry), stored });
         // Too late or not at all: the writer has said why.
@@ -163,7 +163,7 @@ impl AuditLog {
 }
 
 /// Leaves a deed in the log at least.
-fn tell_lost(entry: &AuditEntry, why: &str) {
+fn log_lost(entry: &AuditEntry, why: &str) {
     metrics::count_lost_audit_entry();
     error!(who = &*entry.who, what = &*entry.what, about = entry.about, "an audit log entry was lost: {why}");
 }

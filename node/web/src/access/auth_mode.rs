@@ -58,9 +58,9 @@ mod tests {
     #[test]
     fn a_new_store_is_open_to_its_own_machine_and_an_old_one_as_it_was() {
         let check = |mode, store_is_closed, is_loopback, expected| {
-            let door = AuthMode::of(mode, store_is_closed, is_loopback);
-            assert_eq!(door, expected, "{mode:?} {store_is_closed} {is_loopback}");
-            assert_eq!(door.warning(mode).is_some(), door == AuthMode::Open);
+            let auth_mode = AuthMode::of(mode, store_is_closed, is_loopback);
+            assert_eq!(auth_mode, expected, "{mode:?} {store_is_closed} {is_loopback}");
+            assert_eq!(auth_mode.warning(mode).is_some(), auth_mode == AuthMode::Open);
         };
         check(AccessMode::Auto, true, true, AuthMode::Machine);
         check(AccessMode::Auto, true, false, AuthMode::Closed);

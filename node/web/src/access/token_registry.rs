@@ -118,13 +118,13 @@ impl TokenRegistry {
     }
 
     /// Who may come without a token.
-    pub fn door(&self) -> AuthMode {
+    pub fn auth_mode(&self) -> AuthMode {
         AuthMode::of(self.mode, self.known().list.is_closed, self.is_loopback)
     }
 
     /// A warning for operators about the auth mode, if any.
     pub fn warning(&self) -> Option<&'static str> {
-        self.door().warning(self.mode)
+        self.auth_mode().warning(self.mode)
     }
 
     /// Reads the tokens and goes by them.
@@ -382,9 +382,9 @@ mod tests {
     }
 
     async fn open(store: &Arc<dyn Store>, mode: AccessMode, is_loopback: bool) -> TokenRegistry {
-        let book = TokenRegistry::new(Arc::clone(store), clock(), mode, is_loopback);
-        book.begin().await.expect("read");
-        book
+        let registry = TokenRegistry::new(Arc::clone(store), clock(), mode, is_loopback);
+        registry.begin().await.expect("read");
+        registry
     }
 
     fn wish(role: &str) -> TokenWish {
@@ -424,16 +424,16 @@ mod tests {
     #[tokio::test]
     async fn a_token_is_replaced_without_a_gap_and_the_last_admin_stays() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let book = open(&store, AccessMode::Auto, true).await;
-        let old = book.create(wish("admin"), "ann").await.expect("made");
-        assert!(matches!(book.revoke(&old.stored.id).await, Err(AccessError::LastAdmin(_))));
-        let new = book.rotate(&old.stored.id, "ann").await.expect("made");
-        assert!(book.check(&old.secret).is_ok() && book.check(&new.secret).is_ok());
-        let all = book.list().await.expect("read");
+        let registry = open(&store, AccessMode::Auto, true).await;
+        let old = registry.create(wish("admin"), "ann").await.expect("made");
+        assert!(matches!(registry.revoke(&old.stored.id).await, Err(AccessError::LastAdmin(_))));
+        let new = registry.rotate(&old.stored.id, "ann").await.expect("made");
+        assert!(registry.check(&old.secret).is_ok() && registry.check(&new.secret).is_ok());
+        let all = registry.list().await.expect("read");
         assert_eq!(all[0].0.expires_at, Some(clock()().plus_ms(OVERLAP_MS)));
         assert!(all[1].0.expires_at.is_none() && all[1].1.is_some(), "it was used");
-        book.revoke(&old.stored.id).await.expect("another one is there");
-        assert!(matches!(book.rotate(&old.stored.id, "ann").await, Err(AccessError::Unknown(_))));
+        registry.revoke(&old.stored.id).await.expect("another one is there");
+        assert!(matches!(registry.rotate(&old.stored.id, "ann").await, Err(AccessError::Unknown(_))));
     }
 
     #[tokio::test]
@@ -442,32 +442,32 @@ mod tests {
         let playbook = PlaybookRow { id: "p".into(), stored_at_ms: 0, body: b"p".as_slice().into() };
         old.put_playbook(playbook).await.expect("stored");
         for is_loopback in [true, false] {
-            let book = open(&old, AccessMode::Auto, is_loopback).await;
-            assert_eq!(book.door(), AuthMode::Open);
+            let registry = open(&old, AccessMode::Auto, is_loopback).await;
+            assert_eq!(registry.auth_mode(), AuthMode::Open);
             // Tokens are issued before authentication is enabled.
-            book.create(wish("ingest"), "ann").await.expect("made");
-            assert_eq!(open(&old, AccessMode::Auto, is_loopback).await.door(), AuthMode::Open);
+            registry.create(wish("ingest"), "ann").await.expect("made");
+            assert_eq!(open(&old, AccessMode::Auto, is_loopback).await.auth_mode(), AuthMode::Open);
         }
         let (one, other) =
             (open(&old, AccessMode::Auto, false).await, open(&old, AccessMode::Auto, false).await);
         one.close().await.expect("closed");
         other.look().await.expect("read");
-        assert_eq!((one.door(), other.door()), (AuthMode::Closed, AuthMode::Closed));
+        assert_eq!((one.auth_mode(), other.auth_mode()), (AuthMode::Closed, AuthMode::Closed));
 
         let new: Arc<dyn Store> = Arc::new(Memory::default());
-        assert_eq!(open(&new, AccessMode::Auto, true).await.door(), AuthMode::Machine);
-        assert_eq!(open(&new, AccessMode::Auto, false).await.door(), AuthMode::Closed);
+        assert_eq!(open(&new, AccessMode::Auto, true).await.auth_mode(), AuthMode::Machine);
+        assert_eq!(open(&new, AccessMode::Auto, false).await.auth_mode(), AuthMode::Closed);
     }
 
     #[tokio::test]
     async fn a_token_whose_writing_nobody_confirmed_is_there_once() {
         let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
-        let book = open(&(Arc::clone(&store) as Arc<dyn Store>), AccessMode::Auto, true).await;
+        let registry = open(&(Arc::clone(&store) as Arc<dyn Store>), AccessMode::Auto, true).await;
         for fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
             store.queue(Operation::WriteRecord, fault);
-            let made = book.create(wish("ingest"), "ann").await.expect("made");
-            assert!(book.check(&made.secret).is_ok());
+            let made = registry.create(wish("ingest"), "ann").await.expect("made");
+            assert!(registry.check(&made.secret).is_ok());
         }
-        assert_eq!(book.list().await.expect("read").len(), 2);
+        assert_eq!(registry.list().await.expect("read").len(), 2);
     }
 }

@@ -83,7 +83,7 @@ pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswe
         return Err(Problem::new(StatusCode::CONFLICT, "needs_admin_token", detail));
     }
     core.access.close().await?;
-    Ok(reply::json(&DoorAnswer { access: core.access.door().word() }))
+    Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().word() }))
 }
 
 fn token_answer(token: StoredToken, used_at: Option<Timestamp>) -> TokenAnswer {

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn something_is_told_from_null() {
+    fn values_are_distinguished_from_null() {
         let word = json!({"$ref": "#/components/schemas/StageWord"});
         assert_eq!(without_null(&json!({"anyOf": [word, {"type": "null"}]})), word);
         assert_eq!(without_null(&word), word);

@@ -95,7 +95,7 @@ impl Part {
         self.scan.owned_parts(&self.core).len().max(1) as f64 / self.scan.part_count() as f64
     }
 
-    /// The job that runs the scan on this node. A part that waits calls [`JobContext::idle`], and [`super::wake`] ends that.
+    /// The job that runs the scan on this node. A part that waits calls [`JobContext::idle`], and [`super::notify_parts`] ends that.
     pub fn job(&self) -> &JobContext {
         &self.job
     }

@@ -158,7 +158,7 @@ pub async fn cancel(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
 }
 
 /// Notifies the waiting parts of all scans on all nodes.
-pub fn wake(core: &Core) {
+pub fn notify_parts(core: &Core) {
     core.announce_change(LIST);
 }
 

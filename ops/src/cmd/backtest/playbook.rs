@@ -2,7 +2,7 @@
 
 use super::{BacktestArgs, short};
 use crate::cmd::flags::optional_time;
-use crate::cmd::playbook::{files, print_mistakes, request_files};
+use crate::cmd::playbook::{files, print_diagnostics, request_files};
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count, show_or};
 use indicatif::ProgressBar;
@@ -27,7 +27,7 @@ pub fn run(dir: &Path, args: &BacktestArgs) -> Result<(), Failure> {
         to: optional_time("--to", args.to.as_deref())?,
         decisions_max: args.decisions_max,
     };
-    let begun = client.post::<BacktestAnswer>("/v1/backtests", &question).map_err(print_mistakes)?;
+    let begun = client.post::<BacktestAnswer>("/v1/backtests", &question).map_err(print_diagnostics)?;
     let path = format!("/v1/backtests/{}", begun.backtest);
     let bar = ProgressBar::new_spinner().with_prefix("replaying decisions");
     let ended = loop {

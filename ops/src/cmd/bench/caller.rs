@@ -3,7 +3,7 @@
 use super::mix::Operation;
 use super::population::customer_id;
 use super::zipf::Zipf;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::client::{CallError, Client};
 use crate::clock::now;
 use node_api::decision::{DecisionQuestion, DirectionWord};
@@ -24,7 +24,7 @@ const DECISIONS_MAX: usize = 64;
 pub struct Caller<'a> {
     client: &'a Client,
     zipf: &'a Zipf,
-    chance: Chance,
+    rng: Rng,
     /// Makes ids unique to this connection and run.
     name: String,
     sent: u64,
@@ -61,13 +61,13 @@ pub struct CallOutcome {
 impl<'a> Caller<'a> {
     /// The calls of connection `number` in the run named `run`.
     pub fn new(client: &'a Client, zipf: &'a Zipf, run: &str, number: u64, seed: u64, bulk: u16) -> Self {
-        let chance = Chance::new(seed, number);
-        Caller { client, zipf, chance, name: format!("{run}-{number}"), sent: 0, bulk, decisions: Vec::new() }
+        let rng = Rng::new(seed, number);
+        Caller { client, zipf, rng, name: format!("{run}-{number}"), sent: 0, bulk, decisions: Vec::new() }
     }
 
     /// Which operation comes next, and what depends on nothing but chance.
-    pub fn chance(&mut self) -> &mut Chance {
-        &mut self.chance
+    pub fn rng(&mut self) -> &mut Rng {
+        &mut self.rng
     }
 
     /// Makes one call.
@@ -89,7 +89,7 @@ impl<'a> Caller<'a> {
     }
 
     fn customer(&mut self) -> String {
-        customer_id(self.zipf.draw(&mut self.chance))
+        customer_id(self.zipf.draw(&mut self.rng))
     }
 
     fn one_event(&mut self, number: u64) -> Value {
@@ -97,8 +97,8 @@ impl<'a> Caller<'a> {
             "specversion": "1.0", "id": format!("{}-{}-{number}", self.name, self.sent), "source": "bench",
             "type": "bench.used", "subject": self.customer(), "time": now().to_string(),
             "data": {
-                "mb": self.chance.between(0.1, 400.0), "cost": self.chance.between(0.0, 2.0),
-                "cell": format!("cell-{}", self.chance.whole(0, 999)), "roaming": self.chance.happens(0.1),
+                "mb": self.rng.between(0.1, 400.0), "cost": self.rng.between(0.0, 2.0),
+                "cell": format!("cell-{}", self.rng.whole(0, 999)), "roaming": self.rng.happens(0.1),
             },
         })
     }

@@ -5,7 +5,7 @@
 
 use super::population::{CORE_TAGS, core_tag, is_yes_or_no, weighed_tag};
 use super::zipf::Zipf;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
@@ -97,32 +97,32 @@ impl Catalogue {
     }
 
     fn offer(&self, number: u32, zipf: &Zipf, text: &mut String) {
-        let mut chance = Chance::new(self.seed, number.into());
+        let mut rng = Rng::new(self.seed, number.into());
         let purpose = if number.is_multiple_of(50) { "service" } else { "marketing" };
         let owner = if number.is_multiple_of(3) { "partner:cafe" } else { "own" };
         let (family, group) = (number / FAMILY, number % GROUPS);
-        let conditions: Vec<String> = (0..3).map(|_| condition(&mut chance)).collect();
+        let conditions: Vec<String> = (0..3).map(|_| condition(&mut rng)).collect();
         let _ = writeln!(
             text,
             "  - id: o{number:06}\n    owner: {owner}\n    family: f{family}\n    group: g{group}\n    purpose: {purpose}\n    \
              price: 9.9\n    value: {{clv: \"{}\"}}\n    prior: {{default: {:.4}}}\n    rules: {{eligible: \"{}\"}}\n    \
              channels: [app, sms]\n    content: {{app: {{title: \"Offer {number}\"}}, sms: {{text: \"Offer {number} for you\"}}}}\n    \
              affinity:",
-            chance.whole(10, 300),
-            chance.between(0.005, 0.055),
+            rng.whole(10, 300),
+            rng.between(0.005, 0.055),
             conditions.join(" && "),
         );
         let mut weighed = BTreeSet::new();
         while weighed.len() < WEIGHTS {
-            weighed.insert(zipf.draw(&mut chance));
+            weighed.insert(zipf.draw(&mut rng));
         }
         for tag in weighed {
-            let weight = chance.between(-0.4, 0.6);
+            let weight = rng.between(-0.4, 0.6);
             let id = weighed_tag(tag);
             let _ = if is_yes_or_no(tag) {
                 writeln!(text, "      - {{tag: {id}, equals: true, weight: {weight:.3}}}")
             } else {
-                let center = chance.pick(&[40, 60]);
+                let center = rng.pick(&[40, 60]);
                 writeln!(text, "      - {{tag: {id}, weight: {weight:.3}, center: {center}, scale: 25}}")
             };
         }
@@ -130,10 +130,10 @@ impl Catalogue {
 }
 
 /// Passes for about 62 of 100 customers.
-fn condition(chance: &mut Chance) -> String {
-    let tag = core_tag(chance.whole(0, CORE_TAGS - 1));
-    let share = chance.whole(57, 67);
-    if chance.happens(0.5) { format!("t.{tag} < {share}") } else { format!("t.{tag} >= {}", 100 - share) }
+fn condition(rng: &mut Rng) -> String {
+    let tag = core_tag(rng.whole(0, CORE_TAGS - 1));
+    let share = rng.whole(57, 67);
+    if rng.happens(0.5) { format!("t.{tag} < {share}") } else { format!("t.{tag} >= {}", 100 - share) }
 }
 
 #[cfg(test)]

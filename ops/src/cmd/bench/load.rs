@@ -148,7 +148,7 @@ impl LoadRun<'_> {
             if self.interrupt.is_raised() {
                 break;
             }
-            let operation = self.mix.draw(work.chance());
+            let operation = self.mix.draw(work.rng());
             let made = work.make_call(operation);
             taken.note(&made, schedule.elapsed().saturating_sub(due));
         }

@@ -1,6 +1,6 @@
 //! What is sent, and how often each.
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// One kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,8 +74,8 @@ impl Mix {
     }
 
     /// Which comes next.
-    pub fn draw(&self, chance: &mut Chance) -> Operation {
-        chance.weigh(&self.0)
+    pub fn draw(&self, rng: &mut Rng) -> Operation {
+        rng.weigh(&self.0)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Made-up customers: the same number and seed are the same customer, so nobody has to remember them.
 
 use super::zipf::Zipf;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::client::{CallError, Client};
 use crate::clock::{Stopwatch, now};
 use crate::error::Failure;
@@ -145,19 +145,19 @@ impl Population {
     }
 
     fn tag_line(&self, number: u64, as_of: &str) -> Value {
-        let mut chance = Chance::new(self.seed, WHO + number);
+        let mut rng = Rng::new(self.seed, WHO + number);
         let mut set = serde_json::Map::new();
         for core in 0..self.tags.min(CORE_TAGS) {
-            set.insert(core_tag(core), (f64::from(chance.whole(0, 99)) + 0.5).into());
+            set.insert(core_tag(core), (f64::from(rng.whole(0, 99)) + 0.5).into());
         }
         let mut weighed = BTreeSet::new();
         while weighed.len() < self.tags.saturating_sub(CORE_TAGS) as usize {
-            weighed.insert(self.zipf.draw(&mut chance));
+            weighed.insert(self.zipf.draw(&mut rng));
         }
         for tag in weighed {
             let value = match is_yes_or_no(tag) {
-                true => chance.happens(0.5).into(),
-                false => (f64::from(chance.whole(0, 99)) + 0.5).into(),
+                true => rng.happens(0.5).into(),
+                false => (f64::from(rng.whole(0, 99)) + 0.5).into(),
             };
             set.insert(weighed_tag(tag), value);
         }

@@ -3,7 +3,7 @@
 //! Rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to generate variates from monotone discrete
 //! distributions, 1996): constant time a draw, no table, any number of customers.
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// Draws ranks from 0 to count - 1; rank k is drawn in proportion to 1 / (k + 1)^exponent.
 #[derive(Clone, Copy, Debug)]
@@ -29,9 +29,9 @@ impl Zipf {
     }
 
     /// A rank.
-    pub fn draw(&self, chance: &mut Chance) -> u64 {
+    pub fn draw(&self, rng: &mut Rng) -> u64 {
         loop {
-            let area = self.area_to + chance.unit() * (self.area_from - self.area_to);
+            let area = self.area_to + rng.unit() * (self.area_from - self.area_to);
             let x = self.area_inverse(area);
             let rank = x.round().clamp(1.0, self.count);
             if rank - x <= self.sure || area >= self.area(rank + 0.5) - self.weight(rank) {
@@ -75,10 +75,10 @@ mod tests {
         for exponent in [0.0, 0.5, 0.9, 1.0, 1.3] {
             let (count, draws) = (50u64, 200_000);
             let zipf = Zipf::new(count, exponent).expect("a law");
-            let mut chance = Chance::new(7, 1);
+            let mut rng = Rng::new(7, 1);
             let mut seen = vec![0f64; count as usize];
             for _ in 0..draws {
-                seen[zipf.draw(&mut chance) as usize] += 1.0;
+                seen[zipf.draw(&mut rng) as usize] += 1.0;
             }
             let whole: f64 = (1..=count).map(|rank| (rank as f64).powf(-exponent)).sum();
             for (at, seen) in seen.iter().enumerate() {
@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn one_customer_is_always_the_first_and_nonsense_is_no_law() {
         let zipf = Zipf::new(1, 0.9).expect("a law");
-        assert_eq!(zipf.draw(&mut Chance::new(7, 1)), 0);
+        assert_eq!(zipf.draw(&mut Rng::new(7, 1)), 0);
         for (count, exponent) in [(0, 1.0), (5, -0.1), (5, f64::NAN), (5, 11.0)] {
             assert!(Zipf::new(count, exponent).is_none(), "{count} {exponent}");
         }

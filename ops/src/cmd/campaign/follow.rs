@@ -231,7 +231,7 @@ fn follow(
         bar.tick();
         if progress.done {
             bar.finish_and_clear();
-            rejects.tell(progress.reject_bytes);
+            rejects.print_location(progress.reject_bytes);
             return Ok(());
         }
         sleep(ASK_EVERY);

@@ -125,7 +125,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_run_is_told_with_its_total_its_reasons_and_its_trouble() {
+    fn a_run_is_printed_with_its_total_reasons_and_error() {
         let run = fixture(json!({
             "run": "spring", "state": "running", "progress": 0.25, "customers_total": 4000, "round": 1, "asked_per_minute": 600,
             "segment": "t.age < 30", "channel": "sms", "purpose": "marketing", "offers": ["data-xl"], "rate": 10, "budget": 5000,

@@ -123,7 +123,7 @@ fn look(args: &DecideArgs, client: &Client, shape: Shape) -> Result<(), Failure>
         let question =
             LookQuestion { channel, direction, placement, purpose, files, offer, ..LookQuestion::default() };
         let answer = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &question);
-        let answer: Answer<ExplanationAnswer> = answer.map_err(playbook::print_mistakes)?;
+        let answer: Answer<ExplanationAnswer> = answer.map_err(playbook::print_diagnostics)?;
         match (shape, &args.why_not) {
             (Shape::Json, None) => print_json(&answer.json()),
             (Shape::Json, Some(_)) => {

@@ -135,7 +135,7 @@ mod tests {
     use crate::fixture::fixture;
     use serde_json::{Value, json};
 
-    fn told(message: &Value, steps: &Value) -> String {
+    fn describe(message: &Value, steps: &Value) -> String {
         let mut whole = json!({"from": "decision", "offer": "data-m", "journey": null, "step": null, "channel": "sms",
             "contact_id": "c-1", "decided_at": "2026-03-01T09:00:00Z", "sent_at": null, "answer": null, "waiting": null, "given_up": null});
         whole.as_object_mut().unwrap().extend(message.as_object().unwrap().clone());
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn the_answer_comes_first_and_in_plain_words() {
         let check = |message: Value, expected: &str| {
-            let text = told(&message, &json!([]));
+            let text = describe(&message, &json!([]));
             assert_eq!(text.lines().next(), Some(expected));
         };
         let sent = "2026-03-01T09:00:05.5Z";
@@ -178,7 +178,7 @@ mod tests {
             {"event": "sent", "at": "2026-03-01T09:02:00Z", "times": 1, "detail": null},
             {"event": "seen", "at": null, "times": 1, "detail": null},
         ]);
-        let text = told(&json!({"state": "seen"}), &steps);
+        let text = describe(&json!({"state": "seen"}), &steps);
         for line in [
             "2026-03-01 09:00:00Z  decided",
             "2026-03-01 09:01:00Z  not accepted by the gateway, 3 times  nobody listens",

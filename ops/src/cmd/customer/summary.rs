@@ -76,7 +76,7 @@ fn told(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) ->
         return format!("{}, not answered yet, valid until {}", earlier.join(", "), open.expires_at.show());
     }
     let is_it = |one: &&ContactAnswer| {
-        one.offer == first.offer && Some(&one.contact_id) != first.contact_id.as_ref() && was_told(one)
+        one.offer == first.offer && Some(&one.contact_id) != first.contact_id.as_ref() && was_presented(one)
     };
     if let Some(contact) = view.contacts.iter().rfind(is_it) {
         let sent = by_and_when(&contact.channel, contact.sent_at.unwrap_or(contact.at));
@@ -92,7 +92,7 @@ fn told(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) ->
 }
 
 /// An offer that only appeared in a list was shown, not presented.
-fn was_told(contact: &ContactAnswer) -> bool {
+fn was_presented(contact: &ContactAnswer) -> bool {
     !contact.is_inbound() || contact.answer.is_some()
 }
 
@@ -103,12 +103,16 @@ fn by_and_when(channel: &str, at: Time) -> String {
 
 /// The last messages about something else, and answers to what was shown without one; the newest first.
 fn earlier(first: Option<&Name>, view: &CustomerAnswer) -> Vec<String> {
-    let messages = view.contacts.iter().filter(|one| Some(&one.offer) != first && was_told(one)).map(|one| {
-        let sent = by_and_when(&one.channel, one.sent_at.unwrap_or(one.at));
-        (one.at, format!("{sent}: {}, {}", words::subject(one, TEXT_MAX), words::outcome(one, &view.answers)))
-    });
+    let messages =
+        view.contacts.iter().filter(|one| Some(&one.offer) != first && was_presented(one)).map(|one| {
+            let sent = by_and_when(&one.channel, one.sent_at.unwrap_or(one.at));
+            (
+                one.at,
+                format!("{sent}: {}, {}", words::subject(one, TEXT_MAX), words::outcome(one, &view.answers)),
+            )
+        });
     // An answer to an offer that was sent as well stands with the message.
-    let was_sent = |offer: &Name| view.contacts.iter().any(|one| one.offer == *offer && was_told(one));
+    let was_sent = |offer: &Name| view.contacts.iter().any(|one| one.offer == *offer && was_presented(one));
     let answers =
         view.answers.iter().filter(|one| one.contact_id.is_none() && !was_sent(&one.offer)).map(|one| {
             let given =

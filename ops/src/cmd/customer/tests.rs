@@ -52,7 +52,7 @@ fn nothing_to_offer_is_said_so() {
 }
 
 #[test]
-fn why_and_why_not_are_told_stage_by_stage() {
+fn why_and_why_not_are_explained_by_stage() {
     let explanation = fixture(answer("explanation.json"));
     let page =
         ["data-xl", "save-10-off", "nonsense"].map(|offer| decision_text::render_why(&explanation, offer));
@@ -86,7 +86,7 @@ fn the_past_is_two_tables() {
 
 /// An agent reads them while the customer says hello.
 #[test]
-fn twelve_lines_tell_what_to_say_and_why_and_what_was_told_and_answered_and_comes_next() {
+fn the_summary_has_script_reasons_history_and_next_steps() {
     let (view, decision) = (answer("customer.json"), answer("decision.json"));
     let decided = format!("{}\n\n{}", summary_page(view), decision_page(decision));
     for page in [customer_page(), decided] {
@@ -107,7 +107,7 @@ fn twelve_lines_tell_what_to_say_and_why_and_what_was_told_and_answered_and_come
 }
 
 #[test]
-fn who_was_told_much_is_told_of_in_twelve_lines_as_well() {
+fn a_long_history_still_fits_in_twelve_lines() {
     let mut view = answer("customer.json");
     for part in ["contacts", "answers", "journeys"] {
         let many = view[part].as_array().expect("a list").iter().cycle().take(60).cloned().collect();

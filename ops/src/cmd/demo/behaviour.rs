@@ -7,7 +7,7 @@
 use super::events::Event;
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use node_api::response::ResponseWord;
 use playbook::offer::{Offer, OfferKind};
 use serde_json::json;
@@ -79,14 +79,14 @@ impl Customer {
     /// Customer `number` before the first day.
     pub fn new(world: &World, number: u32) -> Self {
         let subscriber = Subscriber::of(world, number);
-        let mut chance = world.chance(number, 0, Stream::Tastes);
+        let mut rng = world.rng(number, 0, Stream::Tastes);
         let hazard = CHURN_PROBABILITY * subscriber.churn_risk.powi(2);
         Customer {
             subscriber,
             actual: Outcomes::default(),
             untreated: Outcomes::default(),
-            openness: chance.between(0.4, 1.6),
-            leaves_on: (-(1.0 - chance.unit()).ln() / hazard) as u32,
+            openness: rng.between(0.4, 1.6),
+            leaves_on: (-(1.0 - rng.unit()).ln() / hazard) as u32,
             has_given_notice: false,
             is_retained: false,
         }
@@ -106,9 +106,9 @@ impl Customer {
                 events.push(("telco.contract.ended", json!({})));
             }
         }
-        let mut chance = world.chance(self.subscriber.number, day, Stream::Purchase);
-        if !self.actual.has_left && chance.happens(PURCHASE_PROBABILITY) {
-            let (product, amount) = chance.pick(&PRODUCTS);
+        let mut rng = world.rng(self.subscriber.number, day, Stream::Purchase);
+        if !self.actual.has_left && rng.happens(PURCHASE_PROBABILITY) {
+            let (product, amount) = rng.pick(&PRODUCTS);
             self.untreated.buy(amount);
             events.push(self.buy(product, amount));
         }
@@ -116,7 +116,7 @@ impl Customer {
     }
 
     /// The response to an offer that the customer has seen.
-    pub fn respond(&self, offer: &Offer, channel: &str, text: &str, chance: &mut Chance) -> ResponseWord {
+    pub fn respond(&self, offer: &Offer, channel: &str, text: &str, rng: &mut Rng) -> ResponseWord {
         let persuasion = match channel {
             "desk" => 1.6,
             // The true effect behind the first experiment.
@@ -125,11 +125,11 @@ impl Customer {
         };
         let interest = self.interest(offer) * self.openness * persuasion;
         let can_answer = matches!(offer.kind, OfferKind::Offer | OfferKind::Retention);
-        if chance.happens(interest) {
+        if rng.happens(interest) {
             ResponseWord::Accepted
-        } else if chance.happens(0.04 + interest) {
+        } else if rng.happens(0.04 + interest) {
             ResponseWord::Clicked
-        } else if can_answer && chance.happens(if channel == "desk" { 0.7 } else { 0.1 }) {
+        } else if can_answer && rng.happens(if channel == "desk" { 0.7 } else { 0.1 }) {
             ResponseWord::Rejected
         } else {
             ResponseWord::Ignored

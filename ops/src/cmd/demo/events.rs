@@ -4,7 +4,7 @@
 
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use playbook::base::timestamp::DAY_MS;
 use serde_json::{Value, json};
 
@@ -19,46 +19,46 @@ const COUNTRIES: [(&str, &str); 6] =
     [("ES", "eu"), ("IT", "eu"), ("CH", "europe"), ("US", "north_america"), ("AE", "gulf"), ("TH", "asia")];
 
 /// A week's use of data. Usage is reported weekly, which keeps the simulation short.
-pub fn data_usage(subscriber: &Subscriber, chance: &mut Chance) -> Event {
-    let mb = (subscriber.month_mb * 7.0 / 30.0 * chance.between(0.7, 1.3)).round();
+pub fn data_usage(subscriber: &Subscriber, rng: &mut Rng) -> Event {
+    let mb = (subscriber.month_mb * 7.0 / 30.0 * rng.between(0.7, 1.3)).round();
     ("telco.usage.data", json!({"mb": mb, "roaming": false}))
 }
 
 /// The events of a day.
 pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
-    let chance = &mut world.chance(subscriber.number, day, Stream::Usage);
-    let mut events = periodic(world, subscriber, day, chance);
-    events.extend(occasional(subscriber, chance));
+    let rng = &mut world.rng(subscriber.number, day, Stream::Usage);
+    let mut events = periodic(world, subscriber, day, rng);
+    events.extend(occasional(subscriber, rng));
     // What ends today is found by repeating the draw of the day on which it began.
     let began = |days_ago: u32, stream: Stream, probability: f64| {
-        let mut chance = world.chance(subscriber.number, day.checked_sub(days_ago)?, stream);
-        chance.happens(probability).then_some(chance)
+        let mut rng = world.rng(subscriber.number, day.checked_sub(days_ago)?, stream);
+        rng.happens(probability).then_some(rng)
     };
-    if let Some(mut chance) = began(0, Stream::Complaint, 0.002) {
-        let topic = chance.pick(&["network", "bill", "contract"]);
+    if let Some(mut rng) = began(0, Stream::Complaint, 0.002) {
+        let topic = rng.pick(&["network", "bill", "contract"]);
         events.push(("telco.complaint.opened", json!({"topic": topic})));
     }
-    if let Some(mut chance) = began(COMPLAINT_DAYS, Stream::Complaint, 0.002) {
-        events.push(("telco.complaint.closed", json!({"solved": chance.happens(0.7)})));
+    if let Some(mut rng) = began(COMPLAINT_DAYS, Stream::Complaint, 0.002) {
+        events.push(("telco.complaint.closed", json!({"solved": rng.happens(0.7)})));
     }
     let travels = if subscriber.kind == Persona::Traveller { 0.012 } else { 0.0005 };
-    if let Some(mut chance) = began(TRIP_DAYS, Stream::Trip, travels) {
-        events.push(("telco.roaming.ended", json!({"country": chance.pick(&COUNTRIES).0})));
+    if let Some(mut rng) = began(TRIP_DAYS, Stream::Trip, travels) {
+        events.push(("telco.roaming.ended", json!({"country": rng.pick(&COUNTRIES).0})));
     }
-    if let Some(mut chance) = began(0, Stream::Trip, travels) {
-        let (country, zone) = chance.pick(&COUNTRIES);
+    if let Some(mut rng) = began(0, Stream::Trip, travels) {
+        let (country, zone) = rng.pick(&COUNTRIES);
         events.push(("telco.roaming.started", json!({"country": country, "zone": zone})));
-        events.push(("telco.usage.data", json!({"mb": chance.whole(50, 900), "roaming": true})));
+        events.push(("telco.usage.data", json!({"mb": rng.whole(50, 900), "roaming": true})));
     }
     events
 }
 
-fn periodic(world: &World, subscriber: &Subscriber, day: u32, chance: &mut Chance) -> Vec<Event> {
+fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> Vec<Event> {
     let (cycle, amount) = (day + subscriber.number, subscriber.charges);
-    let mut events = Vec::from_iter(cycle.is_multiple_of(7).then(|| data_usage(subscriber, chance)));
+    let mut events = Vec::from_iter(cycle.is_multiple_of(7).then(|| data_usage(subscriber, rng)));
     match (cycle % 30, subscriber.kind) {
         (0 | 15, Persona::Prepaid) => {
-            let amount = chance.pick(&[5, 10, 15, 20]);
+            let amount = rng.pick(&[5, 10, 15, 20]);
             events.push(("telco.topup.completed", json!({"amount": amount, "balance": amount + 2})));
         }
         (0, _) => {
@@ -66,18 +66,18 @@ fn periodic(world: &World, subscriber: &Subscriber, day: u32, chance: &mut Chanc
             events.push(("telco.bill.issued", json!({"amount": amount, "due_at": due_at})));
         }
         (5, kind) if kind != Persona::Prepaid => {
-            let result = if chance.happens(0.97) { "telco.bill.paid" } else { "telco.payment.failed" };
+            let result = if rng.happens(0.97) { "telco.bill.paid" } else { "telco.payment.failed" };
             events.push((result, json!({"amount": amount})));
         }
         (10, kind) => {
             let minutes = if matches!(kind, Persona::Senior | Persona::Professional) { 320.0 } else { 90.0 };
-            let minutes = (minutes * chance.between(0.3, 1.2)).round();
-            events.push(("telco.usage.voice", json!({"minutes": minutes, "abroad": chance.happens(0.08)})));
+            let minutes = (minutes * rng.between(0.3, 1.2)).round();
+            events.push(("telco.usage.voice", json!({"minutes": minutes, "abroad": rng.happens(0.08)})));
             let category = match kind {
-                Persona::Streamer => chance.pick(&["video", "video", "music", "gaming"]),
-                _ => chance.pick(&["social", "video", "music", "tethering"]),
+                Persona::Streamer => rng.pick(&["video", "video", "music", "gaming"]),
+                _ => rng.pick(&["social", "video", "music", "tethering"]),
             };
-            let mb = (subscriber.month_mb * chance.between(0.2, 0.6)).round();
+            let mb = (subscriber.month_mb * rng.between(0.2, 0.6)).round();
             events.push(("telco.usage.app", json!({"category": category, "mb": mb})));
         }
         _ => {}
@@ -85,33 +85,33 @@ fn periodic(world: &World, subscriber: &Subscriber, day: u32, chance: &mut Chanc
     events
 }
 
-fn occasional(subscriber: &Subscriber, chance: &mut Chance) -> Vec<Event> {
+fn occasional(subscriber: &Subscriber, rng: &mut Rng) -> Vec<Event> {
     let mut events = Vec::new();
-    if chance.happens(0.03) {
-        let page = chance.pick(&["plans", "plans", "devices", "roaming", "insurance", "home", "cancel"]);
+    if rng.happens(0.03) {
+        let page = rng.pick(&["plans", "plans", "devices", "roaming", "insurance", "home", "cancel"]);
         events.push(("telco.app.opened", json!({})));
-        events.push(("telco.app.page_viewed", json!({"page": page, "seconds": chance.whole(5, 120)})));
+        events.push(("telco.app.page_viewed", json!({"page": page, "seconds": rng.whole(5, 120)})));
     }
-    if chance.happens(0.004) {
-        let cell = json!({"cell": format!("cell-{}", chance.whole(1, 400))});
-        events.extend((0..chance.whole(1, 4)).map(|_| ("telco.network.call_dropped", cell.clone())));
-        events.push(("telco.network.signal_measured", json!({"dbm": -f64::from(chance.whole(85, 115))})));
+    if rng.happens(0.004) {
+        let cell = json!({"cell": format!("cell-{}", rng.whole(1, 400))});
+        events.extend((0..rng.whole(1, 4)).map(|_| ("telco.network.call_dropped", cell.clone())));
+        events.push(("telco.network.signal_measured", json!({"dbm": -f64::from(rng.whole(85, 115))})));
     }
-    if chance.happens(0.002) {
-        let score = chance.weigh(&[(10, 25), (9, 25), (8, 20), (6, 12), (3, 12), (0, 6)]);
+    if rng.happens(0.002) {
+        let score = rng.weigh(&[(10, 25), (9, 25), (8, 20), (6, 12), (3, 12), (0, 6)]);
         events.push(("telco.nps.answered", json!({"score": score})));
     }
-    if chance.happens(0.001) {
-        let (brand, model) = chance.pick(&[("apple", "iPhone 16"), ("samsung", "Galaxy S25")]);
+    if rng.happens(0.001) {
+        let (brand, model) = rng.pick(&[("apple", "iPhone 16"), ("samsung", "Galaxy S25")]);
         events.push(("telco.device.changed", json!({"brand": brand, "model": model, "supports_5g": true})));
     }
-    if chance.happens(0.002) {
-        events.push(("telco.usage.allowance_reached", json!({"percent": chance.pick(&[80, 100])})));
+    if rng.happens(0.002) {
+        events.push(("telco.usage.allowance_reached", json!({"percent": rng.pick(&[80, 100])})));
     }
-    if chance.happens(0.002) {
-        events.push(("telco.basket.left", json!({"offer": chance.pick(&["data-m", "data-l", "unlimited"])})));
+    if rng.happens(0.002) {
+        events.push(("telco.basket.left", json!({"offer": rng.pick(&["data-m", "data-l", "unlimited"])})));
     }
-    if subscriber.kind == Persona::Streamer && chance.happens(0.02) {
+    if subscriber.kind == Persona::Streamer && rng.happens(0.02) {
         events.push(("telco.content.clip_watched", json!({"topic": "sports"})));
     }
     events

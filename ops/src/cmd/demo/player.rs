@@ -5,7 +5,7 @@ use super::events::{self, Event};
 use super::gateway::Message;
 use super::subscribers::Subscriber;
 use super::world::{Stream, World};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::client::Client;
 use crate::error::Failure;
 use node_api::response::{ResponseReport, ResponseWord};
@@ -74,11 +74,11 @@ impl<'a> Player<'a> {
                 let product = json!({"offer": plan, "status": "active"});
                 self.record(subscriber, world.start(), ("tmf637.product", product));
             }
-            let mut chance = world.chance(subscriber.number, 0, Stream::Usage);
+            let mut rng = world.rng(subscriber.number, 0, Stream::Usage);
             for week in (1..=4).rev() {
                 let days_ago = 7 * week - (7 - subscriber.number % 7) % 7;
                 let at = world.start().plus_ms(-i64::from(days_ago) * DAY_MS);
-                self.record(subscriber, at, events::data_usage(subscriber, &mut chance));
+                self.record(subscriber, at, events::data_usage(subscriber, &mut rng));
             }
         }
         Ok(())
@@ -95,12 +95,12 @@ impl<'a> Player<'a> {
         let mut events = customer.act(self.world, self.day);
         if !customer.actual.has_left {
             events.extend(events::on_day(self.world, &customer.subscriber, self.day));
-            let mut chance = self.world.chance(customer.subscriber.number, self.day, Stream::Responses);
-            if chance.happens(VISIT_PROBABILITY) {
-                events.extend(self.visit(customer, &mut chance)?);
+            let mut rng = self.world.rng(customer.subscriber.number, self.day, Stream::Responses);
+            if rng.happens(VISIT_PROBABILITY) {
+                events.extend(self.visit(customer, &mut rng)?);
             }
             for message in inbox {
-                events.extend(self.read(customer, message, &mut chance)?);
+                events.extend(self.read(customer, message, &mut rng)?);
             }
         }
         events.into_iter().for_each(|event| self.record(&customer.subscriber, at, event));
@@ -113,8 +113,8 @@ impl<'a> Player<'a> {
         self.import("/v1/events", events.into_iter())
     }
 
-    fn visit(&self, customer: &mut Customer, chance: &mut Chance) -> Result<Option<Event>, Failure> {
-        let (channel, placement) = chance.weigh(&VISITS);
+    fn visit(&self, customer: &mut Customer, rng: &mut Rng) -> Result<Option<Event>, Failure> {
+        let (channel, placement) = rng.weigh(&VISITS);
         // Banners are for marketing. A caller may get a service action instead.
         let purpose = matches!(channel, "app" | "web").then_some("marketing");
         let request = json!({"channel": channel, "placement": placement, "purpose": purpose, "limit": 1});
@@ -124,10 +124,10 @@ impl<'a> Player<'a> {
         else {
             return Ok(None);
         };
-        let (id, response) = (&decision.decision_id, customer.respond(offer, channel, "", chance));
+        let (id, response) = (&decision.decision_id, customer.respond(offer, channel, "", rng));
         let mut report = ResponseReport::for_offer(id, &offer.id, response, id.clone());
         if channel == "desk" && response == ResponseWord::Rejected {
-            report.reason = Some(chance.pick(&["too expensive", "no need", "bad timing"]).to_owned());
+            report.reason = Some(rng.pick(&["too expensive", "no need", "bad timing"]).to_owned());
         }
         let is_accepted = self.report(customer, &report)? && response == ResponseWord::Accepted;
         Ok(if is_accepted { customer.accept(offer) } else { None })
@@ -138,16 +138,16 @@ impl<'a> Player<'a> {
         &self,
         customer: &mut Customer,
         message: &Message,
-        chance: &mut Chance,
+        rng: &mut Rng,
     ) -> Result<Option<Event>, Failure> {
         let (offer, channel) = (self.world.playbook.offer(&message.offer), message.channel.as_str());
-        let response = if chance.happens(FAILURE_PROBABILITY) {
+        let response = if rng.happens(FAILURE_PROBABILITY) {
             ResponseWord::Failed
-        } else if !chance.happens(if channel == "sms" { 0.7 } else { 0.4 }) {
+        } else if !rng.happens(if channel == "sms" { 0.7 } else { 0.4 }) {
             ResponseWord::Delivered
         } else {
             let text = message.content["text"].as_str().unwrap_or_default();
-            let response = offer.map(|offer| customer.respond(offer, channel, text, chance));
+            let response = offer.map(|offer| customer.respond(offer, channel, text, rng));
             response.filter(|response| *response != ResponseWord::Ignored).unwrap_or(ResponseWord::Seen)
         };
         let id = Some(message.contact_id.clone());
@@ -155,7 +155,7 @@ impl<'a> Player<'a> {
             ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::of(response) };
         let is_accepted = self.report(customer, &report)? && response == ResponseWord::Accepted;
         let is_annoyed = channel == "sms" && offer.is_some() && response == ResponseWord::Seen;
-        if is_annoyed && chance.happens(STOP_PROBABILITY) {
+        if is_annoyed && rng.happens(STOP_PROBABILITY) {
             let reply = json!({"reply_id": message.contact_id, "channel": channel, "text": "STOP"});
             self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/replies"), &reply)?;
         }

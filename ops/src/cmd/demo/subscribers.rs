@@ -3,7 +3,7 @@
 //! All of it is a function of the seed and the customer's number.
 
 use super::world::{Stream, World};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use serde_json::{Map, Value, json};
 
@@ -82,42 +82,36 @@ const MARKETING: [(Marketing, u32); 5] = [
 impl Subscriber {
     /// Subscriber `number` of the world.
     pub fn of(world: &World, number: u32) -> Self {
-        let mut chance = world.chance(number, 0, Stream::Profile);
-        let kind = chance.weigh(&KINDS);
+        let mut rng = world.rng(number, 0, Stream::Profile);
+        let kind = rng.weigh(&KINDS);
         let (age, month_mb, charges) = match kind {
             Persona::Streamer => {
-                (chance.whole(18, 34), chance.between(12_000.0, 60_000.0), chance.between(25.0, 60.0))
+                (rng.whole(18, 34), rng.between(12_000.0, 60_000.0), rng.between(25.0, 60.0))
             }
-            Persona::Family => {
-                (chance.whole(30, 52), chance.between(5_000.0, 25_000.0), chance.between(45.0, 105.0))
-            }
+            Persona::Family => (rng.whole(30, 52), rng.between(5_000.0, 25_000.0), rng.between(45.0, 105.0)),
             Persona::Traveller => {
-                (chance.whole(24, 60), chance.between(6_000.0, 30_000.0), chance.between(35.0, 80.0))
+                (rng.whole(24, 60), rng.between(6_000.0, 30_000.0), rng.between(35.0, 80.0))
             }
-            Persona::Senior => {
-                (chance.whole(64, 86), chance.between(300.0, 4_000.0), chance.between(12.0, 60.0))
-            }
-            Persona::Prepaid => {
-                (chance.whole(16, 60), chance.between(800.0, 22_000.0), chance.between(6.0, 18.0))
-            }
+            Persona::Senior => (rng.whole(64, 86), rng.between(300.0, 4_000.0), rng.between(12.0, 60.0)),
+            Persona::Prepaid => (rng.whole(16, 60), rng.between(800.0, 22_000.0), rng.between(6.0, 18.0)),
             Persona::Professional => {
-                (chance.whole(27, 62), chance.between(8_000.0, 40_000.0), chance.between(50.0, 110.0))
+                (rng.whole(27, 62), rng.between(8_000.0, 40_000.0), rng.between(50.0, 110.0))
             }
         };
-        let monthly_term = chance.happens(0.45);
-        let risk = chance.between(0.02, 0.5) + if monthly_term { 0.25 } else { 0.0 };
+        let monthly_term = rng.happens(0.45);
+        let risk = rng.between(0.02, 0.5) + if monthly_term { 0.25 } else { 0.0 };
         Subscriber {
             number,
             id: format!("c-{number:06}"),
-            name: chance.pick(&NAMES),
+            name: rng.pick(&NAMES),
             kind,
             month_mb: month_mb.round(),
             charges: (charges * 10.0).round() / 10.0,
-            tenure: chance.whole(0, 96),
+            tenure: rng.whole(0, 96),
             churn_risk: (risk * 100.0).round() / 100.0,
             monthly_term,
-            marketing: chance.weigh(&MARKETING),
-            profiling: chance.happens(0.9),
+            marketing: rng.weigh(&MARKETING),
+            profiling: rng.happens(0.9),
             age,
         }
     }
@@ -136,22 +130,22 @@ impl Subscriber {
 
     /// The line of the first import of tags.
     pub fn tag_line(&self, world: &World) -> Value {
-        let mut chance = world.chance(self.number, 0, Stream::Tags);
-        let mut tags = self.person(&mut chance);
-        tags.extend(self.contract(world, &mut chance));
-        tags.extend(self.device(&mut chance));
-        tags.extend(self.past(world, &mut chance));
+        let mut rng = world.rng(self.number, 0, Stream::Tags);
+        let mut tags = self.person(&mut rng);
+        tags.extend(self.contract(world, &mut rng));
+        tags.extend(self.device(&mut rng));
+        tags.extend(self.past(world, &mut rng));
         self.line(tags)
     }
 
     /// The line of the monthly import of tags that expire.
     pub fn score_line(&self, world: &World, day: u32) -> Value {
-        let mut chance = world.chance(self.number, 0, Stream::Scores);
+        let mut rng = world.rng(self.number, 0, Stream::Scores);
         self.line(vec![
             ("churn_risk", self.churn_risk.into()),
-            ("clv", (self.charges * chance.between(12.0, 40.0)).round().into()),
-            ("price_sensitivity", ((chance.between(0.1, 0.9) * 100.0).round() / 100.0).into()),
-            ("device_age_months", (chance.whole(1, 54) + day / 30).into()),
+            ("clv", (self.charges * rng.between(12.0, 40.0)).round().into()),
+            ("price_sensitivity", ((rng.between(0.1, 0.9) * 100.0).round() / 100.0).into()),
+            ("device_age_months", (rng.whole(1, 54) + day / 30).into()),
         ])
     }
 
@@ -160,42 +154,39 @@ impl Subscriber {
         json!({"customer": self.id, "source": "crm", "set": set})
     }
 
-    fn person(&self, chance: &mut Chance) -> Vec<(&'static str, Value)> {
+    fn person(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let family = self.kind == Persona::Family;
         vec![
             ("first_name", self.name.into()),
             ("age", self.age.into()),
             ("senior", (self.age >= 65).into()),
-            ("student", (self.age < 27 && chance.happens(0.3)).into()),
-            ("partner", (family && chance.happens(0.8) || chance.happens(0.3)).into()),
-            ("dependents", (family || chance.happens(0.1)).into()),
-            ("household_size", if family { chance.whole(3, 5) } else { chance.whole(1, 2) }.into()),
-            ("language", chance.weigh(&[("de", 40), ("en", 60)]).into()),
-            (
-                "preferred_channel",
-                chance.weigh(&[("app", 40), ("sms", 25), ("email", 20), ("push", 15)]).into(),
-            ),
-            ("home_city", chance.pick(&["Berlin", "Hamburg", "Köln", "Leipzig", "München", "Essen"]).into()),
-            ("fiber_available", chance.happens(0.4).into()),
-            ("coverage_5g_home", chance.happens(0.7).into()),
+            ("student", (self.age < 27 && rng.happens(0.3)).into()),
+            ("partner", (family && rng.happens(0.8) || rng.happens(0.3)).into()),
+            ("dependents", (family || rng.happens(0.1)).into()),
+            ("household_size", if family { rng.whole(3, 5) } else { rng.whole(1, 2) }.into()),
+            ("language", rng.weigh(&[("de", 40), ("en", 60)]).into()),
+            ("preferred_channel", rng.weigh(&[("app", 40), ("sms", 25), ("email", 20), ("push", 15)]).into()),
+            ("home_city", rng.pick(&["Berlin", "Hamburg", "Köln", "Leipzig", "München", "Essen"]).into()),
+            ("fiber_available", rng.happens(0.4).into()),
+            ("coverage_5g_home", rng.happens(0.7).into()),
         ]
     }
 
-    fn contract(&self, world: &World, chance: &mut Chance) -> Vec<(&'static str, Value)> {
+    fn contract(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let mut tags = vec![
             ("contract", if self.kind == Persona::Prepaid { "prepaid" } else { "postpaid" }.into()),
             ("tenure_months", self.tenure.into()),
             ("monthly_charges", self.charges.into()),
             ("total_charges", (self.charges * f64::from(self.tenure)).round().into()),
             ("phone_service", true.into()),
-            ("phone_lines", if chance.happens(0.4) { "several" } else { "one" }.into()),
-            ("mobile_lines", if self.kind == Persona::Family { chance.whole(2, 4) } else { 1 }.into()),
-            ("credit_class", chance.weigh(&[("a", 50), ("b", 30), ("c", 15), ("d", 5)]).into()),
+            ("phone_lines", if rng.happens(0.4) { "several" } else { "one" }.into()),
+            ("mobile_lines", if self.kind == Persona::Family { rng.whole(2, 4) } else { 1 }.into()),
+            ("credit_class", rng.weigh(&[("a", 50), ("b", 30), ("c", 15), ("d", 5)]).into()),
         ];
         if self.kind == Persona::Prepaid {
             return tags;
         }
-        let term = if self.monthly_term { "monthly" } else { chance.pick(&["one_year", "two_year"]) };
+        let term = if self.monthly_term { "monthly" } else { rng.pick(&["one_year", "two_year"]) };
         let pays = [
             ("direct_debit", 50),
             ("bank_transfer", 15),
@@ -205,28 +196,28 @@ impl Subscriber {
         ];
         let internet = match self.kind {
             Persona::Family => "fiber",
-            _ => chance.weigh(&[("none", 50), ("dsl", 35), ("fiber", 15)]),
+            _ => rng.weigh(&[("none", 50), ("dsl", 35), ("fiber", 15)]),
         };
         tags.extend([
             ("contract_term", term.into()),
-            ("payment_method", chance.weigh(&pays).into()),
-            ("paperless_billing", chance.happens(0.7).into()),
-            ("data_allowance_mb", (self.month_mb * chance.between(1.2, 2.1)).round().into()),
+            ("payment_method", rng.weigh(&pays).into()),
+            ("paperless_billing", rng.happens(0.7).into()),
+            ("data_allowance_mb", (self.month_mb * rng.between(1.2, 2.1)).round().into()),
             ("internet_service", internet.into()),
-            ("streaming_tv", (internet != "none" && chance.happens(0.5)).into()),
-            ("streaming_movies", (internet != "none" && chance.happens(0.5)).into()),
-            ("tech_support", chance.happens(0.3).into()),
-            ("online_security", chance.happens(0.3).into()),
+            ("streaming_tv", (internet != "none" && rng.happens(0.5)).into()),
+            ("streaming_movies", (internet != "none" && rng.happens(0.5)).into()),
+            ("tech_support", rng.happens(0.3).into()),
+            ("online_security", rng.happens(0.3).into()),
         ]);
         if !self.monthly_term {
-            let ends_at = world.end.plus_ms(i64::from(chance.whole(10, 600)) * DAY_MS);
+            let ends_at = world.end.plus_ms(i64::from(rng.whole(10, 600)) * DAY_MS);
             tags.push(("contract_end_at", ends_at.to_string().into()));
         }
         tags
     }
 
-    fn device(&self, chance: &mut Chance) -> Vec<(&'static str, Value)> {
-        let (brand, model, os) = chance.weigh(&[
+    fn device(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
+        let (brand, model, os) = rng.weigh(&[
             (("samsung", "Galaxy S22", "android"), 35),
             (("apple", "iPhone 13", "ios"), 35),
             (("google", "Pixel 7", "android"), 10),
@@ -242,38 +233,38 @@ impl Subscriber {
     }
 
     /// What is known of the months before the demo, so that there is somebody for every offer of the sample playbook.
-    fn past(&self, world: &World, chance: &mut Chance) -> Vec<(&'static str, Value)> {
+    fn past(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let days_ago = |days: u32| Value::from(days_before(world, days).to_string());
-        let mut month = || (self.month_mb * chance.between(0.7, 1.2)).round();
+        let mut month = || (self.month_mb * rng.between(0.7, 1.2)).round();
         let mut tags = vec![
             ("usage_mb_month_1", month().into()),
             ("usage_mb_month_2", month().into()),
             ("usage_mb_month_3", month().into()),
         ];
         match self.kind {
-            Persona::Prepaid => tags.push(("balance", chance.pick(&[0.5, 4.0, 12.0, 25.0, 65.0]).into())),
+            Persona::Prepaid => tags.push(("balance", rng.pick(&[0.5, 4.0, 12.0, 25.0, 65.0]).into())),
             Persona::Traveller => {
                 let zones = ["eu", "europe", "north_america", "gulf", "asia", "world"];
                 tags.extend([
-                    ("roaming_trips_365d", chance.whole(2, 12).into()),
-                    ("stay_days", chance.pick(&[1, 6, 15]).into()),
-                    ("roaming_zone", chance.pick(&zones).into()),
-                    ("roaming_mb_30d", chance.whole(200, 4_000).into()),
+                    ("roaming_trips_365d", rng.whole(2, 12).into()),
+                    ("stay_days", rng.pick(&[1, 6, 15]).into()),
+                    ("roaming_zone", rng.pick(&zones).into()),
+                    ("roaming_mb_30d", rng.whole(200, 4_000).into()),
                 ]);
             }
-            Persona::Streamer => tags.push(("sports_clips_30d", chance.whole(0, 30).into())),
+            Persona::Streamer => tags.push(("sports_clips_30d", rng.whole(0, 30).into())),
             _ => {}
         }
         if self.kind != Persona::Prepaid {
-            tags.push(("online_backup", chance.happens(0.3).into()));
-            tags.push(("device_protection", chance.happens(0.3).into()));
-            tags.push(("phone_service", (!chance.happens(0.1)).into()));
+            tags.push(("online_backup", rng.happens(0.3).into()));
+            tags.push(("device_protection", rng.happens(0.3).into()));
+            tags.push(("phone_service", (!rng.happens(0.1)).into()));
         }
         let rare = [
-            (0.05, vec![("complaints_90d", chance.whole(1, 4).into())]),
-            (0.10, vec![("dropped_calls_30d", chance.whole(1, 12).into())]),
-            (0.05, vec![("outage_min_30d", chance.whole(30, 300).into())]),
-            (0.20, vec![("shop_visits_90d", chance.whole(1, 3).into())]),
+            (0.05, vec![("complaints_90d", rng.whole(1, 4).into())]),
+            (0.10, vec![("dropped_calls_30d", rng.whole(1, 12).into())]),
+            (0.05, vec![("outage_min_30d", rng.whole(30, 300).into())]),
+            (0.20, vec![("shop_visits_90d", rng.whole(1, 3).into())]),
             (0.05, vec![("basket_offer", "data-l".into()), ("basket_left_at", days_ago(4))]),
             (
                 0.05,
@@ -284,15 +275,13 @@ impl Subscriber {
                 ],
             ),
         ];
-        tags.extend(
-            rare.into_iter().filter(|(share, _)| chance.happens(*share)).flat_map(|(_, known)| known),
-        );
+        tags.extend(rare.into_iter().filter(|(share, _)| rng.happens(*share)).flat_map(|(_, known)| known));
         tags
     }
 
     /// The lines of an import of consents. There are none for a customer who was never asked.
     pub fn consents(&self, world: &World) -> Vec<Value> {
-        let mut chance = world.chance(self.number, 0, Stream::Consents);
+        let mut rng = world.rng(self.number, 0, Stream::Consents);
         let mut records = Vec::new();
         let mut note = |purpose: &str, channel: &str, state: &str, days_ago: u32| {
             records.push(json!({
@@ -300,7 +289,7 @@ impl Subscriber {
                 "source": "contract", "at": days_before(world, days_ago).to_string(),
             }));
         };
-        let asked = chance.whole(40, 900);
+        let asked = rng.whole(40, 900);
         match self.marketing {
             Marketing::NeverAsked => {}
             Marketing::Denied => note("marketing", "any", "denied", asked),
@@ -316,7 +305,7 @@ impl Subscriber {
         }
         if self.profiling {
             note("profiling", "any", "granted", asked);
-        } else if chance.happens(0.5) {
+        } else if rng.happens(0.5) {
             note("profiling", "any", "denied", asked);
         }
         records

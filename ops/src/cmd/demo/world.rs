@@ -1,6 +1,6 @@
 //! The calendar and the random numbers of one simulation.
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use playbook::Playbook;
 use playbook::base::day::Day;
 use playbook::base::timestamp::Timestamp;
@@ -67,8 +67,8 @@ impl World {
     }
 
     /// The random numbers of a customer on a day. What never changes uses day 0.
-    pub fn chance(&self, customer: u32, day: u32, stream: Stream) -> Chance {
-        Chance::new(self.seed, u64::from(customer) << 32 | u64::from(day) << 8 | stream as u64)
+    pub fn rng(&self, customer: u32, day: u32, stream: Stream) -> Rng {
+        Rng::new(self.seed, u64::from(customer) << 32 | u64::from(day) << 8 | stream as u64)
     }
 }
 

@@ -119,7 +119,7 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
         bar.tick();
     }
     bar.finish_and_clear();
-    rejects.tell(progress.reject_bytes);
+    rejects.print_location(progress.reject_bytes);
     match shape {
         Shape::Json => print_json(&json!({"run": progress.run, "file": args.out, "counts": progress.counts})),
         Shape::Text => print(&summary(&progress.counts)),

@@ -10,7 +10,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, print_raw, say};
 use clap::Args;
-use node_analytics::learner::news::{OfferNews, ShowingFact};
+use node_analytics::learner::news::{ImpressionFact, OfferNews};
 use node_api::fact::FactAnswer;
 use node_api::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use playbook::{Name, Timestamp};
@@ -116,7 +116,7 @@ impl Reactions {
             *amount += data["amount"].as_f64().unwrap_or(0.0);
             *worth += data["worth"].as_f64().unwrap_or(0.0);
         } else if let Some(OfferNews::Reached { offer, is_yes }) =
-            ShowingFact::deserialize(&data).ok().and_then(ShowingFact::reached)
+            ImpressionFact::deserialize(&data).ok().and_then(ImpressionFact::reached)
         {
             // Use the time of receipt: a channel's clock may date an acceptance before its decision.
             let heard_at = time_of_position(&fact.position);

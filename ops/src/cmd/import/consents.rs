@@ -51,7 +51,7 @@ const ASKED_MAX: u32 = 600;
 /// Customers named at once: some 300 KB.
 const NAMED_AT_ONCE: usize = 10_000;
 /// How long a hold may take to propagate to all nodes.
-const HEARD_EVERYWHERE: Duration = Duration::from_secs(1);
+const HOLD_PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 
 /// `rapport import consents`.
 #[derive(Debug, Args)]
@@ -161,7 +161,7 @@ fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -
             Some(0) => break,
             Some(_) => sleep(ASK_EVERY),
             None => {
-                sleep(HEARD_EVERYWHERE);
+                sleep(HOLD_PROPAGATION_DELAY);
                 break;
             }
         }

@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn an_import_that_nobody_heard_leaves_no_record() {
+    fn an_import_that_applied_nothing_leaves_no_record() {
         let home = tempfile::tempdir().expect("a directory");
         let file = home.path().join("events.ndjson");
         fs::write(&file, "one").expect("written");

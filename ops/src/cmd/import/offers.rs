@@ -82,7 +82,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     bar.finish_and_clear();
     let path = args.out.join(FILE);
     write_new(&path, &document(&drafts, args))?;
-    tell(&drafts, &rejected, &path, Shape::of(args.json));
+    print_summary(&drafts, &rejected, &path, Shape::of(args.json));
     Ok(())
 }
 
@@ -184,7 +184,7 @@ fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     })
 }
 
-fn tell(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, shape: Shape) {
+fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, shape: Shape) {
     let to_do = drafts.iter().filter(|draft| !draft.to_do.is_empty()).count();
     match shape {
         Shape::Json => {

@@ -14,7 +14,7 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 /// Maximum rows printed without a file; more would bury the other output.
-const TOLD_MAX: u64 = 10;
+const PRINTED_MAX: u64 = 10;
 
 /// What the rows are like.
 #[derive(Clone, Debug)]
@@ -77,7 +77,7 @@ impl Rejects {
         let Reject { line, customer, code, detail, written, tag: _ } = reject;
         let told = match &mut self.to {
             To::Stderr => {
-                if self.count <= TOLD_MAX {
+                if self.count <= PRINTED_MAX {
                     say(&format_args!("line {line}: {detail} ({code})"));
                 }
                 return Ok(());
@@ -122,8 +122,11 @@ impl Rejects {
         };
         written.map_err(|error| file_failure("write", &self.path, &error))?;
         match self.to {
-            To::Stderr if self.count > TOLD_MAX => {
-                say(&format_args!("... and {} more; --rejects FILE keeps them all", self.count - TOLD_MAX));
+            To::Stderr if self.count > PRINTED_MAX => {
+                say(&format_args!(
+                    "... and {} more; --rejects FILE keeps them all",
+                    self.count - PRINTED_MAX
+                ));
             }
             To::Lines(_) | To::Table(_) if self.count > 0 => {
                 let path = self.path.display();

@@ -15,7 +15,7 @@ use std::thread;
 use std::time::Duration;
 
 /// Connections at once. More than the cores of a small node only make its queues longer.
-const LANES: usize = 4;
+const QUEUES: usize = 4;
 /// Rows in a chunk: enough that the round trip does not count, and fewer than the 1,000 rejected ones a node lists.
 const CHUNK_ROWS_MAX: usize = 500;
 /// Bytes in a chunk: well below the largest body a node takes.
@@ -96,19 +96,19 @@ pub fn run(
 ) -> (RowCounts, Result<(), Failure>) {
     let mut counts = RowCounts::default();
     let ended = thread::scope(|scope| {
-        let (answers, heard) = sync_channel::<ChunkResult>(LANES * (WAITING_MAX + 2));
-        let lanes: Vec<SyncSender<Chunk>> = (0..LANES)
+        let (answers, heard) = sync_channel::<ChunkResult>(QUEUES * (WAITING_MAX + 2));
+        let queues: Vec<SyncSender<Chunk>> = (0..QUEUES)
             .map(|_| {
-                let (lane, chunks) = sync_channel(WAITING_MAX);
+                let (queue, chunks) = sync_channel(WAITING_MAX);
                 let answers = answers.clone();
-                scope.spawn(move || serve_lane(&chunks, deliver, &answers));
-                lane
+                scope.spawn(move || serve_queue(&chunks, deliver, &answers));
+                queue
             })
             .collect();
         drop(answers);
         let mut bookkeeper = Bookkeeper { counts: &mut counts, rejects };
-        let read = fill_lanes(rows, &lanes, &heard, &mut bookkeeper);
-        drop(lanes);
+        let read = fill_queues(rows, &queues, &heard, &mut bookkeeper);
+        drop(queues);
         let rest = heard.iter().try_for_each(|delivered| bookkeeper.note(&delivered));
         drop(heard);
         read.and(rest)
@@ -117,13 +117,13 @@ pub fn run(
 }
 
 /// Reads rows into the lanes' chunks, noting answers as they come.
-fn fill_lanes(
+fn fill_queues(
     rows: impl Iterator<Item = io::Result<Row>>,
-    lanes: &[SyncSender<Chunk>],
+    queues: &[SyncSender<Chunk>],
     heard: &Receiver<ChunkResult>,
     bookkeeper: &mut Bookkeeper<'_>,
 ) -> Result<(), Failure> {
-    let mut filling: Vec<Chunk> = lanes.iter().map(|_| Chunk::default()).collect();
+    let mut filling: Vec<Chunk> = queues.iter().map(|_| Chunk::default()).collect();
     for row in rows {
         let entry = match row.map_err(|error| Failure::Failed(format!("can't read the rest: {error}")))? {
             Row::Ready(entry) => entry,
@@ -132,25 +132,25 @@ fn fill_lanes(
                 continue;
             }
         };
-        let lane = lane_of(&entry, lanes.len());
-        filling[lane].push(entry);
-        if filling[lane].is_full() {
-            bookkeeper.send(std::mem::take(&mut filling[lane]), &lanes[lane]);
+        let queue = queue_of(&entry, queues.len());
+        filling[queue].push(entry);
+        if filling[queue].is_full() {
+            bookkeeper.send(std::mem::take(&mut filling[queue]), &queues[queue]);
             heard.try_iter().try_for_each(|delivered| bookkeeper.note(&delivered))?;
         }
     }
-    for (chunk, lane) in filling.into_iter().zip(lanes).filter(|(chunk, _)| !chunk.rows.is_empty()) {
-        bookkeeper.send(chunk, lane);
+    for (chunk, queue) in filling.into_iter().zip(queues).filter(|(chunk, _)| !chunk.rows.is_empty()) {
+        bookkeeper.send(chunk, queue);
     }
     Ok(())
 }
 
-fn lane_of(entry: &ReadyRow, lanes: usize) -> usize {
-    usize::try_from(entry.customer.hash64() % lanes as u64).unwrap_or_default()
+fn queue_of(entry: &ReadyRow, queues: usize) -> usize {
+    usize::try_from(entry.customer.hash64() % queues as u64).unwrap_or_default()
 }
 
 /// Delivers chunks in their order, until one fails or no more come.
-fn serve_lane(
+fn serve_queue(
     chunks: &Receiver<Chunk>,
     deliver: &(dyn Fn(&[u8]) -> Result<ChunkAnswer, CallError> + Sync),
     answers: &SyncSender<ChunkResult>,
@@ -198,9 +198,9 @@ struct Bookkeeper<'a> {
 
 impl Bookkeeper<'_> {
     /// Counted when sent. A lane that has failed takes nothing more: its answer ends the transfer.
-    fn send(&mut self, chunk: Chunk, lane: &SyncSender<Chunk>) {
+    fn send(&mut self, chunk: Chunk, queue: &SyncSender<Chunk>) {
         self.counts.rows += chunk.rows.len() as u64;
-        let _ = lane.send(chunk);
+        let _ = queue.send(chunk);
     }
 
     fn reject(&mut self, reject: &Reject) -> Result<(), Failure> {

@@ -183,7 +183,7 @@ struct TableWriter<'a> {
 
 impl TableWriter<'_> {
     fn put(&mut self, column: u32, text: &str, last_row: u32) -> Result<(), WorkbookError> {
-        self.take_room(text.len())?;
+        self.reserve_bytes(text.len())?;
         self.cells.insert(column, (quoted(text, ','), last_row));
         self.widest = self.widest.max(column + 1);
         Ok(())
@@ -199,14 +199,14 @@ impl TableWriter<'_> {
             self.out.write_all(b"\n")?;
             self.row += 1;
             self.cells.retain(|_, (_, last_row)| *last_row >= self.row);
-            self.take_room(
+            self.reserve_bytes(
                 self.widest as usize + self.cells.values().map(|(text, _)| text.len()).sum::<usize>(),
             )?;
         }
         Ok(())
     }
 
-    fn take_room(&mut self, bytes: usize) -> Result<(), WorkbookError> {
+    fn reserve_bytes(&mut self, bytes: usize) -> Result<(), WorkbookError> {
         let too_large =
             || WorkbookError::TooLarge(format!("its cells hold more than {} MiB", TABLE_BYTES_MAX >> 20));
         *self.room = self.room.checked_sub(bytes).ok_or_else(too_large)?;

@@ -3,7 +3,7 @@
 use super::ubjson;
 use crate::cmd::flags::CallArgs;
 use crate::cmd::import::list::read_table_text;
-use crate::cmd::playbook::{print_mistakes, say_scheduled};
+use crate::cmd::playbook::{print_diagnostics, say_scheduled};
 use crate::error::{Failure, file_failure};
 use crate::output::{Show, say};
 use clap::Args;
@@ -69,7 +69,7 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
     let answer = client
         .for_playbooks()
         .post::<ImportedModelAnswer>("/v1/learning/models", &body)
-        .map_err(print_mistakes)?;
+        .map_err(print_diagnostics)?;
     answer.notes.iter().for_each(|note| say(&format_args!("note: {}", note.show())));
     match answer.checked {
         Some(rows) => say(&format_args!("the scores of {rows} rows were reproduced")),

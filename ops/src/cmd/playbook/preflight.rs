@@ -47,7 +47,7 @@ const PATH: &str = "/v1/playbooks/preflight";
 /// How often the node is asked how far it is.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 /// Maximum findings within other output: one screen. `rapport playbook preflight` lists all.
-const FINDINGS_TOLD_MAX: usize = 20;
+const FINDINGS_PRINTED_MAX: usize = 20;
 
 /// A preflight that has come to its end.
 pub struct Finished {
@@ -86,7 +86,7 @@ pub fn run_at_node(client: &Client, files: &Files, args: &PreflightArgs) -> Resu
         starved_max,
         decision_us_max,
     };
-    let begun = client.post::<PreflightAnswer>(PATH, &question).map_err(super::print_mistakes)?;
+    let begun = client.post::<PreflightAnswer>(PATH, &question).map_err(super::print_diagnostics)?;
     let answer = wait(client, &begun.preflight)?;
     let Some(report) = answer.report.clone() else {
         let why = answer.detail.as_deref().unwrap_or("it was cancelled");
@@ -107,7 +107,7 @@ pub fn check_findings(ended: &Finished, args: &PreflightArgs) -> Result<(), Fail
 /// Says on stderr what was found, the gravest first; of a long list the beginning.
 pub fn say_findings(ended: &Finished) {
     let told = ended.report.findings.iter().filter(|finding| finding.severity != "note");
-    told.take(FINDINGS_TOLD_MAX).for_each(|finding| say(&line(finding)));
+    told.take(FINDINGS_PRINTED_MAX).for_each(|finding| say(&line(finding)));
     say(&summary(ended));
 }
 

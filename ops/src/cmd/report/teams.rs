@@ -108,7 +108,7 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_team_is_told_by_what_its_people_did() {
+    fn a_team_report_counts_the_actions_of_its_members() {
         let mut work = TeamWork::default();
         let mut add = |who: &str, what: &str, after: Option<&str>, status: u16| {
             work.add(&fixture(

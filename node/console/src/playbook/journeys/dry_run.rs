@@ -118,16 +118,16 @@ impl<'a> DryRun<'a> {
         if let Some(code) = &answer.obstacle {
             return ui::notice(Tone::Warn, format!("The customer does not enter: {}.", reason(code)));
         }
-        let teller = &self.visit.teller;
+        let formatter = &self.visit.formatter;
         html! {
             ol.journey-timeline {
                 @for reached in &answer.steps {
                     @let step = steps::position(self.item, &reached.step).map(|at| &self.item["steps"][at]);
                     li {
-                        div.row { strong { bdi { (name(&json!(reached.step))) } } span.note { (teller.moment(reached.at)) } }
+                        div.row { strong { bdi { (name(&json!(reached.step))) } } span.note { (formatter.moment(reached.at)) } }
                         @if let (Some(content), Some(channel)) = (&reached.content, &reached.channel) {
                             (bubble(content))
-                            p.note { (place_name(channel)) ", " (teller.moment(reached.sent_at)) }
+                            p.note { (place_name(channel)) ", " (formatter.moment(reached.sent_at)) }
                         } @else if let Some(step) = step { p.note { bdi { (steps::describe(self.visit, step)) } } }
                         @if let Some(code) = &reached.obstacle { p.note.warn { "Not sent: " (reason(code)) "." } }
                     }

@@ -61,7 +61,7 @@ pub(super) fn position(item: &Json, id: &str) -> Option<usize> {
 /// A key of [`KINDS`].
 pub(super) fn kind(visit: &Visit, step: &Json) -> &'static str {
     let until = text(&step["wait"]["until"]);
-    let tag = until.strip_prefix("t.").and_then(|id| visit.teller.playbook()?.tag(id));
+    let tag = until.strip_prefix("t.").and_then(|id| visit.formatter.playbook()?.tag(id));
     let is_date = until.starts_with(|first: char| first.is_ascii_digit()) && until.contains('-');
     match KINDS.iter().map(|kind| kind.0).find(|key| step.get(key).is_some()).unwrap_or("exit") {
         "wait" if step["wait"].get("event").is_some() => "event",
@@ -113,7 +113,7 @@ pub(super) fn describe(visit: &Visit, step: &Json) -> String {
         }
         "offer" => {
             let by = step["send"].as_str().map(|by| format!(" by {}", channel(by)));
-            format!("Offer “{}”{}", visit.teller.offer(&text(&step["offer"])), by.unwrap_or_default())
+            format!("Offer “{}”{}", visit.formatter.offer(&text(&step["offer"])), by.unwrap_or_default())
         }
         "wait" => format!("Wait {}", duration::words(&wait["for"])),
         "event" => {
@@ -123,13 +123,14 @@ pub(super) fn describe(visit: &Visit, step: &Json) -> String {
         "condition" => format!("Wait until: {}", condition(visit, &until)),
         "date" => format!(
             "Wait until {}",
-            until.strip_prefix("t.").map_or(until.clone(), |id| visit.teller.tag(id))
+            until.strip_prefix("t.").map_or(until.clone(), |id| visit.formatter.tag(id))
         ),
         "branch" => "Take the first path that applies".to_owned(),
         "order" => format!("Order: {}", plain(&text(&step["order"]))),
         "goal" => format!("Goal: {}", plain(&text(&step["goal"]))),
         "set_tag" => {
-            let tags = step["set_tag"].as_object().into_iter().flatten().map(|(id, _)| visit.teller.tag(id));
+            let tags =
+                step["set_tag"].as_object().into_iter().flatten().map(|(id, _)| visit.formatter.tag(id));
             format!("Set: {}", Vec::from_iter(tags).join(", "))
         }
         _ => format!("Exit: {}", plain(&text(&step["exit"]))),
@@ -258,7 +259,7 @@ pub(super) fn redirect(visit: &Visit, item: &mut Json, from: &str, to: &str) {
 }
 
 pub(super) fn tomorrow(visit: &Visit) -> String {
-    visit.teller.now().date().tomorrow().map(|day| day.to_string()).unwrap_or_default()
+    visit.formatter.now().date().tomorrow().map(|day| day.to_string()).unwrap_or_default()
 }
 
 /// A rule in words, without a leading `has(t.x)` that only guards a test of the same attribute: boxes are small.

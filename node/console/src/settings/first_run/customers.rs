@@ -46,7 +46,7 @@ pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpRespo
 }
 
 fn tags(visit: &Visit) -> Vec<&Tag> {
-    let all = visit.teller.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
+    let all = visit.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
     let mut tags =
         Vec::from_iter(all.filter(|tag| !tag.private && tag.derived.is_none() && tag.basis.is_none()));
     tags.sort_unstable_by_key(|tag| tag.number);
@@ -121,8 +121,8 @@ async fn upload(visit: &Visit, form: &Form) -> Markup {
 fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
     let tags = tags(visit);
     let field = |tag: &Tag| {
-        let (name, label) = (format!("tag-{}", tag.id), sentence(&visit.teller.tag(&tag.id)));
-        let values = visit.teller.playbook().map_or(&[][..], |it| it.dictionary.enum_values(tag.number));
+        let (name, label) = (format!("tag-{}", tag.id), sentence(&visit.formatter.tag(&tag.id)));
+        let values = visit.formatter.playbook().map_or(&[][..], |it| it.dictionary.enum_values(tag.number));
         let choices = values.iter().map(|value| (&**value, sentence(&plain(value))));
         let field = form.field(&name, &label);
         match tag.kind {

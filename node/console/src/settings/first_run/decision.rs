@@ -52,7 +52,7 @@ async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiRefusal> {
         "The decision",
         html! {
             @if let Some(item) = decision.items.first() {
-                h3 { bdi { (visit.teller.titled(&item.offer, item.title.as_deref())) } }
+                h3 { bdi { (visit.formatter.titled(&item.offer, item.title.as_deref())) } }
                 @if let Some(text) = item.content["text"].as_str() { blockquote dir="auto" { (text) } }
                 p { "Estimated chance of acceptance: " (percent(item.propensity)) "." }
             } @else { p { strong { "No offer for this customer." } } }
@@ -72,7 +72,7 @@ async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiRefusal> {
 }
 
 fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
-    let all = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.channels);
+    let all = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.channels);
     let mut channels = Vec::from_iter(all.filter(|(_, one)| one.inbound_only).map(|(id, _)| &**id));
     if channels.is_empty() {
         channels.push("desk");

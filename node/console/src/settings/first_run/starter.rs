@@ -22,7 +22,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Publish)?;
     let form = visit.read_form(payload).await?;
-    if visit.teller.playbook().is_some() {
+    if visit.formatter.playbook().is_some() {
         return Ok(visit.done(PATH, "A playbook is already active, and stays as it is."));
     }
     if !is_empty(&visit).await {

@@ -1,7 +1,7 @@
 //! Writes queued audit entries in batches.
 
 use super::rows::{AuditRows, place_of};
-use super::{WaitingEntry, tell_lost};
+use super::{WaitingEntry, log_lost};
 use crate::access::pseudonyms::Pseudonyms;
 use node_api::audit::AuditEntry;
 use node_runtime::random::random;
@@ -25,7 +25,7 @@ pub struct AuditWriter {
     suffix: String,
     entries: mpsc::Receiver<WaitingEntry>,
     /// Taken from them, and not stored yet.
-    in_hand: Vec<AuditEntry>,
+    in_flight: Vec<AuditEntry>,
     /// The latest moment of an id, and the ids that were made since.
     last: (i64, u32),
 }
@@ -33,8 +33,8 @@ pub struct AuditWriter {
 impl Drop for AuditWriter {
     fn drop(&mut self) {
         let waiting = std::iter::from_fn(|| self.entries.try_recv().ok()).filter_map(|waiting| waiting.entry);
-        for entry in self.in_hand.drain(..).chain(waiting) {
-            tell_lost(&entry, "the node is stopping, and the store has not accepted it");
+        for entry in self.in_flight.drain(..).chain(waiting) {
+            log_lost(&entry, "the node is stopping, and the store has not accepted it");
         }
     }
 }
@@ -47,7 +47,7 @@ impl AuditWriter {
         entries: mpsc::Receiver<WaitingEntry>,
     ) -> Self {
         let suffix = format!("{node}-{}", hex::encode(random::<2>().unwrap_or_default()));
-        AuditWriter { rows, pseudonyms, suffix, entries, in_hand: Vec::new(), last: (0, 0) }
+        AuditWriter { rows, pseudonyms, suffix, entries, in_flight: Vec::new(), last: (0, 0) }
     }
 
     /// Writes until the audit is dropped and nothing waits any more.
@@ -61,17 +61,17 @@ impl AuditWriter {
                 waiting.into_iter().map(|waiting| (waiting.entry, waiting.stored)).unzip();
             for entry in entries.into_iter().flatten() {
                 let id = self.next_id(entry.at.0.ms());
-                self.in_hand.push(AuditEntry { id, ..entry });
+                self.in_flight.push(AuditEntry { id, ..entry });
             }
             let mut is_troubled = false;
-            while let Err(error) = self.write_in_hand().await {
+            while let Err(error) = self.write_in_flight().await {
                 if !is_troubled {
-                    warn!(%error, entries = self.in_hand.len(), "the audit log is waiting for the store");
+                    warn!(%error, entries = self.in_flight.len(), "the audit log is waiting for the store");
                 }
                 is_troubled = true;
                 sleep(RETRY_EVERY).await;
             }
-            self.in_hand.clear();
+            self.in_flight.clear();
             if is_troubled {
                 info!("the audit log is being written again");
             }
@@ -82,8 +82,8 @@ impl AuditWriter {
         }
     }
 
-    async fn write_in_hand(&self) -> Result<(), StoreError> {
-        let mut entries = self.in_hand.clone();
+    async fn write_in_flight(&self) -> Result<(), StoreError> {
+        let mut entries = self.in_flight.clone();
         let Some(now_ms) = entries.last().map(|entry| entry.at.0.ms()) else { return Ok(()) };
         for customer in entries.iter_mut().filter_map(|entry| entry.customer.as_mut()) {
             *customer = self.pseudonyms.key().await?.of(customer);
