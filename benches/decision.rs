@@ -19,8 +19,8 @@
 mod catalogue;
 #[path = "decision/plain.rs"]
 mod plain;
-#[path = "decision/rungs.rs"]
-mod rungs;
+#[path = "decision/tiers.rs"]
+mod tiers;
 
 use benches as _;
 use catalogue::{Catalogue, RuleWidth, TagLaw};
@@ -29,8 +29,8 @@ use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
 use engine::decision::{Moment, decide, decide_by};
-use learning::rungs::Scorer;
-use playbook::base::question::Direction;
+use learning::tiers::Scorer;
+use playbook::base::decision_request::Direction;
 use playbook::{Learning, ModelChoice, STRENGTH_DEFAULT};
 use std::hint::black_box;
 use std::sync::Arc;
@@ -68,7 +68,7 @@ fn ladder(offers: usize, quick: bool) {
     catalogue.request.direction = Direction::Outbound;
     let playbook = Arc::get_mut(&mut catalogue.playbook).expect("nobody else has it");
     playbook.learning = Learning::Smoothed { strength: STRENGTH_DEFAULT, model: ModelChoice::Central };
-    let [weights, trees] = rungs::moments(&catalogue, [Scorer::Touchpoint, Scorer::Trees], quick);
+    let [weights, trees] = tiers::moments(&catalogue, [Scorer::Touchpoint, Scorer::Trees], quick);
     let Catalogue { playbook, request, moment, .. } = &catalogue;
     let customers = &catalogue.customers();
     let [first, weights, trees] = [moment, &weights, &trees].map(|moment| {

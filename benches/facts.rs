@@ -21,7 +21,7 @@ use futures_util::future::join_all;
 use learning::active::Active;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::{Name, Timestamp};
 use sample::playbook;

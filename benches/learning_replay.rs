@@ -20,7 +20,7 @@ use learning::upper::UpperTiers;
 use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::{Dictionary, Timestamp, Value};
 use std::collections::VecDeque;
 use std::sync::Arc;

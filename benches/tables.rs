@@ -9,9 +9,9 @@ mod sample;
 
 use actors::serving::tables::Chain;
 use learning::audience::Impression;
+use learning::challenger::Standing;
 use learning::drift::Drift;
 use learning::forest::Forest;
-use learning::gate::Standing;
 use learning::schedule::table_is_due;
 use learning::upper::UpperTiers;
 use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};

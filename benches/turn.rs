@@ -17,7 +17,7 @@ use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use learning::active::Active;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Playbook, Timestamp, Value};
 use std::collections::BTreeMap;

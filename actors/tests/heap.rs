@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;
 use playbook::{Dictionary, Timestamp};
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use engine::decision::Moment;
 use learning::active::Active;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::index::OfferIndex;
 use playbook::offer::{Offer, OfferKind, Validity};
 use playbook::rules::Scope;

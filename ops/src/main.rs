@@ -9,7 +9,7 @@
 mod cmd;
 mod client;
 mod clock;
-mod chance;
+mod rng;
 mod interrupt;
 mod output;
 mod error;

@@ -8,7 +8,7 @@ mod customers;
 mod comparisons;
 mod races;
 mod history;
-mod walks;
+mod scans;
 mod playbooks;
 mod records;
 mod rows;
@@ -72,10 +72,10 @@ pub fn common() -> Vec<Check> {
         history::what_is_past_is_found_no_more_and_the_rest_is_as_it_was,
         history::what_was_let_go_never_comes_back,
         history::a_decision_keeps_its_chain_when_earlier_ones_expire,
-        walks::a_scan_visits_every_customer_once,
-        walks::the_parts_of_a_scan_share_out_all_customers,
-        walks::a_scan_returns_the_same_state_as_a_load,
-        walks::a_scan_continues_while_customers_are_added_and_erased,
+        scans::a_scan_visits_every_customer_once,
+        scans::the_parts_of_a_scan_share_out_all_customers,
+        scans::a_scan_returns_the_same_state_as_a_load,
+        scans::a_scan_continues_while_customers_are_added_and_erased,
         playbooks::a_playbook_is_stored_once,
         playbooks::activations_are_kept_in_order,
         playbooks::nothing_is_activated_behind_what_the_caller_has_not_seen,

@@ -22,7 +22,7 @@ mod link;
 mod statements;
 mod customer_store;
 mod decision_log;
-mod walk;
+mod scan;
 mod playbook_store;
 mod evidence_store;
 mod due_index;

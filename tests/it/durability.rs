@@ -19,7 +19,7 @@ use ledger::{Found, Ledger, complaints};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 /// SIGKILLs per test, unless `RAPPORT_TEST_KILLS` sets another number.
 const KILLS: usize = 6;

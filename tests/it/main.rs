@@ -6,7 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 
 mod harness;
-mod walk;
+mod end_to_end;
 mod durability;
 mod full_disk;
 mod scylla;

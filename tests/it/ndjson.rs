@@ -2,7 +2,7 @@
 
 use crate::harness::{Client, Home, event};
 use serde_json::{Value as Json, json};
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 const CUSTOMERS: usize = 500;
 const LINES_PER_CUSTOMER: usize = 10;

@@ -20,7 +20,7 @@ use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use learning::active::{Active, ActivePlaybook};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
 use playbook::{Dictionary, Playbook, Timestamp};
 use std::collections::BTreeMap;

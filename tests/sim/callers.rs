@@ -2,7 +2,7 @@
 
 use crate::store::{Key, Op};
 use std::collections::BTreeSet;
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 /// What a caller sends to a node, and one node to another.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use cluster::{
 use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 /// A node's clocks: how fast they run, and how wrong the one on the wall is.
 #[derive(Clone, Copy, Debug)]

@@ -2,7 +2,7 @@
 
 use cluster::options::{Flaws, Timings};
 use cluster::placement::policy::Policy;
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 /// Microseconds in a millisecond: the world's clock counts in microseconds.
 pub const MS: u64 = 1_000;

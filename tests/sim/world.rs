@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 /// How long the store is given, milliseconds of the node's clock.
 const STORE_TIMEOUT_MS: u64 = 500;

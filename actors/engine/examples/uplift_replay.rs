@@ -20,7 +20,7 @@ use learning::upper::UpperTiers;
 use playbook::Dictionary;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::base::value::Value;
 use std::collections::VecDeque;

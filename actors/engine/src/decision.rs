@@ -22,7 +22,7 @@ pub mod blocklists;
 pub mod holdout;
 pub(crate) mod reference;
 mod off_limits;
-pub(crate) mod told;
+pub(crate) mod presented;
 pub mod segment;
 pub mod windows;
 pub mod propensity;
@@ -44,7 +44,7 @@ pub mod sample;
 pub mod explanation;
 mod why;
 pub mod log;
-pub mod lessons;
+pub mod examples;
 pub mod fallback;
 pub mod obstacle;
 pub mod reach;
@@ -62,9 +62,9 @@ pub use crate::customer::plans::PlanTerms;
 pub use answer::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
 use learning::PriorTable;
 pub use playbook::arms::Arm;
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::Holds;
 use playbook::base::limits::{CONTACT_LIVES_MS, DECISION_STANDS_MS};
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -216,7 +216,7 @@ pub fn decide_by(
     let teller = ItemWriter { case: &case, way, voice: Voice::of(&case.facts) };
     let item_at = |(place, listed)| {
         let mut item = teller.item(listed, place, told.filter(|_| place == 0));
-        told::present_again(leading.told.filter(|_| place == 0), &teller.voice, &case.facts, &mut item);
+        presented::present_again(leading.told.filter(|_| place == 0), &teller.voice, &case.facts, &mut item);
         item
     };
     let first = choice.list.first().map(|one| &playbook.offers[one.scored.ix]);
@@ -481,7 +481,7 @@ impl<'a> LeadingOffer<'a> {
             offer.is_some_and(|offer| case.screen(offer).is_ok() && is_worth(offer))
         };
         let pinned = case.pins.iter().copied().find(|pin| may_be_shown(&pin.offer));
-        let told = told::find_leading(case);
+        let told = presented::find_leading(case);
         if let Some((told, scored)) =
             told.filter(|(told, _)| pinned.is_none_or(|pin| pin.offer == told.first.offer))
         {

@@ -1,8 +1,8 @@
 //! A node's active playbook, with its activation time and the current holds.
 
 use crate::priors::LearnedTiers;
-use crate::rungs::{Scorer, TierFault};
-use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, pace};
+use crate::tiers::{Scorer, TierFault};
+use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, scoring_time};
 use parking_lot::{RwLock, RwLockWriteGuard};
 use playbook::base::hold::Holds;
 use playbook::base::limits::CONTACTS_MAX;
@@ -170,7 +170,8 @@ impl ActivePlaybook {
     pub fn teach(&self, table: &Arc<InteractionTable>, scoring_max: Duration) {
         self.change(|active| {
             let taught = active.taught(Arc::clone(table));
-            let is_slow = |model: &Arc<OfferModel>| pace::measure(model, &taught.playbook) > scoring_max;
+            let is_slow =
+                |model: &Arc<OfferModel>| scoring_time::measure(model, &taught.playbook) > scoring_max;
             match taught.priors.model().is_some_and(is_slow) {
                 true => taught.failing(TierFault::Slow),
                 false => taught,

@@ -3,8 +3,8 @@
 //! Uses sequential covering. The most discriminating feature starts a group, and further features narrow it while the gain is
 //! significant. The covered customers are removed, and the search repeats on the rest.
 
+use crate::binary_features::{BinaryFeature, Known, TagTest, derive_features, held_of};
 use crate::boosting::{Answers, QUESTIONS_MAX};
-use crate::traits::{BinaryFeature, Known, TagTest, derive_features, held_of};
 use playbook::{Dictionary, TagNumber, TagValue};
 
 /// A smaller seed set supports no conclusion and could reveal individuals.

@@ -1,4 +1,4 @@
-//! Gradient-boosted trees over binary features ([`crate::traits`]).
+//! Gradient-boosted trees over binary features ([`crate::binary_features`]).
 //!
 //! Each tree fits the residuals of the previous ones (Friedman 2001), with second-order steps (Chen and Guestrin 2016). A row is
 //! a bit set, so a split tests one bit and a histogram holds one sum per feature. Training is deterministic.

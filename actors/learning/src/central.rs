@@ -4,9 +4,9 @@
 //! later. It is trained on the earlier part of customers' histories and evaluated on the later part. For the decisions it applies
 //! to, see `engine::decision::central`.
 
+use crate::binary_features::{BinaryFeature, derive_features, held_of};
 use crate::boosting::Answers;
 use crate::fitted_q::{ActionValues, Experience, Transition, best};
-use crate::traits::{BinaryFeature, derive_features, held_of};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

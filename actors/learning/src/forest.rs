@@ -5,9 +5,9 @@
 //! of it.
 
 use crate::TrainingExample;
+use crate::binary_features::{BinaryFeature, FEATURES_MAX, derive_features, held_of};
 use crate::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
 use crate::drift::Drift;
-use crate::traits::{BinaryFeature, FEATURES_MAX, derive_features, held_of};
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -145,7 +145,7 @@ fn features_of(offer: &Name, family: &Name, group: &Name) -> [OfferFeature; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::traits::held;
+    use crate::binary_features::held;
     use playbook::{TagNumber, TagValue};
 
     /// Young prepaid customers accept offer `a`, the others `b`: neither tag alone predicts that.

@@ -4,10 +4,10 @@
 //! [`crate::offer_model`].
 
 use crate::TrainingExample;
-use crate::gate::Standing;
+use crate::binary_features::{BinaryFeature, held_of};
+use crate::challenger::Standing;
 use crate::regression::{Linear, Loss, Regression, Row};
 use crate::table::content_id;
-use crate::traits::{BinaryFeature, held_of};
 use crate::upper::{Touchpoint, UpperTiers};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;

@@ -5,8 +5,8 @@
 //! measures an experiment arm's gain.
 //!
 //! Higher tiers train on individual examples (`lesson`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
-//! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`traits`]) and rescore the base tier's best
-//! offers ([`offer_model`]). [`rungs`] selects the highest tier that is accurate ([`gate`]) and fast ([`pace`]) enough. One
+//! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) and rescore the base tier's best
+//! offers ([`offer_model`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
 //! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`alike`] serve reports. For storage and
 //! publication, see `actors::serving::evidence`.
 
@@ -15,11 +15,11 @@ mod counts;
 mod table;
 pub mod difference;
 pub mod schedule;
-mod lesson;
-pub mod traits;
+mod example;
+pub mod binary_features;
 pub mod regression;
 pub mod drift;
-pub mod gate;
+pub mod challenger;
 pub mod interactions;
 pub mod offer_model;
 pub mod boosting;
@@ -31,16 +31,16 @@ pub mod alike;
 pub mod uplift;
 pub mod upper;
 pub mod training;
-pub mod rungs;
-pub mod pace;
+pub mod tiers;
+pub mod scoring_time;
 mod smoothing;
 pub mod priors;
 pub mod active;
 pub mod lift;
 
 pub use counts::{OutcomeChange, OutcomeCounts, Outcomes, PairCounts};
+pub use example::TrainingExample;
 pub use interactions::InteractionTable;
-pub use lesson::TrainingExample;
 pub use offer_model::OfferModel;
 pub use priors::PriorTable;
 pub use table::EvidenceTable;

@@ -3,11 +3,11 @@
 //! Weights are stored in rows by offer index, so a score takes a few dozen additions. An offer without outcomes gets the mean
 //! weights of its family, or else of its group.
 
+use crate::binary_features::{ActiveFeatures, BinaryFeature, held};
 use crate::boosting::Answers;
 use crate::forest::{Forest, OfferAnswers};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
-use crate::rungs::Scorer;
-use crate::traits::{ActiveFeatures, BinaryFeature, held};
+use crate::tiers::Scorer;
 use crate::upper::Touchpoint;
 use playbook::affinity::logit;
 use playbook::base::value::Name;

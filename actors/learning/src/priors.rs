@@ -4,8 +4,8 @@
 //! decision selects its column once.
 
 use crate::central::CentralPolicy;
-use crate::rungs::{Fallback, Scorer, TierFault};
 use crate::smoothing::learned_logit;
+use crate::tiers::{Fallback, Scorer, TierFault};
 use crate::uplift::EffectModel;
 use crate::{EvidenceTable, InteractionTable, OfferModel};
 use playbook::affinity::logit;

@@ -11,7 +11,7 @@ mod effect;
 mod features;
 mod solver;
 
-use crate::traits::{BinaryFeature, Known};
+use crate::binary_features::{BinaryFeature, Known};
 use playbook::TagNumber;
 use playbook::base::value::Name;
 use std::collections::BTreeMap;
@@ -55,7 +55,7 @@ pub struct Linear {
 /// A fitted model.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Regression {
-    /// The selected features: channels first, then by tag. At most [`FEATURES_MAX`](crate::traits::FEATURES_MAX).
+    /// The selected features: channels first, then by tag. At most [`FEATURES_MAX`](crate::binary_features::FEATURES_MAX).
     pub traits: Vec<BinaryFeature>,
     /// For all rows.
     pub shared: Linear,

@@ -3,9 +3,9 @@
 //! For when a round is due, see [`crate::schedule`].
 
 use crate::calibration::Calibration;
+use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
-use crate::gate::ChallengerCheck;
-use crate::rungs::Scorer;
+use crate::tiers::Scorer;
 use crate::upper::{UpperStandings, UpperTiers};
 use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
 use playbook::Playbook;

@@ -12,7 +12,7 @@ pub use rules::{Pools, Rules};
 
 use crate::interactions::{self, InteractionTable};
 use crate::regression::{Loss, Regression, Row};
-use crate::rungs::TierFault;
+use crate::tiers::TierFault;
 use crate::upper::UpperTiers;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};

@@ -2,9 +2,9 @@
 
 use crate::calibration::Calibration;
 use crate::central::CentralPolicy;
+use crate::challenger::Accuracy;
 use crate::drift::Drift;
 use crate::forest::Forest;
-use crate::gate::Accuracy;
 use crate::uplift::EffectModel;
 use playbook::TagNumber;
 use playbook::base::value::Name;

@@ -18,7 +18,7 @@ pub mod word;
 pub mod command_error;
 pub mod unreadable;
 pub mod limits;
-pub mod question;
+pub mod decision_request;
 pub mod response;
 pub mod consent;
 pub mod held_customers;

@@ -8,7 +8,7 @@ mod classes;
 mod slots;
 mod limits;
 pub mod rules;
-pub mod short;
+pub mod quantised;
 pub mod affinity;
 pub mod worth;
 

@@ -1,6 +1,6 @@
 //! Outcome definitions, and the grouping of offers in reports. For per-customer results, see `engine::customer::results`.
 
-use crate::base::question::Direction;
+use crate::base::decision_request::Direction;
 use crate::base::value::Name;
 use crate::rules::{Formula, Rule};
 use crate::statistics::difference::Wanted;

@@ -5,8 +5,8 @@
 
 use crate::base::command_error::CommandError;
 use crate::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
+use crate::base::decision_request::DecisionRequest;
 use crate::base::nearest::{nearest, typo_of};
-use crate::base::question::DecisionRequest;
 use crate::base::spelling::{is_same_word, word_key};
 use crate::base::value::Name;
 use crate::channels::PREFERRED;

@@ -18,9 +18,7 @@ pub enum TurnError {
     DeadlinePassed,
     /// Certainly not applied here: this node does not own the shard. Ask the owner.
     #[error("not the owner of shard {shard}")]
-    NotOwner {
-        shard: u32,
-    },
+    NotOwner { shard: u32 },
     /// May or may not be applied. The caller repeats the call with the same ids, or reads before it writes again.
     #[error("may or may not be applied: {0}")]
     MaybeApplied(String),

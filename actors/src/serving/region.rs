@@ -2,17 +2,17 @@
 
 mod place;
 mod placement_changes;
-pub mod wakes;
+pub mod timers;
 pub mod batch;
 mod fallback;
 
+use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::call::{Answer, CustomerCall, Urgency};
-pub(crate) use crate::serving::calls_in_hand::Ticket;
 use crate::serving::error::TurnError;
 use crate::serving::error::overloaded;
+pub(crate) use crate::serving::in_flight::Ticket;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
-use crate::serving::pace::ActivationLimit;
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::shard::{QueuedCall, ReplyTo, Shard, ShardActor};
 use crate::serving::shared::SharedState;

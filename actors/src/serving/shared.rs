@@ -1,10 +1,10 @@
 //! State shared by all shards of a node.
 
+use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::bulk_turns::BulkTurns;
 use crate::serving::call::Urgency;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
-use crate::serving::pace::ActivationLimit;
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::timers::Timers;
 use learning::active::ActivePlaybook;

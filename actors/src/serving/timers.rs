@@ -1,6 +1,6 @@
 //! The node's timers for the next hour, fed by the due index and by turns.
 //!
-//! For reading the index and firing timers, see [`crate::serving::region::wakes`].
+//! For reading the index and firing timers, see [`crate::serving::region::timers`].
 
 pub(crate) mod queue;
 

@@ -9,7 +9,7 @@ use engine::command::outcome::Outcome;
 use engine::command::respond::Response;
 use engine::decision::Decision;
 use playbook::Dictionary;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
 use playbook::base::value::Value;

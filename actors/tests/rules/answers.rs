@@ -9,7 +9,7 @@ use engine::command::text_reply::{TextOutcome, TextReply};
 use engine::command::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;

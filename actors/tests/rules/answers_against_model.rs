@@ -16,7 +16,7 @@ use engine::command::text_reply::TextReply;
 use engine::command::{Command, Reply};
 use engine::decision::windows::calendar_window;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;
@@ -162,7 +162,7 @@ impl World<'_> {
             Step::Ask(channel) => {
                 let request_id = Some(format!("r{}", self.count));
                 let question = to_deliver(CHANNELS[channel]);
-                let question = playbook::base::question::DecisionRequest { request_id, ..question };
+                let question = playbook::base::decision_request::DecisionRequest { request_id, ..question };
                 self.apply(&Command::Decide(Box::new(question)), dies)?;
             }
             Step::Show => self.show(dies)?,

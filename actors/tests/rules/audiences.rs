@@ -7,7 +7,7 @@ use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use playbook::Dictionary;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;

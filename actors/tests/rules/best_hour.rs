@@ -8,7 +8,7 @@ use engine::command::{Command, Reply};
 use engine::decision::{Decision, Moment, decide};
 use learning::PriorTable;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::{Delivery, Direction};
+use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;

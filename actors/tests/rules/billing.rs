@@ -10,7 +10,7 @@ use engine::command::{Command, Reply};
 use engine::customer::plans::LedgerEntry;
 use learning::active::Active;
 use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
 use playbook::base::value::Value;

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, at, playbook_with};
 use playbook::base::consent::ConsentState;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Value;
 

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, at, playbook, playbook_with, response};
 use ::playbook::Timestamp;
-use ::playbook::base::question::Direction;
+use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use engine::command::respond::Response;

@@ -5,7 +5,7 @@
 
 use jiff::tz::TimeZone;
 use playbook::Timestamp;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use std::collections::{BTreeMap, BTreeSet};

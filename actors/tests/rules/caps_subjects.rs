@@ -1,7 +1,7 @@
 //! The scope of a cap: per customer, per line or per provider.
 
 use crate::fixture::{Subject, playbook_with, request};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::HOUR_MS;
 

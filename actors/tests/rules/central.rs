@@ -2,15 +2,15 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
-use crate::rungs::draw;
+use crate::tiers::draw;
 use learning::InteractionTable;
 use learning::active::Active;
 use learning::central::{CentralPolicy, Occasion};
-use learning::gate::Standing;
-use learning::rungs::TierFault;
+use learning::challenger::Standing;
+use learning::tiers::TierFault;
 use learning::upper::UpperTiers;
 use playbook::Timestamp;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use std::sync::Arc;

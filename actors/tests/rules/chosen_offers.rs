@@ -7,7 +7,7 @@ use engine::command::{Command, Reply};
 use engine::decision::obstacle::main_reason;
 use engine::decision::reach::{Reach, has_control_group};
 use playbook::base::consent::ConsentState;
-use playbook::base::question::{DecisionRequest, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Direction, OfferChoice};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 

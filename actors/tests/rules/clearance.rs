@@ -3,7 +3,7 @@
 use crate::fixture::{Subject, at, is_seen, playbook, playbook_with, response};
 use ::playbook::Timestamp;
 use ::playbook::base::consent::{ConsentRecord, ConsentState};
-use ::playbook::base::question::Direction;
+use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;

@@ -3,7 +3,7 @@
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, at, playbook_with, request};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::Value;

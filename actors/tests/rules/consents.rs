@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, at, map, playbook, request};
 use ::playbook::base::consent::{ConsentRecord, ConsentState};
-use ::playbook::base::question::Direction;
+use ::playbook::base::decision_request::Direction;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use ::playbook::lawful::DefaultBases;

@@ -4,7 +4,7 @@ use crate::fixture::{ExplainExactly, Subject, at, id, map};
 use crate::replays::{Dice, ask, playbook};
 use crate::timers::Bench;
 use crate::turns::unavailable;
-use ::playbook::base::question::DecisionRequest;
+use ::playbook::base::decision_request::DecisionRequest;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use cluster::Epoch;

@@ -2,7 +2,7 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, map, playbook, playbook_with, request};
-use ::playbook::base::question::{DecisionRequest, Direction};
+use ::playbook::base::decision_request::{DecisionRequest, Direction};
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use engine::command::{Command, Reply};

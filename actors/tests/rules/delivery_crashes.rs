@@ -68,7 +68,7 @@ impl World {
         match action {
             0 => {
                 self.asked += 1;
-                let request = playbook::base::question::DecisionRequest {
+                let request = playbook::base::decision_request::DecisionRequest {
                     request_id: Some(format!("r{}", self.asked)),
                     ..to_deliver(["sms", "push"][draw % 2])
                 };

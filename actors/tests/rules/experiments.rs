@@ -5,7 +5,7 @@ use crate::fixture::{Subject, playbook_of, playbook_with};
 use engine::command::respond::Response;
 use engine::decision::{Arm, Decision, Treatment};
 use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::Value;

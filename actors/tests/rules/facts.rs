@@ -6,7 +6,7 @@ use engine::command::respond::Response;
 use engine::customer::fact::{Fact, decode, encode};
 use engine::customer::overrides::{Override, OverrideAction};
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;

@@ -6,7 +6,7 @@ use engine::command::{Command, Reply};
 use engine::decision::fallback::decide_without_turn;
 use engine::decision::{Decision, Moment};
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
 use std::sync::Arc;

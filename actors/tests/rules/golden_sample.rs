@@ -5,8 +5,8 @@
 use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, playbook_after, request, response};
 use ::playbook::Playbook;
 use ::playbook::base::consent::ConsentState;
+use ::playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use ::playbook::base::identity::IdentityStep;
-use ::playbook::base::question::{DecisionRequest, Delivery, Direction};
 use ::playbook::base::response::{ResponseBy, ResponseKind};
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;

@@ -6,7 +6,7 @@ use engine::decision::log::LoggedDecision;
 use learning::active::Active;
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use playbook::base::consent::ConsentState;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
 use playbook::{TagNumber, TagValue, Timestamp};

@@ -4,7 +4,7 @@ use crate::fixture::{Subject, map, playbook_of, request, response};
 use engine::command::{Command, Reply};
 use engine::customer::journey::INSTANCES_MAX;
 use engine::customer::snapshot::Snapshot;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;

@@ -15,7 +15,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::{Playbook, Value};

@@ -8,7 +8,7 @@ use engine::command::respond::Response;
 use engine::command::{Command, Reply};
 use engine::decision::Decision;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use storage::{CustomerKey, DecisionLog, Page, RowsBefore};
 

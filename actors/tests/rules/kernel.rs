@@ -6,15 +6,15 @@ use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
 use engine::decision::{DecisionEffects, Moment, Ranker, Withheld, decide_by};
 use learning::active::Active;
+use learning::binary_features::{BinaryFeature, TagTest};
+use learning::challenger::Standing;
 use learning::drift::Drift;
 use learning::forest::Forest;
-use learning::gate::Standing;
 use learning::interactions::InteractionBody;
-use learning::traits::{BinaryFeature, TagTest};
 use learning::uplift::with_effects;
 use learning::upper::{Touchpoint, UpperStandings, UpperTiers};
 use learning::{InteractionTable, TrainingExample};
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
 use playbook::{Objective, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
@@ -322,7 +322,7 @@ fn both_ways_know_which_offers_have_a_text_to_send() {
         let question =
             DecisionRequest { delivery: Delivery::Outbox, ..request(channel, Direction::Outbound) };
         let (customer, moment) =
-            (subject.customer(), crate::rungs::moment(&subject.active, subject.now, "d".into()));
+            (subject.customer(), crate::tiers::moment(&subject.active, subject.now, "d".into()));
         let walked = decide_by(&mut FullScan, &customer, &playbook, &question, &moment).decision;
         assert_eq!(&*walked.withheld[0].code, "no_text");
         assert_eq!(

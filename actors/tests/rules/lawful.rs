@@ -7,7 +7,7 @@ use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
 use proptest::prelude::*;

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook, playbook_with, request, response};
 use ::playbook::Timestamp;
 use ::playbook::affinity::logit;
-use ::playbook::base::question::Direction;
+use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
@@ -15,7 +15,7 @@ use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
 use learning::active::{Active, ActivePlaybook};
 use learning::audience::Impression;
-use learning::gate::Standing;
+use learning::challenger::Standing;
 use learning::interactions::InteractionBody;
 use learning::upper::UpperTiers;
 use learning::{

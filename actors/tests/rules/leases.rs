@@ -10,7 +10,7 @@ use compiler::compile::compile;
 use engine::command::{Command, Reply};
 use learning::active::{Active, ActivePlaybook};
 use playbook::Dictionary;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Gate, Operation};

@@ -7,7 +7,7 @@ use engine::command::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;
 use std::sync::Arc;

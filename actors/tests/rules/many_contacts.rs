@@ -9,7 +9,7 @@ use engine::customer::contact_history::{Contact, ContactSubject, Reservation};
 use engine::customer::dedupe::IdHash;
 use engine::decision::Decision;
 use playbook::Playbook;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use std::sync::Arc;

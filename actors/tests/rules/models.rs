@@ -5,7 +5,7 @@ use crate::fixture::{Subject, playbook_of};
 use compiler::compile::compile;
 use engine::decision::propensity::probability;
 use playbook::Dictionary;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
 

@@ -10,7 +10,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Reply};
 use engine::customer::orders::{OPEN_MAX, Order, OrderState};
 use playbook::Dictionary;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::Value;

@@ -8,7 +8,7 @@ use engine::customer::overrides::{OVERRIDES_MAX, Override, OverrideAction, Overr
 use engine::decision::{Arm, Decision};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;

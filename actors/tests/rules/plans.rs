@@ -7,7 +7,7 @@ use engine::command::respond::Response;
 use engine::command::{Command, Reply};
 use engine::customer::plans::{Issued, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_by, rates};
 use engine::decision::{Decision, Item, PlanTerms};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
@@ -443,7 +443,7 @@ fn lines_and_units_are_rated_apart() {
     let (whole, _) = told(&mut subject, "app");
     ledger.accept(&mut subject, &whole);
     subject.wait(DAY_MS * 2);
-    let asked = playbook::base::question::DecisionRequest {
+    let asked = playbook::base::decision_request::DecisionRequest {
         line: Some("tablet".into()),
         ..request("app", Direction::Inbound)
     };

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, is_seen, playbook_with, request, response};
 use engine::command::respond::Response;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;

@@ -9,7 +9,7 @@ use engine::decision::log::LoggedDecision;
 use engine::decision::totals::UnitsLeft;
 use engine::decision::{Arm, Decision, Treatment, Withheld};
 use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;

@@ -1,7 +1,7 @@
 //! Responses apply once, in any order, and a refused offer never returns.
 
 use crate::fixture::{Subject, is_seen, playbook, playbook_with, response};
-use ::playbook::base::question::Direction;
+use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::{ResponseBy, ResponseKind};
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;

@@ -7,8 +7,8 @@ use actors::serving::error::TurnError;
 use actors::serving::identity::{add_alias, merge, retire_alias};
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::identity::{IdentityReply, IdentityStep, Via};
-use playbook::base::question::DecisionRequest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Value;
 

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook, playbook_with, request, response};
 use ::playbook::Playbook;
 use ::playbook::base::consent::ConsentState;
-use ::playbook::base::question::{DecisionRequest, Direction};
+use ::playbook::base::decision_request::{DecisionRequest, Direction};
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use ::playbook::base::value::Value;

@@ -13,7 +13,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Reply};
 use engine::decision::totals::UnitsLeft;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;

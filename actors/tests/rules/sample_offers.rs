@@ -5,7 +5,7 @@ use crate::sample_playbook::telco_without_exploring;
 use engine::command::external_contact::ExternalContact;
 use engine::command::{Command, Reply};
 use engine::decision::preflight::{Extent, Preflight};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
 use playbook::offer::Offer;

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, request};
 use compiler::compile::{CompiledPlaybook, compile, from_canonical};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::{Dictionary, Playbook};
 use std::sync::{Arc, OnceLock};
 

@@ -11,7 +11,7 @@ use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use learning::active::{Active, ActivePlaybook};
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;

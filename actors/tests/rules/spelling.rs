@@ -6,7 +6,7 @@ use engine::command::external_contact::ExternalContact;
 use engine::command::{Command, Reply};
 use engine::decision::Decision;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_of, request};
 use engine::decision::explanation::{DecisionStage, Fate};
 use playbook::base::consent::ConsentState;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;

@@ -1,7 +1,7 @@
 //! The dictionary of tags while the playbook changes, and what of a customer's history stays in its snapshot.
 
 use crate::fixture::{PLAYBOOK, Subject, playbook, playbook_with};
-use ::playbook::base::question::Direction;
+use ::playbook::base::decision_request::Direction;
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;
 use ::playbook::dictionary::Declaration;

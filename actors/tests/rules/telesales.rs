@@ -5,7 +5,7 @@ use crate::fixture::{Subject, at, playbook_with, request};
 use engine::command::Command;
 use engine::decision::Decision;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use proptest::prelude::*;

@@ -5,7 +5,7 @@ use crate::fixture::{Subject, map, playbook_of, request};
 use crate::journeys::{ended, pass};
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 

@@ -8,7 +8,7 @@ use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
-use actors::serving::region::wakes::TimerRound;
+use actors::serving::region::timers::TimerRound;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::Command;
 use learning::active::{Active, ActivePlaybook};

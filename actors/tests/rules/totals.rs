@@ -6,7 +6,7 @@ use engine::command::Command;
 use engine::command::respond::Response;
 use engine::decision::totals::{UnitMoves, UnitsLeft};
 use engine::decision::{Arm, Decision};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 

@@ -11,7 +11,7 @@ use engine::command::{Command, Reply};
 use learning::active::{Active, ActivePlaybook};
 use playbook::Timestamp;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use std::sync::Arc;
 use std::time::Duration;

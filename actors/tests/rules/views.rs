@@ -6,7 +6,7 @@ use engine::command::respond::Response;
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
 use engine::customer::trace::{row_with_steps, view_of_row};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, map, playbook_of, request};
 use engine::decision::Item;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;
 
 const PLAYBOOK: &str = r#"

@@ -28,7 +28,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/learning/models/{id}", "getModel", Report, learning::cards::show)
         .summary("Get one model card.")
         .errors(&[400, 404, 503]),
-    route!(Get, "/v1/learning/showings", "listShowings", Facts, learning::showings::list)
+    route!(Get, "/v1/learning/showings", "listShowings", Facts, learning::impressions::list)
         .summary("List impressions (top recommendations) with their features at decision time. Paginated.")
         .errors(&[400, 410, 503]),
     route!(Post, "/v1/learning/alike", "findAlike", Count, learning::alike::find)

@@ -1,7 +1,7 @@
 //! Metrics of reports and learning.
 
 use learning::PriorTable;
-use learning::rungs::TierFault;
+use learning::tiers::TierFault;
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use playbook::ModelChoice;
 

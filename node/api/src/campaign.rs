@@ -8,7 +8,7 @@ use crate::time::Time;
 use crate::words::{RunEndWord, RunStateWord, Word};
 use engine::decision::reach::Reach;
 use playbook::Name;
-use playbook::base::question::{DecisionRequest, Delivery, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
 use playbook::channels::PREFERRED;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -18,7 +18,7 @@ use engine::command::tags::{PatchOutcome, TagPatch};
 use engine::command::view::{AnswerView, CustomerView, JourneyView, OpenDecision, RefusalView, TagView};
 use engine::customer::contact_history::ContactView;
 use engine::customer::feedback::AgentFeedback;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::{Name, Value};
 use schemars::JsonSchema;

@@ -9,7 +9,7 @@ use engine::decision::CapUse;
 use engine::decision::explanation::{DecisionStage, Explanation, Fate, Score, TagGround};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

@@ -69,7 +69,7 @@ pub mod journey;
 pub mod learning;
 pub mod model;
 pub mod alike;
-pub mod showing;
+pub mod impression;
 pub mod experiment;
 pub mod report;
 pub mod backtest;

@@ -6,7 +6,7 @@ use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::playbook::PlaybookFile;
 use crate::strict;
 use playbook::Name;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::value_map::ValueMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

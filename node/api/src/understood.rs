@@ -5,7 +5,7 @@
 use engine::command::external_contact::ExternalContact;
 use playbook::Vocabulary;
 use playbook::base::consent::ConsentRecord;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

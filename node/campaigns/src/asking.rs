@@ -17,7 +17,7 @@ use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, Router};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::text_message::parts_paid;
 use std::sync::Arc;
 use storage::{CustomerKey, Page, Store, StoreError};

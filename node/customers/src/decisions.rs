@@ -30,7 +30,7 @@ use node_web::reply::{self, ApiResult, JsonResponse, Origin};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::spelling::is_same_word;
 use playbook::vouchers::pool_of;
 use std::sync::Arc;

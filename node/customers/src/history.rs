@@ -8,7 +8,7 @@ use engine::customer::trace::view_of_row;
 use engine::decision::log::LoggedDecision;
 use learning::PriorTable;
 use learning::priors::LearnedTiers;
-use learning::rungs::Scorer;
+use learning::tiers::Scorer;
 use node_api::cursor::write_row_cursor;
 use node_api::customer::ContactAnswer;
 use node_api::decision::DecisionAnswer;

@@ -1,6 +1,6 @@
 //! Dry runs: what a customer would get now and why, under the active playbook or a draft. Nothing is stored.
 //!
-//! With the active playbook, a dry run is a turn of the customer ([`engine::command::look`]). A draft exists only on this node,
+//! With the active playbook, a dry run is a turn of the customer ([`engine::command::dry_run`]). A draft exists only on this node,
 //! so it is evaluated here on the last saved snapshot.
 
 use crate::decisions::{understood_words, with_titles};
@@ -33,7 +33,7 @@ use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult, Origin};
 use node_web::request::{self, Body};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use tokio::sync::Semaphore;

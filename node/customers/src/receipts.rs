@@ -23,7 +23,7 @@ use node_web::request::{self, Body};
 use playbook::Playbook;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 
 /// `POST /v1/customers/{id}/responses`
 pub async fn post_for_customer(

@@ -28,7 +28,7 @@ use node_web::personal_rows::RowWrites;
 use node_web::reply::ApiResult;
 use node_web::request::Body;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, OfferChoice};
 use playbook::{Name, Value};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@
 
 mod follow;
 mod reach;
-mod told;
+mod run_text;
 
 use crate::client::Answer;
 use crate::cmd::flags::{CallArgs, run_name};
@@ -191,13 +191,13 @@ fn show(named: &NamedRun, verb: Option<&str>) -> Result<(), Failure> {
         None => client.get(&path)?,
         Some(verb) => client.post_empty(&format!("{path}/{verb}"))?,
     };
-    run.print(shape, &told::in_full(&run));
+    run.print(shape, &run_text::in_full(&run));
     Ok(())
 }
 
 fn show_all(call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
     let answer = client.get::<CampaignsAnswer>("/v1/campaigns")?;
-    answer.print(shape, &told::as_table(&answer.campaigns));
+    answer.print(shape, &run_text::as_table(&answer.campaigns));
     Ok(())
 }

@@ -145,7 +145,7 @@ impl Statements {
         // A scan must not evict the rows that turns read. Only ScyllaDB has the clause; untested.
         let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
         let mut scan = link.prepare_read(&format!("{scan}{bypass}")).await?;
-        scan.set_page_size(super::walk::ROWS_PER_RESPONSE);
+        scan.set_page_size(super::scan::ROWS_PER_RESPONSE);
         let write = async |text: &str| link.prepare(text).await;
         let read = async |text: &str| link.prepare_read(text).await;
         // These two agree with the replicas of all data centres, not of ours alone.

@@ -8,7 +8,7 @@ use crate::playbooks::active;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 /// Customers of a round: some seconds at the run's pace.
 const CUSTOMERS: usize = 200;

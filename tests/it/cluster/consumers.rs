@@ -8,7 +8,7 @@ use crate::harness::{Gateway, Node, rapport, until};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tests::chance::Rng;
+use tests::rng::Rng;
 
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use storage::shared_log::{Head, LogState, LogStore, Segment, SharedLog};
 use storage::{FactPlace, StoreError, StoredFacts};
-use tests::chance::Rng;
+use tests::rng::Rng;
 use tokio::time::{Instant, sleep, timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(2);

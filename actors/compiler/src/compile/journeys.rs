@@ -1,6 +1,6 @@
 //! Compiles `journeys`: resolves names and validates the step graph.
 
-mod ways;
+mod step_graph;
 
 use super::extras::use_case;
 use super::look_up::LookUp;
@@ -182,7 +182,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
         use_case,
         is_archived: journey.archived.as_ref().is_some_and(|flag| flag.value),
     };
-    ways::check(&compiled, journey, look_up);
+    step_graph::check(&compiled, journey, look_up);
     advise_journey(journey, &compiled, &writer.events, around.known, look_up);
     Some(compiled)
 }

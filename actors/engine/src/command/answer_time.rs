@@ -7,7 +7,7 @@ use crate::customer::Customer;
 use crate::customer::standing::StandingOffer;
 use crate::decision::log::LoggedDecision;
 use playbook::Playbook;
-use playbook::base::question::{Delivery, Direction};
+use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -20,7 +20,7 @@ use crate::decision::reference::{History, best_offer, eligible_offers};
 use crate::decision::voice::Voice;
 use crate::decision::{Arm, Decision, Moment};
 use playbook::arms::{BUCKETS, is_in};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::experiments::{Experiment, Holdout};

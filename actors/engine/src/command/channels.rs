@@ -3,7 +3,7 @@
 use crate::customer::Customer;
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Name;
 use playbook::channels::PREFERRED;
 

@@ -16,7 +16,7 @@ use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::{
     Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide, incremental,
 };
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::zones::zones_in_use;
 use playbook::channels::PREFERRED;

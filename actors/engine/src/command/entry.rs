@@ -4,7 +4,7 @@
 //! distinguishes it from a snapshot. For a customer's list of aliases, see `crate::customer::identity`.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::wake::DueMoves;
+use crate::command::timer::DueMoves;
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias, Merged};

@@ -11,7 +11,7 @@ use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::arms::takes_part;
 use playbook::base::consent::ANY_CHANNEL;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 

@@ -9,7 +9,7 @@ use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::decision::context::CaseFacts;
 use playbook::Playbook;
 use playbook::base::consent::ANY_CHANNEL;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Name;
 use playbook::outcomes::WITHIN_MS;
 

@@ -13,7 +13,7 @@ use crate::customer::overrides::Override;
 use crate::customer::plans::LedgerEntry;
 use crate::decision::Decision;
 use playbook::base::consent::ConsentRecord;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

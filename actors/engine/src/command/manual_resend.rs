@@ -6,8 +6,8 @@ use crate::command::send_and_retry::{MessageToSend, PendingRequest};
 use crate::customer::Customer;
 use crate::customer::outbox::OutboundContent;
 use crate::decision::holds::CODE;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::hold::HoldMarks;
-use playbook::base::question::DecisionRequest;
 use playbook::base::value::Name;
 
 impl Customer {

@@ -3,7 +3,7 @@
 use crate::command::Reply;
 use crate::command::addresses::{AddressLookups, RecipientChange};
 use crate::command::send_and_retry::OutboundMessage;
-use crate::command::wake::DueMoves;
+use crate::command::timer::DueMoves;
 use crate::customer::contact_history::Contact;
 use crate::customer::fact::Fact;
 use crate::customer::orders::Order;

@@ -11,7 +11,7 @@ use crate::customer::snapshot::Snapshot;
 use crate::decision::Decision;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseBy;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;

@@ -7,7 +7,7 @@ use crate::command::outcome::Outcome;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::command::text_reply::TextReply;
 use crate::customer::dedupe::CallContents;
-use playbook::base::question::{DecisionRequest, Delivery, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Delivery, OfferChoice};
 use playbook::base::response::ResponseBy;
 use playbook::base::spelling::word_key;
 use playbook::base::timestamp::Timestamp;
@@ -103,7 +103,7 @@ fn write_value(value: &Value, out: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use playbook::base::question::Direction;
+    use playbook::base::decision_request::Direction;
 
     #[test]
     fn a_request_fingerprint_ignores_timestamps() {

@@ -27,7 +27,7 @@ use learning::audience::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -17,7 +17,7 @@ use crate::decision::holdout::Marketing;
 use crate::decision::{Basis, arbitration};
 use playbook::Formula;
 use playbook::base::day::Day;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

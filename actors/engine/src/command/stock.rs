@@ -9,7 +9,7 @@ use crate::decision::Basis;
 use crate::decision::contact_policy::{SendingSpan, is_capped};
 use crate::decision::context::CaseFacts;
 use crate::decision::totals::{TakenUnit, units_of};
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

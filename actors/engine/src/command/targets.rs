@@ -13,7 +13,7 @@ use crate::customer::targets::{Amount, Target, TargetState};
 use crate::decision::Decision;
 use crate::decision::context::CaseFacts;
 use crate::decision::targets::{AMOUNT_MAX, target_of};
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};

@@ -1,7 +1,7 @@
 //! Keeps the top recommendation consistent across channels (I7).
 //!
 //! An offer is **presented** once it is dispatched to a gateway or read out. It stands until it is answered or its response
-//! window closes, whatever else changes; each request rechecks that the customer may have it (`crate::decision::told`). An offer
+//! window closes, whatever else changes; each request rechecks that the customer may have it (`crate::decision::presented`). An offer
 //! that was only **shown** first stands until the decision expires or an input changes: a tag that a rule or weight reads, an
 //! owned product, a consent, a response, the playbook, or context that weights offers differently (such as entering a shop).
 

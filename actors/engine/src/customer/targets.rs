@@ -3,7 +3,7 @@
 //! Each presentation has its own target, so a failed message affects no other. For presentation and acceptance, see
 //! [`crate::command::targets`].
 
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};

@@ -236,7 +236,7 @@ fn hash(id: &str) -> u32 {
 mod tests {
     use super::*;
     use crate::customer::contact_history::{ContactSubject, MESSAGE, Reservation};
-    use playbook::base::question::Direction;
+    use playbook::base::decision_request::Direction;
     use playbook::base::timestamp::DAY_MS;
 
     fn at(ms: i64) -> Timestamp {

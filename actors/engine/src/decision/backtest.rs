@@ -10,7 +10,7 @@ use learning::active::Active;
 use learning::{EvidenceTable, InteractionTable};
 use playbook::arms::{explore_share, shown_probability};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::Delivery;
+use playbook::base::decision_request::Delivery;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use playbook::statistics::off_policy::{PolicyValue, WeightedRow, judge_against};

@@ -9,7 +9,7 @@ use crate::decision::offer_checks::Case;
 use crate::decision::protection::{exclusive_campaigns, kept_away_by};
 use jiff::tz::TimeZone;
 use playbook::Facts;
-use playbook::base::question::Delivery;
+use playbook::base::decision_request::Delivery;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::offer::Offer;
 

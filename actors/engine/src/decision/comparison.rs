@@ -10,7 +10,7 @@ use crate::decision::preflight::channels;
 use crate::decision::{Decision, Item};
 use learning::active::Active;
 use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::collections::BTreeMap;

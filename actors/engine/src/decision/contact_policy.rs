@@ -9,7 +9,7 @@ use crate::decision::totals::is_total;
 use crate::decision::windows::{calendar_window, next_calendar_windows};
 use crate::decision::{Basis, CapUse};
 use jiff::tz::TimeZone;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};

@@ -3,7 +3,7 @@
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ContactEntry, EXTERNAL};
 use crate::decision::Basis;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;

@@ -10,7 +10,7 @@ use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Decision, Moment, decide};
 use learning::active::Active;
 use playbook::affinity::number;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

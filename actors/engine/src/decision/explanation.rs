@@ -14,8 +14,8 @@ use crate::decision::{
     CapUse, Decision, LeadingOffer, Moment, Selection, best_hour, central, choose, incremental, price_plan,
     question,
 };
+use playbook::base::decision_request::{DecisionRequest, OfferChoice};
 use playbook::base::limits::ITEMS_MAX;
-use playbook::base::question::{DecisionRequest, OfferChoice};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -8,16 +8,16 @@ use crate::decision::arbitration::Lead;
 use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
+use crate::decision::presented::present_again;
 use crate::decision::protection::is_service;
-use crate::decision::told::present_again;
 use crate::decision::voice::Voice;
 use crate::decision::{
     Arm, Decision, Item, LeadingOffer, ListedOffer, Moment, Withheld, ends_at, lineage, question,
 };
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::limits::FALLBACK_STANDS_MS;
-use playbook::base::question::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::layers::Layer;

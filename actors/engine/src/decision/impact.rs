@@ -5,7 +5,7 @@ use crate::decision::Basis;
 use crate::decision::context::CaseFacts;
 use crate::decision::preflight::rules_let_through;
 use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::sync::Arc;

@@ -18,7 +18,7 @@ use crate::decision::{Choice, Decision, LeadingOffer, Moment, Ranker, Selection}
 use crate::decision::{choose, question, steer, try_any};
 use learning::uplift::TrialExample;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use playbook::offer::{Offer, OfferKind};

@@ -6,7 +6,7 @@ use crate::decision::offer_checks::Case;
 use crate::decision::voice::Voice;
 use crate::decision::{ListedOffer, Ranker};
 use crate::decision::{incremental, price_plan, script};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::value::Name;
 use std::sync::LazyLock;
 

@@ -19,10 +19,10 @@ use learning::PriorTable;
 use learning::active::Active;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::hold::Holds;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::msgpack;
-use playbook::base::question::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -54,7 +54,7 @@ pub struct LoggedDecision {
     /// The time zone database version; a replay with another may differ. `None`: not recorded. Encoded as a trailing field.
     #[serde(skip)]
     pub time_zones: Option<Name>,
-    /// The model table and tier ([`learning::rungs::Scorer::name`]); `None`: the base tier. A trailing field.
+    /// The model table and tier ([`learning::tiers::Scorer::name`]); `None`: the base tier. A trailing field.
     #[serde(skip)]
     pub interactions: Option<Name>,
     /// The tier that was skipped, and its fault. A trailing field.

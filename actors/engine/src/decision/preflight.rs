@@ -12,7 +12,7 @@ use crate::decision::reach::{OfferReach, Outlook, moment, request_for, sending_c
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Moment, decide, extras, relations};
 use learning::active::Active;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -13,11 +13,11 @@ use crate::decision::preflight::rules_let_through;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
-use crate::decision::{Basis, Moment, decide, told};
+use crate::decision::{Basis, Moment, decide, presented};
 use crate::links::parts_sent;
 use learning::active::Active;
 use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::channels::{Channel, PREFERRED};
@@ -147,7 +147,7 @@ impl<'a> Outlook<'a> {
         moment: &'a Moment,
     ) -> Self {
         let case = Case::new(customer, playbook, request, moment);
-        let told = told::find_leading(&case).map(|(_, told)| told.ix);
+        let told = presented::find_leading(&case).map(|(_, told)| told.ix);
         Outlook { case, moment, rolled_out: OnceCell::new(), told }
     }
 

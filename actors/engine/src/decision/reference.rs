@@ -8,7 +8,7 @@ use crate::decision::offer_checks::Case;
 use crate::decision::{Moment, Ranker};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::offer::{Offer, OfferKind};
 
 /// Which of the customer's history counts.

@@ -9,7 +9,7 @@ use crate::decision::offer_checks::Case;
 use crate::decision::voice::Voice;
 use crate::decision::{ListedOffer, Moment, script};
 use playbook::Playbook;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::value::Name;
 
 /// What a decision would send of an offer, were it the first. Its scores say nothing. Values that are not known read `[label]`, and

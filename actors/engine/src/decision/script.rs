@@ -8,7 +8,7 @@ use crate::decision::targets::target_of;
 use crate::decision::voice::Voice;
 use crate::decision::wording::{GapPolicy, RenderError, fill, fill_all, tag_words};
 use crate::decision::{PlanTerms, Ranker, ReasonText};
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::value::{Name, Value};
 use playbook::contents::Content;
 use playbook::fields::{PRICE, TARGET};

@@ -3,7 +3,7 @@
 use crate::customer::Customer;
 use crate::decision::Basis;
 use crate::decision::context::CaseFacts;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{Playbook, Rule};

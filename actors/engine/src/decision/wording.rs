@@ -4,7 +4,7 @@
 //! values come from [`super::script`] and from journey steps.
 
 use crate::decision::voice::Voice;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 use playbook::escaping::TextFormat;

@@ -1,7 +1,7 @@
 //! The candidates for feature selection: every tag, and the channel, with its values sorted into bins.
 
 use super::{Linear, Row};
-use crate::traits::{BinaryFeature, Known, TagTest, common_values, side_min, steps, survey};
+use crate::binary_features::{BinaryFeature, Known, TagTest, common_values, side_min, steps, survey};
 use playbook::affinity::{logit, number};
 use playbook::base::sort::SharedSort;
 use playbook::{TagNumber, TagValue};

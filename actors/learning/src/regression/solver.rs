@@ -3,7 +3,7 @@
 use super::effect::{ByBin, Effect, Histogram, Prior};
 use super::features::{BINS_MAX, Feature, features_of};
 use super::{Linear, Loss, Regression, Row};
-use crate::traits::FEATURES_MAX;
+use crate::binary_features::FEATURES_MAX;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use smallvec::smallvec;

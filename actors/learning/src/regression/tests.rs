@@ -1,8 +1,8 @@
 //! Seeded worlds with a known answer, and without any effect.
 
 use super::*;
+use crate::binary_features::{FEATURES_MAX, held_of};
 use crate::drift::Drift;
-use crate::traits::{FEATURES_MAX, held_of};
 use playbook::TagValue;
 use playbook::base::timestamp::Timestamp;
 

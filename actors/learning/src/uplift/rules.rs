@@ -1,6 +1,6 @@
 //! A sum of rules as decisions use it: each rule adds its weight where all of its conditions hold.
 
-use crate::traits::{BinaryFeature, held};
+use crate::binary_features::{BinaryFeature, held};
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@
 
 use super::TrialExample;
 use super::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
-use crate::traits::{BinaryFeature, TagTest};
+use crate::binary_features::{BinaryFeature, TagTest};
 use playbook::affinity::number;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;

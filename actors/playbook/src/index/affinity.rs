@@ -4,7 +4,7 @@
 //! an offer's term is weight times strength. Both forms hold quantised weights, so sums must allow for the rounding error. Exact
 //! weights are stored alongside the rows.
 
-use super::short::{BitSplit, PackedTerms};
+use super::quantised::{BitSplit, PackedTerms};
 use super::slots::TagSlots;
 use crate::affinity::{PROBABILITY_MIN, logit, number, strength};
 use crate::base::sort::SharedSort;

@@ -12,7 +12,7 @@ use engine::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
 use engine::decision::{Decision, Moment};
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::value::Name;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::CustomerKey;

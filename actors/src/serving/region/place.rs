@@ -3,8 +3,8 @@
 //! A call is counted before the shard can start leaving and until its turn ends, so a zero count means that the shard is drained.
 //! For what triggers the transitions, see [`super::placement_changes`].
 
-use crate::serving::calls_in_hand::{Calls, Ticket};
 use crate::serving::error::TurnError;
+use crate::serving::in_flight::{Calls, Ticket};
 use crate::serving::shard::{Shard, ShardActor};
 use actix::Addr;
 use cluster::Epoch;

@@ -3,7 +3,7 @@
 pub mod cards;
 mod effect_card;
 pub mod import;
-pub mod showings;
+pub mod impressions;
 pub mod alike;
 
 use crate::counting::progress::Progress;
@@ -11,7 +11,7 @@ use actix_web::web;
 use engine::decision::propensity::probability;
 use learning::Outcomes;
 use learning::active::Active;
-use learning::rungs::{Fallback, TierFault};
+use learning::tiers::{Fallback, TierFault};
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
 use node_api::time::Time;
 use node_web::Core;

@@ -5,7 +5,7 @@
 use super::news::{logged, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
-use engine::decision::lessons::ScoredExample;
+use engine::decision::examples::ScoredExample;
 use futures_util::future::try_join_all;
 use learning::active::Active;
 use learning::training::ChallengerChecks;

@@ -12,7 +12,7 @@ use futures_util::future::try_join_all;
 use learning::active::Active;
 use learning::central::{CentralPolicy, Occasion, STEPS_MIN};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

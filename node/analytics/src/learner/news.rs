@@ -3,7 +3,7 @@
 use engine::customer::fact::{DecodedFact, decode};
 use engine::decision::log::LoggedDecision;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
 use serde::Deserialize;

@@ -6,7 +6,7 @@ use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::{ModelChoice, Name, Playbook, Timestamp};
 use storage::{Page, Store, StoreError, StoredFacts};
 

@@ -9,7 +9,7 @@ use engine::customer::fact::decode;
 use engine::decision::backtest::{Backtest, BacktestResult};
 use engine::decision::log::LoggedDecision;
 use learning::active::Active;
-use learning::rungs::Scorer;
+use learning::tiers::Scorer;
 use learning::{EvidenceTable, InteractionTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;

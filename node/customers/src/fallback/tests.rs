@@ -13,7 +13,7 @@ use node_web::feature::States;
 use node_web::routes::RouteTable;
 use playbook::Timestamp;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use serde_json::Value as Json;
 use std::sync::Arc;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
@@ -100,7 +100,7 @@ async fn a_wrong_question_is_refused_as_ever() {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let core = core(&store);
     let question = DecisionRequest {
-        delivery: playbook::base::question::Delivery::Outbox,
+        delivery: playbook::base::decision_request::Delivery::Outbox,
         ..DecisionRequest::plain("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");

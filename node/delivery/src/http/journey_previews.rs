@@ -34,7 +34,7 @@ use node_web::request::Body;
 use playbook::arms::is_in;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use playbook::journeys::{Action, Awaits, MessageStep, OfferStep, Wait};

@@ -32,7 +32,7 @@ use node_web::masks::drafts::DraftUse;
 use node_web::reply::{self, ApiResult, Origin};
 use node_web::request::Body;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::channels::BILLING;
 use playbook::contents::ANY_CHANNEL;

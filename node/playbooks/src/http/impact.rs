@@ -1,7 +1,7 @@
 //! Estimates whom a playbook change affects, from a time-limited sample.
 
 use crate::difference::changed_items;
-use crate::drafts::{document_of, draft_use};
+use crate::lineage::{document_of, draft_use};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
 use engine::decision::impact::Impact;

@@ -3,8 +3,8 @@
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, Person, Submission};
 use crate::destinations::new_addresses;
-use crate::drafts::Changes;
 use crate::editions::written_id;
+use crate::lineage::Changes;
 use crate::sent_files::SentFiles;
 use crate::spelling_links;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};

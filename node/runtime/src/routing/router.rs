@@ -16,7 +16,7 @@ use crate::peer::{PeerError, Peers};
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries};
-use actors::serving::region::wakes::TIMER_TIMEOUT;
+use actors::serving::region::timers::TIMER_TIMEOUT;
 use cluster::{Epoch, Route};
 use engine::command::Command;
 use futures_util::future::LocalBoxFuture;

@@ -2,7 +2,7 @@
 
 use actors::serving::tables;
 use learning::InteractionTable;
-use learning::rungs::TierFault;
+use learning::tiers::TierFault;
 use storage::{Store, StoreError};
 
 /// A table by its id, or what is wrong with it.

@@ -3,9 +3,9 @@
 use super::mix::Operation;
 use super::population::customer_id;
 use super::zipf::Zipf;
-use crate::chance::Rng;
 use crate::client::{CallError, Client};
 use crate::clock::now;
+use crate::rng::Rng;
 use node_api::decision::{DecisionQuestion, DirectionWord};
 use node_api::event::EventsAnswer;
 use node_api::response::{ResponseReport, ResponseWord};

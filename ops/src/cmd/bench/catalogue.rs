@@ -5,7 +5,7 @@
 
 use super::population::{CORE_TAGS, core_tag, is_yes_or_no, weighed_tag};
 use super::zipf::Zipf;
-use crate::chance::Rng;
+use crate::rng::Rng;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 

@@ -1,6 +1,6 @@
 //! What is sent, and how often each.
 
-use crate::chance::Rng;
+use crate::rng::Rng;
 
 /// One kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

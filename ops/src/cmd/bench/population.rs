@@ -1,12 +1,12 @@
 //! Made-up customers: the same number and seed are the same customer, so nobody has to remember them.
 
 use super::zipf::Zipf;
-use crate::chance::Rng;
 use crate::client::{CallError, Client};
 use crate::clock::{Stopwatch, now};
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use crate::output::{bar, format_count};
+use crate::rng::Rng;
 use clap::Args;
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::import::ImportAnswer;

@@ -3,7 +3,7 @@
 //! Rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to generate variates from monotone discrete
 //! distributions, 1996): constant time a draw, no table, any number of customers.
 
-use crate::chance::Rng;
+use crate::rng::Rng;
 
 /// Draws ranks from 0 to count - 1; rank k is drawn in proportion to 1 / (k + 1)^exponent.
 #[derive(Clone, Copy, Debug)]

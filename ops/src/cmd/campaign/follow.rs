@@ -3,7 +3,7 @@
 //! The node tracks the progress; the local progress and reject files only mirror it. Given a progress file from a release in
 //! which the CLI drove the run, the node resumes after its last page.
 
-use super::told::{headline, hidden, schedule};
+use super::run_text::{headline, hidden, schedule};
 use super::{CampaignRunArgs, path_of};
 use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};

@@ -1,7 +1,7 @@
 //! `rapport campaign run --dry-run`: whom it would reach, counted by the node page by page.
 
 use super::CampaignRunArgs;
-use super::told::{hidden, reasons};
+use super::run_text::{hidden, reasons};
 use crate::client::{Client, pages};
 use crate::cmd::segment_scan;
 use crate::error::Failure;

@@ -7,7 +7,7 @@
 use super::events::Event;
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
-use crate::chance::Rng;
+use crate::rng::Rng;
 use node_api::response::ResponseWord;
 use playbook::offer::{Offer, OfferKind};
 use serde_json::json;

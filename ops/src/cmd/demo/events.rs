@@ -4,7 +4,7 @@
 
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
-use crate::chance::Rng;
+use crate::rng::Rng;
 use playbook::base::timestamp::DAY_MS;
 use serde_json::{Value, json};
 

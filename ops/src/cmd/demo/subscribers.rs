@@ -3,7 +3,7 @@
 //! All of it is a function of the seed and the customer's number.
 
 use super::world::{Stream, World};
-use crate::chance::Rng;
+use crate::rng::Rng;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use serde_json::{Map, Value, json};
 

@@ -1,6 +1,6 @@
 //! The calendar and the random numbers of one simulation.
 
-use crate::chance::Rng;
+use crate::rng::Rng;
 use playbook::Playbook;
 use playbook::base::day::Day;
 use playbook::base::timestamp::Timestamp;

@@ -12,7 +12,7 @@ use crate::output::{format_count, print_raw, say};
 use clap::Args;
 use node_analytics::learner::news::{ImpressionFact, OfferNews};
 use node_api::fact::FactAnswer;
-use node_api::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
+use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -5,9 +5,9 @@
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, say};
 use clap::Args;
+use learning::binary_features::{derive_features, held_of};
 use learning::boosting::{Answers, QUESTIONS_MAX};
 use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
-use learning::traits::{derive_features, held_of};
 use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

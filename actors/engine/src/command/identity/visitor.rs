@@ -12,8 +12,8 @@ use crate::customer::merges::MergeStage;
 use crate::customer::section::Section;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::decision_request::Direction;
 use playbook::base::identity::{IdKind, IdentityReply, IdentityStep, LinkState, SEGMENT_SOURCE};
-use playbook::base::question::Direction;
 use playbook::base::spelling::is_same_word;
 use std::borrow::Cow;
 

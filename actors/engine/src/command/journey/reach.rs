@@ -9,7 +9,7 @@ use crate::command::send_and_retry::PendingRequest;
 use crate::customer::Customer;
 use crate::decision::holds::marks_of_offer;
 use crate::decision::{Arm, DecisionEffects};
-use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;

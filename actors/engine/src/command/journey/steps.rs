@@ -17,7 +17,7 @@ use crate::decision::holdout::Marketing;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::base::value::{Name, Value};

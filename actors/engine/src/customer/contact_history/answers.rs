@@ -1,7 +1,7 @@
 //! A contact's response window and response, and when no response counts as ignored.
 
 use super::Contact;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::word::Word;

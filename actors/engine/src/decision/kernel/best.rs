@@ -12,7 +12,7 @@ use crate::decision::incremental;
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
 use crate::decision::withheld::Withholding;
-use learning::pace::RESCORED_MAX;
+use learning::scoring_time::RESCORED_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
 use playbook::index::worth::Factor;

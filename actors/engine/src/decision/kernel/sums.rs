@@ -6,7 +6,7 @@
 use super::{ActiveFeature, Scratch, SumForm};
 use playbook::index::OfferIndex;
 use playbook::index::affinity::PostingLists;
-use playbook::index::short::{BitSplit, PackedTerms};
+use playbook::index::quantised::{BitSplit, PackedTerms};
 use smallvec::SmallVec;
 
 /// What a term costs in each form, in the same unit: benches/decision.rs measures it. Only their ratio matters.

@@ -10,7 +10,7 @@ use compiler::compile::compile;
 use learning::active::Active;
 use playbook::Dictionary;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use actix_web::web;
 use learning::InteractionTable;
 use learning::active::Active;
+use learning::binary_features::BinaryFeature;
 use learning::calibration::Calibration;
-use learning::traits::BinaryFeature;
 use learning::upper::Report;
 use node_api::model::{CalibrationAnswer, LeftOutTags, ModelCard, ModelGate, ModelsAnswer, TagImportance};
 use node_api::time::Time;

@@ -2,7 +2,7 @@
 
 use super::cards::{comparison, importance, left_out};
 use learning::active::Active;
-use learning::rungs::TierFault;
+use learning::tiers::TierFault;
 use learning::uplift::{EffectModel, OUTCOMES_MIN, TRIALS_MIN};
 use node_api::model::{ModelCard, ModelGate};
 use node_api::time::Time;

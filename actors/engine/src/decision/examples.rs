@@ -10,7 +10,7 @@ use learning::active::Active;
 use learning::{OfferModel, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::question::Delivery;
+use playbook::base::decision_request::Delivery;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;

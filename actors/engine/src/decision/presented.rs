@@ -15,7 +15,7 @@ use crate::decision::protection::is_service;
 use crate::decision::relations;
 use crate::decision::totals::is_total;
 use crate::decision::voice::Voice;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::layers::Layer;
 use playbook::offer::Offer;

@@ -1,7 +1,7 @@
 //! When an offer counts as presented, and how long it stays current.
 //!
 //! An offer is presented when it is passed to a gateway, or read out by an agent or a voice menu. Appearing in a list does not
-//! count. For the effect on later decisions, see `crate::decision::told`.
+//! count. For the effect on later decisions, see `crate::decision::presented`.
 
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
@@ -9,7 +9,7 @@ use crate::customer::Customer;
 use crate::customer::standing::{ChannelPresentation, PresentedOffer, StandingOffer};
 use crate::customer::suppression::Subject;
 use playbook::arms::Arm;
-use playbook::base::question::Direction;
+use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -5,7 +5,7 @@ use crate::fixture::{Subject, playbook_with, request, response};
 use engine::command::respond::Response;
 use engine::command::{Command, Reply};
 use engine::decision::log::LoggedDecision;
-use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;

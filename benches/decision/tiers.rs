@@ -2,13 +2,13 @@
 
 use crate::catalogue::Catalogue;
 use engine::decision::Moment;
-use engine::decision::lessons::training_tags;
+use engine::decision::examples::training_tags;
 use learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
+use learning::challenger::Standing;
 use learning::drift::Drift;
 use learning::forest::Forest;
-use learning::gate::Standing;
 use learning::priors::LearnedTiers;
-use learning::rungs::Scorer;
+use learning::tiers::Scorer;
 use learning::upper::UpperTiers;
 use learning::{InteractionTable, PriorTable, TrainingExample};
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use actix_web::web;
 use engine::decision::holdout::Marketing;
 use engine::decision::script::outside_value;
 use node_api::fact::{FactAnswer, FactsQuery};
-use node_api::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
+use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use node_api::time::Time;
 use node_api::value::to_json;
 use node_facts::http::facts::read_problem;
@@ -14,7 +14,7 @@ use node_playbooks::Playbooks;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
-use playbook::base::question::Delivery;
+use playbook::base::decision_request::Delivery;
 use playbook::{Objective, Playbook};
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::decision::totals::UnitMoves;
-use playbook::base::question::DecisionRequest;
+use playbook::base::decision_request::DecisionRequest;
 
 /// The id prefix of dry runs. Decisions use `d-`.
 pub const DRY_RUN_ID_PREFIX: &str = "look-";
