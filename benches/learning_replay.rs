@@ -35,7 +35,7 @@ struct Node {
     counts: OutcomeCounts,
     /// Decisions that were not learned from yet, and whether they are accepted.
     waiting: VecDeque<(CustomerId, LoggedDecision, bool)>,
-    lessons: Vec<TrainingExample>,
+    training_examples: Vec<TrainingExample>,
     /// A node's sample has an entry for each impression, and another for each acceptance.
     entries: u64,
     outcomes: u64,
@@ -62,7 +62,7 @@ fn main() {
         active: Active::new(Arc::new(compiled.expect("a valid playbook").playbook), start),
         counts: OutcomeCounts::default(),
         waiting: VecDeque::new(),
-        lessons: Vec::new(),
+        training_examples: Vec::new(),
         entries: 0,
         outcomes: 0,
         gates: ChallengerChecks::new(None),
@@ -159,15 +159,18 @@ impl Node {
         let models = interactions.as_ref().map_or_else(Vec::new, |table| lay_out(playbook, table));
         for (id, logged, accepted) in self.waiting.drain(..matured) {
             let told =
-                logged.lesson(&id, &self.active, &models, accepted).expect("readable").expect("an example");
-            self.gates.judge(&told.lesson, told.first, &told.learned);
-            self.lessons.push(told.lesson);
+                logged.example(&id, &self.active, &models, accepted).expect("readable").expect("an example");
+            self.gates.judge(&told.example, told.first, &told.learned);
+            self.training_examples.push(told.example);
         }
-        self.lessons.sort_by_cached_key(|lesson| CustomerId::hash_of(&lesson.at.ms().to_string()));
-        self.lessons.truncate(TAGS_MAX / self.lessons[0].tags.len().max(1));
-        let (lessons, outcomes, before) = (&self.lessons[..], self.outcomes, interactions.as_deref());
-        let table = Training { lessons, outcomes, before, playbook, now, upper: UpperTiers::default() }
-            .run(&mut self.gates);
+        self.training_examples
+            .sort_by_cached_key(|example| CustomerId::hash_of(&example.at.ms().to_string()));
+        self.training_examples.truncate(TAGS_MAX / self.training_examples[0].tags.len().max(1));
+        let (training_examples, outcomes, before) =
+            (&self.training_examples[..], self.outcomes, interactions.as_deref());
+        let table =
+            Training { training_examples, outcomes, before, playbook, now, upper: UpperTiers::default() }
+                .run(&mut self.gates);
         let took = Duration::from_secs_f64(benches::cpu_seconds() - began);
         (self.learned_at, self.pause) =
             (now.plus_ms(took.as_millis() as i64), schedule::pause_after_training(took));

@@ -30,7 +30,7 @@ fn drawn(of: impl Hash) -> u64 {
     hasher.finish()
 }
 
-fn showing(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
+fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
     let offer = &playbook.offers[drawn((number, 0)) as usize % playbook.offers.len()];
     let is_open = |channel: &&_| offer.channels.is_empty() || offer.channels.contains(channel);
     let channels: Vec<_> = playbook.channels.keys().filter(is_open).collect();
@@ -41,7 +41,7 @@ fn showing(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
         offer: offer.id.clone(),
         channel,
         outcomes: Outcomes::new(1, i64::from(answer < 10), i64::from(answer < 4)),
-        showing: Impression {
+        impression: Impression {
             lean: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
             silent_at,
             ..Impression::default()
@@ -56,7 +56,7 @@ async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
     for minute in 1..=minutes {
         let now = Timestamp::from_ms(1_800_000_000_000 + minute as i64 * 60_000);
         for _ in 0..IMPRESSIONS_PER_MINUTE {
-            counts.add(&showing(playbook, counts.changes(), now));
+            counts.add(&impression(playbook, counts.changes(), now));
         }
         if table_is_due(
             (minute - last) * 60_000,
@@ -78,18 +78,20 @@ async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
 
 fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
     let now = Timestamp::from_ms(0);
-    let lesson = |number: u64| {
-        let OutcomeChange { offer, channel, .. } = showing(playbook, number, now);
+    let example = |number: u64| {
+        let OutcomeChange { offer, channel, .. } = impression(playbook, number, now);
         let value = |tag: u32| drawn((number, tag, 0)) % 100;
         let tags = (0..40).map(|tag| (TagNumber(tag), TagValue::Int(value(tag) as i64))).collect();
         let accepted = value((drawn(&offer) % 40) as u32) > value(40);
         TrainingExample { offer, channel, tags, accepted, ..TrainingExample::default() }
     };
-    let lessons: Vec<TrainingExample> = (0..outcomes).map(lesson).collect();
-    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
-    let upper =
-        UpperTiers { forest: Some(Forest::learn(&lessons, &[], &Drift::default())), ..UpperTiers::default() };
-    InteractionTable::learn(&lessons, outcomes, now, Standing::default(), upper).bytes().len()
+    let training_examples: Vec<TrainingExample> = (0..outcomes).map(example).collect();
+    let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
+    let upper = UpperTiers {
+        forest: Some(Forest::learn(&training_examples, &[], &Drift::default())),
+        ..UpperTiers::default()
+    };
+    InteractionTable::learn(&training_examples, outcomes, now, Standing::default(), upper).bytes().len()
 }
 
 fn main() {

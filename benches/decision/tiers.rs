@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// The catalogue's moment with each of these scorers, below the central policy.
 pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [Moment; N] {
     let (playbook, now, customers) = (&catalogue.playbook, catalogue.moment.now, catalogue.customers());
-    let lesson = |n: usize| {
+    let example = |n: usize| {
         let offer = &playbook.offers[n % 397];
         TrainingExample {
             offer: offer.id.clone(),
@@ -27,7 +27,8 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
             ..TrainingExample::default()
         }
     };
-    let lessons: Vec<TrainingExample> = (0..if quick { 20 } else { 5 * STEPS_MIN }).map(lesson).collect();
+    let training_examples: Vec<TrainingExample> =
+        (0..if quick { 20 } else { 5 * STEPS_MIN }).map(example).collect();
     let occasion = |one: &TrainingExample| {
         let sent =
             Sendable { offer: one.offer.clone(), family: one.family.clone(), expected: 1.0, priority: 1.0 };
@@ -42,18 +43,23 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
             reward,
         }
     };
-    let occasions: Vec<Occasion> = lessons.iter().map(occasion).collect();
+    let occasions: Vec<Occasion> = training_examples.iter().map(occasion).collect();
     let mut central =
         CentralPolicy::learn(occasions.windows(2).map(|two| (&two[0], Some(&two[1]))).collect(), now);
     central.iter_mut().for_each(|policy| policy.leads = true);
-    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
+    let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let upper = UpperTiers {
         central,
-        forest: Some(Forest::learn(&lessons, &[], &Drift::default())),
+        forest: Some(Forest::learn(&training_examples, &[], &Drift::default())),
         ..UpperTiers::default()
     };
-    let table =
-        Arc::new(InteractionTable::learn(&lessons, lessons.len() as u64, now, Standing::default(), upper));
+    let table = Arc::new(InteractionTable::learn(
+        &training_examples,
+        training_examples.len() as u64,
+        now,
+        Standing::default(),
+        upper,
+    ));
     scorers.map(|scorer| {
         let priors = PriorTable::written(playbook).with_learned(LearnedTiers::new(playbook, &table, scorer));
         Moment { priors: Arc::new(priors), ..catalogue.moment.clone() }

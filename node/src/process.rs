@@ -113,7 +113,7 @@ impl Node {
             })?;
         }
         // Read before the node owns anything: its shards do not wait for it.
-        states.get::<Playbooks>().in_force().await.map_err(playbook_error)?;
+        states.get::<Playbooks>().last_activated().await.map_err(playbook_error)?;
         let (ClaimedShards { ownership, renewal }, member) = match is_member {
             true => {
                 // A provided network has no ports.

@@ -32,7 +32,7 @@ journeys:
 }
 
 /// The messages sent to each customer so far, with their idempotency keys.
-fn told(gateway: &Gateway) -> BTreeMap<String, BTreeSet<(String, String)>> {
+fn received_messages(gateway: &Gateway) -> BTreeMap<String, BTreeSet<(String, String)>> {
     let mut told: BTreeMap<String, BTreeSet<(String, String)>> = BTreeMap::new();
     for post in gateway.received() {
         let text = |field: &str| post.body[field].as_str().unwrap().to_owned();
@@ -42,7 +42,7 @@ fn told(gateway: &Gateway) -> BTreeMap<String, BTreeSet<(String, String)>> {
 }
 
 fn count_sent(gateway: &Gateway, content: &str) -> usize {
-    told(gateway).values().flatten().filter(|(known, _)| known == content).count()
+    received_messages(gateway).values().flatten().filter(|(known, _)| known == content).count()
 }
 
 fn begin(node: &Node, customer: &str) {
@@ -80,7 +80,7 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
         });
         assert_eq!(view["contacts"].as_array().unwrap().len(), 3, "{view}");
         assert_eq!(view["tags"]["told"]["value"], true, "{view}");
-        let received = &told(&gateway)[customer];
+        let received = &received_messages(&gateway)[customer];
         let contents: Vec<&str> = received.iter().map(|(content, _)| content.as_str()).collect();
         assert_eq!(contents, ["one", "three", "two"], "each under one key: {received:?}");
     }

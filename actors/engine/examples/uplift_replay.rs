@@ -42,7 +42,7 @@ fn main() {
     let ids = lines.next().expect("a header");
     let (mut waiting, mut gates) =
         (VecDeque::<(CustomerId, LoggedDecision, bool, f64)>::new(), ChallengerChecks::new(None));
-    let (mut lessons, mut trials) = (Vec::<TrainingExample>::new(), Vec::<TrialExample>::new());
+    let (mut training_examples, mut trials) = (Vec::<TrainingExample>::new(), Vec::<TrialExample>::new());
     for (number, fields) in lines.enumerate() {
         let now = start.plus_ms(number as i64 * MINUTE_MS);
         if waiting.len() == 2 * ROUND {
@@ -50,16 +50,23 @@ fn main() {
             let models =
                 active.interactions.as_ref().map_or_else(Vec::new, |table| lay_out(&playbook, table));
             for (id, logged, accepted, worth) in waiting.drain(..ROUND) {
-                if let Some(told) = logged.lesson(&id, &active, &models, accepted).expect("readable") {
-                    gates.judge(&told.lesson, told.first, &told.learned);
-                    lessons.push(told.lesson);
+                if let Some(told) = logged.example(&id, &active, &models, accepted).expect("readable") {
+                    gates.judge(&told.example, told.first, &told.learned);
+                    training_examples.push(told.example);
                 }
                 let trial = logged.trial_example(&id, &playbook).expect("readable");
                 trials.extend(trial.map(|one| TrialExample { worth, has_outcome: worth != 0.0, ..one }));
             }
-            let (outcomes, upper) = (lessons.len() as u64, UpperTiers::default());
-            let table = Training { lessons: &lessons, outcomes, before, playbook: &playbook, now, upper }
-                .run(&mut gates);
+            let (outcomes, upper) = (training_examples.len() as u64, UpperTiers::default());
+            let table = Training {
+                training_examples: &training_examples,
+                outcomes,
+                before,
+                playbook: &playbook,
+                now,
+                upper,
+            }
+            .run(&mut gates);
             let effects = before.and_then(|table| table.upper.effects.as_ref());
             let effects = (!trials.is_empty()).then(|| EffectModel::learn(&trials, effects, now));
             let table = with_effects(Some(table), before, effects).expect("a table");

@@ -94,7 +94,8 @@ pub enum Command {
     /// Record a response to a contact or an offer.
     Respond(Response),
     /// Process a text reply to a message.
-    HearText(Box<TextReply>),
+    #[serde(rename = "HearText")]
+    ReceiveText(Box<TextReply>),
     /// Record consents.
     PutConsents(Vec<ConsentRecord>),
     /// Set and unset tags.
@@ -120,7 +121,8 @@ pub enum Command {
     /// Migrate the customer from an older version of a journey.
     MoveJourney(Box<JourneyMove>),
     /// Resend an abandoned message, given its contact id.
-    SendAnew(String),
+    #[serde(rename = "SendAnew")]
+    SendAgain(String),
     /// Return the customer view.
     View,
     /// Export all stored data.
@@ -130,7 +132,8 @@ pub enum Command {
     /// One step of an alias change, merge or split.
     Identity(Box<IdentityStep>),
     /// Run the work that is due. Sent by the node itself for the timer row with this time.
-    Wake(Timestamp),
+    #[serde(rename = "Wake")]
+    Timer(Timestamp),
     /// Write a fact that belongs to no customer. For the record's own [entry](JournalRecord::entry).
     Journal(Box<JournalRecord>),
     /// Enter a journey, for a campaign run.
@@ -156,13 +159,13 @@ impl Command {
             | Command::View
             | Command::Export
             | Command::Plans
-            | Command::Wake(_) => true,
+            | Command::Timer(_) => true,
             // By the override's own name; its second putting or removal finds it done.
             Command::PutOverride(_) | Command::RemoveOverride(_) => true,
             // Its fact may be applied twice.
             Command::Journal(_) => true,
             // By its own id.
-            Command::HearText(_) => true,
+            Command::ReceiveText(_) => true,
             // By its source and its id there.
             Command::NoteContact(_) => true,
             // A second one finds nobody in an older version.
@@ -170,7 +173,7 @@ impl Command {
             // A second one finds the entry of the first.
             Command::EnterJourney(_) => true,
             // A retry would find no abandoned message.
-            Command::SendAnew(_) => false,
+            Command::SendAgain(_) => false,
             // A second claim is refused, and a second copy would be sent.
             Command::ClaimAttempt(_) | Command::Relay(_) => false,
             // By the order's key; of two the later time counts.
@@ -225,8 +228,9 @@ pub enum Reply {
         /// Whether the customer joined or left.
         changed: bool,
     },
-    /// To [`Command::HearText`].
-    TextHeard(TextOutcome),
+    /// To [`Command::ReceiveText`].
+    #[serde(rename = "TextHeard")]
+    TextReceived(TextOutcome),
     /// To [`Command::Clearance`]: all objections to sending now; empty if it may be sent.
     Clearance(Vec<Objection>),
     /// To [`Command::PutOverride`] and [`Command::RemoveOverride`].
@@ -265,8 +269,9 @@ pub enum Reply {
         /// Instances migrated to the active version.
         moved: usize,
     },
-    /// To [`Command::SendAnew`].
-    SentAnew {
+    /// To [`Command::SendAgain`].
+    #[serde(rename = "SentAnew")]
+    SentAgain {
         /// The new contact; `None`: nothing may be sent now, or it waits for the end of quiet hours.
         contact_id: Option<String>,
     },
@@ -283,7 +288,7 @@ pub enum Reply {
     Elsewhere(Elsewhere),
     /// To [`Command::Identity`], and to [`Command::Erase`] of a customer with other ids.
     Identity(IdentityReply),
-    /// To [`Command::Wake`].
+    /// To [`Command::Timer`].
     Woken {
         /// The customer's next timer.
         next_at: Option<Timestamp>,
@@ -364,7 +369,7 @@ impl Customer {
             Command::Decide(request) => self.on_decide(request, turn),
             Command::Look(question) => self.on_preview(question, turn),
             Command::Respond(response) => self.on_response(response, turn),
-            Command::HearText(text) => self.on_text(text, turn),
+            Command::ReceiveText(text) => self.on_text(text, turn),
             Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),
             Command::PatchTags(patch) => self.on_patch(patch, turn),
             Command::SetMembership(membership) => self.on_membership(membership, turn),
@@ -378,7 +383,7 @@ impl Customer {
             Command::ReportOrder(report) => self.on_order_reported(report, turn),
             Command::MoveJourney(wanted) => self.on_journey_move(wanted, turn),
             Command::EnterJourney(entry) => self.on_run_entry(entry, turn),
-            Command::SendAnew(contact_id) => self.resend_message(contact_id, turn),
+            Command::SendAgain(contact_id) => self.resend_message(contact_id, turn),
             Command::View => {
                 Outcome::unchanged(Reply::View(Box::new(self.view(&turn.active.playbook, turn.now))))
             }
@@ -386,7 +391,7 @@ impl Customer {
                 Outcome::unchanged(Reply::Export(Box::new(self.export(&turn.active.playbook, turn.now))))
             }
             Command::Identity(step) => self.on_identity(step, turn),
-            Command::Wake(_) => self.on_timer(turn),
+            Command::Timer(_) => self.on_timer(turn),
             Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
             Command::ClaimAttempt(claim) => self.on_claim(claim),
             Command::Relay(_) => unreachable!("the shard queues it before a customer is read"),

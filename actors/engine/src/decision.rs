@@ -226,10 +226,10 @@ pub fn decide_by(
         Some(_) => Vec::new(),
     };
     let mut withheld = selection.withheld;
-    if let Some(Lead::Told(one)) = leading.lead.filter(|_| selection.lead.is_some()) {
+    if let Some(Lead::Presented(one)) = leading.lead.filter(|_| selection.lead.is_some()) {
         LeadingOffer::record_lead(&case, one, &mut withheld);
     }
-    let (mut withheld, mut next_free_at) = withheld.told(&case);
+    let (mut withheld, mut next_free_at) = withheld.finish(&case);
     if let Some(until) = waits_until {
         let offers = choice.list.len();
         withheld.push(Withheld {
@@ -486,7 +486,7 @@ impl<'a> LeadingOffer<'a> {
             told.filter(|(told, _)| pinned.is_none_or(|pin| pin.offer == told.first.offer))
         {
             let first = Some(&told.first);
-            let lead = Some(Lead::Told(scored));
+            let lead = Some(Lead::Presented(scored));
             return LeadingOffer { standing: first, repeated: first, pinned, told: Some(told), lead };
         }
         let standing = standing_for(case, question);
@@ -532,7 +532,7 @@ fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&PresentedOff
         decision_id: standing.decision_id.clone(),
         at: standing.at,
         channel: Name::clone(&standing.channel),
-        told: last.or_else(|| case.facts.customer.contacts.told(&standing.offer)),
+        told: last.or_else(|| case.facts.customer.contacts.last_presented(&standing.offer)),
     }
 }
 

@@ -50,12 +50,12 @@ pub struct Audience {
 
 impl Audience {
     /// Adds impressions and acceptances with the same attributes. Negative counts subtract.
-    pub fn add(&mut self, showing: Impression, shown: i64, accepted: i64) {
-        let lean = if showing.lean.is_finite() { showing.lean.clamp(-LEAN_MAX, LEAN_MAX) } else { 0.0 };
+    pub fn add(&mut self, impression: Impression, shown: i64, accepted: i64) {
+        let lean = if impression.lean.is_finite() { impression.lean.clamp(-LEAN_MAX, LEAN_MAX) } else { 0.0 };
         for (power, sum) in (1..).zip(&mut self.leans) {
             *sum = sum.wrapping_add(shown.wrapping_mul((lean.powi(power) * STEPS).round() as i64));
         }
-        if let Some(silent_at) = showing.silent_at {
+        if let Some(silent_at) = impression.silent_at {
             self.add_awaited(silent_at.ms(), (shown, accepted));
         }
     }
@@ -153,9 +153,9 @@ mod tests {
         let silent_at = Impression::silent_at(shown_at, 8_000);
         assert!((18_000..=19_000).contains(&silent_at.ms()), "an eighth later at most: {}", silent_at.ms());
         let mut audience = Audience::default();
-        let showing = Impression { silent_at: Some(silent_at), ..Impression::default() };
-        audience.add(showing, 3, 0);
-        audience.add(showing, 0, 1);
+        let impression = Impression { silent_at: Some(silent_at), ..Impression::default() };
+        audience.add(impression, 3, 0);
+        audience.add(impression, 0, 1);
         assert_eq!((audience.awaited(), audience.next_silence()), ((3, 1), Some(silent_at)));
         audience.settle(silent_at.plus_ms(-1));
         assert_eq!(audience.awaited(), (3, 1));

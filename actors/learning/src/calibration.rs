@@ -23,10 +23,10 @@ pub struct CalibrationBand {
 
 impl Calibration {
     /// Of these outcomes.
-    pub fn of<'a>(lessons: impl Iterator<Item = &'a TrainingExample>) -> Calibration {
+    pub fn of<'a>(training_examples: impl Iterator<Item = &'a TrainingExample>) -> Calibration {
         let mut bands = vec![CalibrationBand::default(); EDGES.len() + 1];
         let mut weights = [0.0; EDGES.len() + 1];
-        for example in lessons {
+        for example in training_examples {
             let index = EDGES.partition_point(|edge| *edge <= example.told);
             weights[index] += example.weight;
             let (band, share) = (&mut bands[index], example.weight / weights[index]);
@@ -52,11 +52,14 @@ mod tests {
 
     #[test]
     fn outcomes_are_binned_by_predicted_probability() {
-        let lessons = [(0.625, true), (0.125, false), (0.75, false)]
+        let training_examples = [(0.625, true), (0.125, false), (0.75, false)]
             .map(|(told, accepted)| TrainingExample { told, accepted, ..TrainingExample::default() });
-        let bands: Vec<_> =
-            Calibration::of(lessons.iter()).0.iter().map(|it| (it.outcomes, it.told, it.seen)).collect();
+        let bands: Vec<_> = Calibration::of(training_examples.iter())
+            .0
+            .iter()
+            .map(|it| (it.outcomes, it.told, it.seen))
+            .collect();
         assert_eq!(bands, [(1, 0.125, 0.0), (2, 0.6875, 0.5)]);
-        assert_eq!(Calibration::of(lessons.iter()).error(), Some(0.5 / 3.0));
+        assert_eq!(Calibration::of(training_examples.iter()).error(), Some(0.5 / 3.0));
     }
 }

@@ -82,7 +82,8 @@ pub struct OutcomeChange {
     /// What is added; negative where something is taken back.
     pub outcomes: Outcomes,
     /// To whom, and until when an answer is awaited.
-    pub showing: Impression,
+    #[serde(rename = "showing")]
+    pub impression: Impression,
 }
 
 /// What is counted of an offer in a channel.
@@ -108,10 +109,10 @@ impl OutcomeCounts {
     pub fn add(&mut self, change: &OutcomeChange) {
         let key = (Name::clone(&change.offer), Name::clone(&change.channel));
         self.changes = self.changes.wrapping_add(1);
-        if change.showing != Impression::default() {
+        if change.impression != Impression::default() {
             let [shown, _, accepted] = change.outcomes.signed();
             let mut audience = Audience::default();
-            audience.add(change.showing, shown, accepted);
+            audience.add(change.impression, shown, accepted);
             self.add_audience(&key, &audience);
         }
         self.add_at(key, change.outcomes);
@@ -268,7 +269,7 @@ mod tests {
             offer: format!("o{offer}").into(),
             channel: format!("c{channel}").into(),
             outcomes: Outcomes::new(shown, 0, accepted),
-            showing: Impression::default(),
+            impression: Impression::default(),
         }
     }
 

@@ -48,16 +48,20 @@ pub type OfferAnswers = SmallVec<[u16; 3]>;
 
 impl Forest {
     /// Learns from the features that are known to be relevant, and from some others, which may matter only together.
-    pub fn learn(lessons: &[&TrainingExample], relevant: &[BinaryFeature], drift: &Drift) -> Forest {
+    pub fn learn(
+        training_examples: &[&TrainingExample],
+        relevant: &[BinaryFeature],
+        drift: &Drift,
+    ) -> Forest {
         let known: Vec<_> =
-            lessons.iter().map(|example| (Some(&example.channel), &example.tags[..])).collect();
+            training_examples.iter().map(|example| (Some(&example.channel), &example.tags[..])).collect();
         let others = derive_features(&known, OTHERS_MAX).into_iter().filter(|one| !relevant.contains(one));
         let mut traits: Vec<BinaryFeature> =
             relevant.iter().cloned().chain(others).take(FEATURES_MAX).collect();
         traits.shared_sort_by_key(|one| if let BinaryFeature::Tag(tag, _) = one { Some(*tag) } else { None });
-        let ages = drift.weights(&lessons.iter().map(|example| example.at).collect::<Vec<_>>());
+        let ages = drift.weights(&training_examples.iter().map(|example| example.at).collect::<Vec<_>>());
         let mut counts: BTreeMap<OfferFeature, usize> = BTreeMap::new();
-        for example in lessons {
+        for example in training_examples {
             for question in features_of(&example.offer, &example.family, &example.group) {
                 *counts.entry(question).or_default() += 1;
             }
@@ -66,7 +70,8 @@ impl Forest {
         most.shared_sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
         most.truncate(QUESTIONS_MAX - traits.len());
         let offers: Vec<OfferFeature> = most.into_iter().map(|(question, _)| question).collect();
-        let mut forest = Forest { traits, offers, trees: Vec::new(), learned_from: lessons.len() as u64 };
+        let mut forest =
+            Forest { traits, offers, trees: Vec::new(), learned_from: training_examples.len() as u64 };
         let mut of_offer: BTreeMap<Name, OfferAnswers> = BTreeMap::new();
         let row = |example: &&TrainingExample| {
             let held = held_of(&forest.traits, &example.channel, &example.tags).into_iter();
@@ -75,8 +80,8 @@ impl Forest {
                 of_offer.or_insert_with(|| forest.ask(&example.offer, &example.family, &example.group));
             held.chain(of_offer.iter().copied()).collect()
         };
-        let rows: Vec<Answers> = lessons.iter().map(row).collect();
-        let mut logits: Vec<f64> = lessons.iter().map(|example| example.foretold).collect();
+        let rows: Vec<Answers> = training_examples.iter().map(row).collect();
+        let mut logits: Vec<f64> = training_examples.iter().map(|example| example.foretold).collect();
         for _ in 0..TREES {
             let rest = |((example, logit), age): ((&&TrainingExample, &f64), &f64)| {
                 let told = 1.0 / (1.0 + (-logit).exp());
@@ -84,7 +89,7 @@ impl Forest {
                 let weight = example.weight * age;
                 Rest { slope: weight * slope, curvature: weight * told * (1.0 - told) }
             };
-            let rest: Vec<Rest> = lessons.iter().zip(&logits).zip(&ages).map(rest).collect();
+            let rest: Vec<Rest> = training_examples.iter().zip(&logits).zip(&ages).map(rest).collect();
             let tree = Tree::grow(&rows, &rest, forest.questions(), GROWTH);
             rows.iter().zip(&mut logits).for_each(|(row, logit)| *logit += tree.value(row));
             forest.trees.push(tree);
@@ -163,10 +168,10 @@ mod tests {
                 ..TrainingExample::default()
             }
         };
-        let lessons: Vec<TrainingExample> = (0..1_600).map(example).collect();
-        let forest = Forest::learn(&lessons.iter().collect::<Vec<_>>(), &[], &Drift::default());
+        let training_examples: Vec<TrainingExample> = (0..1_600).map(example).collect();
+        let forest = Forest::learn(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default());
         assert!(forest.is_sound());
-        for one in &lessons[..8] {
+        for one in &training_examples[..8] {
             let tag = |tag: TagNumber| one.tags.get(tag.0 as usize - 1).map(|one| &one.1);
             let held = held(&forest.traits, "app", tag).into_iter();
             let of_offer = forest.ask(&one.offer, &one.family, &one.group);

@@ -59,13 +59,13 @@ pub struct InteractionBody {
 impl InteractionTable {
     /// Learns the weights alone. A node learns all tiers, by [`Training`](crate::training::Training).
     pub fn learn(
-        lessons: &[&TrainingExample],
+        training_examples: &[&TrainingExample],
         outcomes: u64,
         now: Timestamp,
         standing: Standing,
         upper: UpperTiers,
     ) -> InteractionTable {
-        let (body, upper) = fit(lessons, outcomes, now, upper);
+        let (body, upper) = fit(training_examples, outcomes, now, upper);
         InteractionTable::freeze(InteractionBody { standing, ..body }, upper)
     }
 
@@ -116,24 +116,24 @@ impl InteractionTable {
 
 /// One regression gives the weights of all offers, pooled by family, and what each channel adds. Goes on from the drift of `upper`.
 pub(crate) fn fit(
-    lessons: &[&TrainingExample],
+    training_examples: &[&TrainingExample],
     outcomes: u64,
     now: Timestamp,
     mut upper: UpperTiers,
 ) -> (InteractionBody, UpperTiers) {
-    let rows = lessons.iter().map(|example| Row {
+    let rows = training_examples.iter().map(|example| Row {
         known: (Some(&example.channel), &example.tags),
         pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
         offset: example.foretold,
         target: f64::from(example.accepted),
         weight: example.weight,
     });
-    let times: Vec<Timestamp> = lessons.iter().map(|example| example.at).collect();
+    let times: Vec<Timestamp> = training_examples.iter().map(|example| example.at).collect();
     let (mut model, drift) = upper.drift.fit(&rows.collect::<Vec<_>>(), &times, Loss::Logistic);
-    upper.touchpoints = touchpoints(lessons, &mut model);
+    upper.touchpoints = touchpoints(training_examples, &mut model);
     // Exploration goes by these counts, so it widens after a change.
     let mut counts: BTreeMap<&Name, (f64, &Name)> = BTreeMap::new();
-    for example in lessons {
+    for example in training_examples {
         counts.entry(&example.offer).or_insert((0.0, &example.family)).0 += drift.kept(example.at);
     }
     let mut most: Vec<_> = counts.into_iter().collect();
@@ -152,7 +152,7 @@ pub(crate) fn fit(
     let (start, shared) = stored(&model.shared);
     upper.outcomes_of = most.iter().map(|(_, (count, _))| count.round() as u32).collect();
     (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
-    let (learned_from, standing) = (lessons.len() as u64, Standing::default());
+    let (learned_from, standing) = (training_examples.len() as u64, Standing::default());
     let traits = model.traits;
     (
         InteractionBody { traits, start, shared, offers, outcomes, learned_from, learned_at: now, standing },
@@ -161,11 +161,13 @@ pub(crate) fn fit(
 }
 
 /// What each channel with enough outcomes adds. Its average moves into the shared weights, which have to be right without it.
-fn touchpoints(lessons: &[&TrainingExample], model: &mut Regression) -> BTreeMap<Name, Touchpoint> {
+fn touchpoints(training_examples: &[&TrainingExample], model: &mut Regression) -> BTreeMap<Name, Touchpoint> {
     let mut by_channel: BTreeMap<&Name, Vec<&TrainingExample>> = BTreeMap::new();
-    lessons.iter().for_each(|example| by_channel.entry(&example.channel).or_default().push(example));
+    training_examples
+        .iter()
+        .for_each(|example| by_channel.entry(&example.channel).or_default().push(example));
     let mut touchpoints = BTreeMap::new();
-    for (channel, lessons) in by_channel {
+    for (channel, training_examples) in by_channel {
         let mut own = Linear { start: 0.0, weights: vec![0.0; model.traits.len()] };
         model.pools[0].get(channel).into_iter().for_each(|it| own.add(it));
         if let Some(place) =
@@ -173,15 +175,17 @@ fn touchpoints(lessons: &[&TrainingExample], model: &mut Regression) -> BTreeMap
         {
             let added =
                 |one: &&TrainingExample| one.weight * own.value(&held_of(&model.traits, channel, &one.tags));
-            let mean =
-                lessons.iter().map(added).sum::<f64>() / lessons.iter().map(|one| one.weight).sum::<f64>();
+            let mean = training_examples.iter().map(added).sum::<f64>()
+                / training_examples.iter().map(|one| one.weight).sum::<f64>();
             model.shared.weights[place] += mean;
             own.start -= mean;
         }
-        if lessons.len() >= TOUCHPOINT_MIN {
+        if training_examples.len() >= TOUCHPOINT_MIN {
             let (start, weights) = stored(&own);
-            touchpoints
-                .insert(Name::clone(channel), Touchpoint { start, weights, outcomes: lessons.len() as u64 });
+            touchpoints.insert(
+                Name::clone(channel),
+                Touchpoint { start, weights, outcomes: training_examples.len() as u64 },
+            );
         }
     }
     touchpoints

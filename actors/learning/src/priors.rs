@@ -112,10 +112,10 @@ impl PriorTable {
     }
 
     /// Whether a tier is in use. One tier scores, and the central policy may apply on top.
-    pub fn decides_by(&self, rung: ModelChoice) -> bool {
-        match rung {
+    pub fn decides_by(&self, tier: ModelChoice) -> bool {
+        match tier {
             ModelChoice::Central => self.central().is_some(),
-            _ => rung == self.model().map_or(ModelChoice::Bayes, |model| model.scorer().rung()),
+            _ => tier == self.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier()),
         }
     }
 

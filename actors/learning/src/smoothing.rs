@@ -74,7 +74,7 @@ mod tests {
         check(0.2, 10.0, 1, 1, 3.0 / 11.0);
     }
 
-    fn told(prior: f64, lean: f64) -> f64 {
+    fn predicted(prior: f64, lean: f64) -> f64 {
         1.0 / (1.0 + (-prior - lean).exp())
     }
 
@@ -87,7 +87,7 @@ mod tests {
             audience.add(Impression { lean: 1.5, silent_at: None, ..Impression::default() }, shown, accepted);
             let counts =
                 PairCounts { outcomes: Outcomes::new(shown, 0, accepted), audience: Some(&audience) };
-            told(learned_logit(0.1, 200.0, counts), 1.5)
+            predicted(learned_logit(0.1, 200.0, counts), 1.5)
         };
         assert!((learned(200, 100) - 0.416_2).abs() < 1e-4, "{}", learned(200, 100));
         assert!((learned(200_000, 100_000) - 0.5).abs() < 1e-3);
@@ -101,7 +101,7 @@ mod tests {
             audience.add(Impression { lean: 0.0, silent_at, ..Impression::default() }, awaited.0, awaited.1);
             let outcomes = Outcomes::new(100 + awaited.0, 0, 10 + awaited.1);
             let counts = PairCounts { outcomes, audience: Some(&audience) };
-            told(learned_logit(0.1, 100.0, counts), 0.0)
+            predicted(learned_logit(0.1, 100.0, counts), 0.0)
         };
         assert!((rate((500, 0)) - 0.1).abs() < 1e-6, "nobody has answered yet: {}", rate((500, 0)));
         assert!((rate((100, 70)) - 0.3).abs() < 1e-6, "(10 + 80) / 300: {}", rate((100, 70)));
@@ -119,7 +119,7 @@ mod tests {
             audience.add(Impression { lean: other, silent_at: None, ..Impression::default() }, shown - some, 0);
             let outcomes = Outcomes::new(shown, 0, (rate * shown as f64) as i64);
             let learned = learned_logit(prior, 200.0, PairCounts { outcomes, audience: Some(&audience) });
-            let mean = share * told(learned, lean) + (1.0 - share) * told(learned, other);
+            let mean = share * predicted(learned, lean) + (1.0 - share) * predicted(learned, other);
             prop_assert!((mean - rate).abs() < 0.01, "{mean} for {rate}");
         }
 

@@ -69,7 +69,7 @@ mod tests {
             offer: "data-xl".into(),
             channel: "app".into(),
             outcomes: Outcomes::new(shown, 0, 1),
-            showing: Impression::default(),
+            impression: Impression::default(),
         });
         counts
     }

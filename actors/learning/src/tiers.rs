@@ -52,7 +52,7 @@ impl TierFault {
 /// A tier that was skipped as unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fallback {
-    pub rung: ModelChoice,
+    pub tier: ModelChoice,
     /// What is wrong with it.
     pub fault: TierFault,
 }
@@ -60,14 +60,14 @@ pub struct Fallback {
 impl Fallback {
     /// As decisions remember it.
     pub fn text(self) -> Name {
-        format!("{} is {}", self.rung.word(), self.fault.word()).into()
+        format!("{} is {}", self.tier.word(), self.fault.word()).into()
     }
 }
 
 impl Scorer {
     const ALL: [Scorer; 4] = [Scorer::Bayes, Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
 
-    pub fn rung(self) -> ModelChoice {
+    pub fn tier(self) -> ModelChoice {
         match self {
             Scorer::Bayes => ModelChoice::Bayes,
             Scorer::Interactions => ModelChoice::Interactions,
@@ -83,7 +83,7 @@ impl Scorer {
         fault: Option<TierFault>,
     ) -> (Scorer, Option<Fallback>) {
         let wanted = if choice == ModelChoice::Auto { ModelChoice::Interactions } else { choice };
-        let first = |fault| (Scorer::Bayes, Some(Fallback { rung: wanted, fault }));
+        let first = |fault| (Scorer::Bayes, Some(Fallback { tier: wanted, fault }));
         let table = match (choice, table, fault) {
             (ModelChoice::Bayes, ..) => return (Scorer::Bayes, None),
             (.., Some(fault)) => return first(fault),
@@ -96,7 +96,7 @@ impl Scorer {
         let (has_trees, has_touchpoints) = (upper.forest.is_some(), !upper.touchpoints.is_empty());
         let or_below = |is_there: bool, scorer: Scorer| match is_there {
             true => (scorer, None),
-            false => (Scorer::Interactions, Some(Fallback { rung: choice, fault: TierFault::Missing })),
+            false => (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing })),
         };
         match choice {
             ModelChoice::Central => {
@@ -104,14 +104,14 @@ impl Scorer {
                 let fault = upper.central.as_ref().map_or(Some(TierFault::Missing), |policy| {
                     (!policy.leads).then_some(TierFault::Drifting)
                 });
-                (scorer, below.or(fault.map(|fault| Fallback { rung: choice, fault })))
+                (scorer, below.or(fault.map(|fault| Fallback { tier: choice, fault })))
             }
             ModelChoice::Touchpoint => or_below(has_touchpoints, Scorer::Touchpoint),
             ModelChoice::Trees => or_below(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
             ModelChoice::Auto if !table.body.standing.leads => {
                 let scorer = if upper.standings.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
-                (scorer, Some(Fallback { rung: ModelChoice::Interactions, fault: TierFault::Drifting }))
+                (scorer, Some(Fallback { tier: ModelChoice::Interactions, fault: TierFault::Drifting }))
             }
             ModelChoice::Auto if upper.standings.touchpoint && has_touchpoints => (Scorer::Touchpoint, None),
             ModelChoice::Auto => (Scorer::Interactions, None),
@@ -122,7 +122,7 @@ impl Scorer {
     pub fn name(self, table: &str) -> Name {
         match self {
             Scorer::Interactions => table.into(),
-            _ => format!("{table}/{}", self.rung().word()).into(),
+            _ => format!("{table}/{}", self.tier().word()).into(),
         }
     }
 
@@ -130,7 +130,7 @@ impl Scorer {
     #[inline]
     pub fn read(name: &str) -> (&str, Scorer) {
         let (id, word) = name.split_once('/').unwrap_or((name, ""));
-        let scorer = Scorer::ALL.into_iter().find(|one| one.rung().word() == word);
+        let scorer = Scorer::ALL.into_iter().find(|one| one.tier().word() == word);
         (id, scorer.unwrap_or(Scorer::Interactions))
     }
 }

@@ -25,7 +25,7 @@ const JUDGED: [Scorer; 3] = [Scorer::Interactions, Scorer::Touchpoint, Scorer::T
 /// What a table is learned from.
 pub struct Training<'a> {
     /// The sample of matured examples.
-    pub lessons: &'a [TrainingExample],
+    pub training_examples: &'a [TrainingExample],
     /// All examples so far, sampled or not.
     pub outcomes: u64,
     /// The last table.
@@ -49,8 +49,8 @@ pub struct ChallengerChecks {
 impl Training<'_> {
     /// Learns the table. After a change in customers' behaviour the gates start over: they have judged models that are gone.
     pub fn run(self, gates: &mut ChallengerChecks) -> InteractionTable {
-        let Training { lessons, outcomes, before, playbook, now, upper } = self;
-        let all: Vec<&TrainingExample> = lessons.iter().collect();
+        let Training { training_examples, outcomes, before, playbook, now, upper } = self;
+        let all: Vec<&TrainingExample> = training_examples.iter().collect();
         let known = before.map(|table| table.upper.drift.clone()).unwrap_or_default();
         let (mut body, mut upper) =
             interactions::fit(&all, outcomes, now, UpperTiers { drift: known.clone(), ..upper });
@@ -72,7 +72,7 @@ impl Training<'_> {
             _ => (size >= TREES_MIN).then(|| Forest::learn(&all, &body.traits, &upper.drift)),
         };
         let changed_at = upper.drift.changed_at();
-        let recent = || lessons.iter().filter(|one| Some(one.at) >= changed_at);
+        let recent = || training_examples.iter().filter(|one| Some(one.at) >= changed_at);
         let of_offer =
             |offer: &Name| (Name::clone(offer), Calibration::of(recent().filter(|one| one.offer == *offer)));
         upper.calibration = Calibration::of(recent());

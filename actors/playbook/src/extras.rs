@@ -245,7 +245,7 @@ pub struct FixedWords {
     /// Before the reasons in a script.
     pub why_this: Name,
     /// Precedes the channel and time of an earlier presentation.
-    pub told_before: Name,
+    pub presented_before: Name,
     /// True.
     pub yes: Name,
     /// False.
@@ -260,7 +260,7 @@ impl Default for FixedWords {
     fn default() -> Self {
         FixedWords {
             why_this: "Why this:".into(),
-            told_before: "Already told:".into(),
+            presented_before: "Already told:".into(),
             yes: "yes".into(),
             no: "no".into(),
             thousands: ",".into(),

@@ -72,8 +72,8 @@ fn writes(ann: &mut Subject, id: &str, text: &str) -> TextOutcome {
         language: None,
         line: None,
     };
-    match ann.apply(&Command::HearText(Box::new(text))).reply {
-        Reply::TextHeard(heard) => heard,
+    match ann.apply(&Command::ReceiveText(Box::new(text))).reply {
+        Reply::TextReceived(heard) => heard,
         other => panic!("{other:?}"),
     }
 }
@@ -275,7 +275,7 @@ fn a_journey_takes_nobody_for_silent_who_may_still_answer() {
         let mut ann = ann_with(playbook_with(&[("  - id: data-s\n", &offer), ("journeys:\n", journey)]));
         ann.event("usage", &[("mb", Value::Int(1))]);
         let due = ann.customer().next_due().expect("the offer wants to be sent");
-        let outcome = ann.apply(&Command::Wake(due));
+        let outcome = ann.apply(&Command::Timer(due));
         report(&mut ann, &outcome.dispatches[0], DispatchResult::Sent);
         pass(&mut ann, silent_after_days * DAY_MS - 1);
         assert_eq!(crate::journeys::ended(&ann), [], "{time}");

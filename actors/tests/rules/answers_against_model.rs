@@ -303,7 +303,7 @@ impl World<'_> {
         if kind == ResponseKind::Rejected {
             self.answered.insert(self.in_hand[last].offer.clone());
         }
-        let Reply::TextHeard(heard) = self.text(channel, word, dies)? else { panic!("a text is heard") };
+        let Reply::TextReceived(heard) = self.text(channel, word, dies)? else { panic!("a text is heard") };
         // It may be taken for an answer to a message that is still on its way.
         let customer = self.ann.customer();
         let about = heard.contact_id.as_ref().and_then(|id| customer.contacts.get(id));
@@ -326,7 +326,7 @@ impl World<'_> {
             language: None,
             line: None,
         };
-        self.apply(&Command::HearText(Box::new(text)), dies)
+        self.apply(&Command::ReceiveText(Box::new(text)), dies)
     }
 
     fn answer(&mut self, which: usize, kind: ResponseKind, dies: bool) -> Result<(), TestCaseError> {
@@ -367,7 +367,7 @@ impl World<'_> {
         let until = self.ann.now.plus_ms(ms);
         while let Some(due) = self.ann.customer().next_due().filter(|due| *due <= until) {
             self.ann.now = self.ann.now.max(due);
-            self.apply(&Command::Wake(due), false)?;
+            self.apply(&Command::Timer(due), false)?;
         }
         self.ann.now = until;
         Ok(())

@@ -66,7 +66,7 @@ fn a_message_waits_for_the_hour_of_the_customers_own_looks_and_leaves_then() {
     assert_eq!(waits_until(&mut ann).as_deref(), Some("2026-11-10T11:00:00Z"), "noon in Berlin");
     let due = ann.customer().next_due().expect("it waits");
     ann.now = due;
-    let outcome = ann.apply(&Command::Wake(due));
+    let outcome = ann.apply(&Command::Timer(due));
     assert_eq!((outcome.dispatches.len(), outcome.contacts.len()), (1, 1));
 }
 
@@ -98,7 +98,7 @@ fn in_its_hour_a_message_leaves_and_one_that_waited_leaves_however_late_it_is_wo
     waits_until(&mut bob).expect("it waits");
     let due = bob.customer().next_due().expect("it waits");
     bob.now = at("2026-11-10T19:30:00Z");
-    assert_eq!(bob.apply(&Command::Wake(due)).dispatches.len(), 1);
+    assert_eq!(bob.apply(&Command::Timer(due)).dispatches.len(), 1);
 }
 
 #[test]

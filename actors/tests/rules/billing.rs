@@ -72,7 +72,7 @@ fn report(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult)
 fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something is due");
     ann.now = ann.now.max(due);
-    ann.apply(&Command::Wake(due))
+    ann.apply(&Command::Timer(due))
 }
 
 fn entry_of(dispatch: &OutboundMessage) -> &LedgerEntry {
@@ -192,7 +192,7 @@ enum Step {
     Fails,
     /// An old one arrives once more.
     ArrivesAgain(usize),
-    Wake,
+    Timer,
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -203,7 +203,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => Just(Step::ArrivesUnheard),
         2 => Just(Step::Fails),
         1 => (0..20usize).prop_map(Step::ArrivesAgain),
-        3 => Just(Step::Wake),
+        3 => Just(Step::Timer),
     ]
 }
 
@@ -236,7 +236,7 @@ proptest! {
                     heard.record(&handed[place % handed.len()].clone());
                     continue;
                 }
-                (Step::Wake, _) if ann.customer().next_due().is_some() => fire_timer(&mut ann),
+                (Step::Timer, _) if ann.customer().next_due().is_some() => fire_timer(&mut ann),
                 _ => continue,
             };
             ledger.extend(outcome.plans);

@@ -43,7 +43,7 @@ fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
 fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something waits");
     ann.now = due;
-    ann.apply(&Command::Wake(due))
+    ann.apply(&Command::Timer(due))
 }
 
 /// The message is cancelled, gives its slot back, and its record says why.

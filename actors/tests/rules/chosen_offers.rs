@@ -67,7 +67,7 @@ fn what_quiet_hours_hold_back_is_decided_again_among_the_same_offers() {
     ann.now = ann.now.plus_ms(10 * HOUR_MS);
     assert!(ann.ask(about(&["small"])).items.is_empty(), "it is ten in the evening");
     ann.wait(11 * HOUR_MS);
-    let woken = ann.apply(&Command::Wake(ann.now));
+    let woken = ann.apply(&Command::Timer(ann.now));
     assert!(matches!(woken.reply, Reply::Woken { .. }));
     let sent: Vec<&str> = woken.dispatches.iter().map(|message| &*message.offer).collect();
     assert_eq!(sent, ["small"]);

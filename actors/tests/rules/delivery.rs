@@ -69,7 +69,7 @@ fn not_sent() -> DispatchResult {
 fn fire_timer(subject: &mut Subject) -> Outcome {
     let due = subject.customer().next_due().expect("something is due");
     subject.now = subject.now.max(due);
-    subject.apply(&Command::Wake(due))
+    subject.apply(&Command::Timer(due))
 }
 
 fn state(subject: &Subject, contact_id: &str) -> (&'static str, bool) {

@@ -109,7 +109,7 @@ impl World {
 
     fn fire_timer(&mut self) {
         if let Some(due) = self.ann.customer().next_due().filter(|due| *due <= self.ann.now) {
-            self.apply(&Command::Wake(due));
+            self.apply(&Command::Timer(due));
             let next = self.ann.customer().next_due();
             assert!(next.is_none_or(|next| next > self.ann.now), "a wake leaves nothing due");
         }

@@ -13,7 +13,7 @@ use playbook::base::value::Value;
 use std::collections::BTreeMap;
 
 /// A fact as a reader sees it.
-fn told(facts: &[Fact]) -> Vec<String> {
+fn describe(facts: &[Fact]) -> Vec<String> {
     let (bodies, personal) = encode(facts);
     let read = decode::<BTreeMap<String, serde::de::IgnoredAny>>(&bodies, &personal).expect("readable");
     assert_eq!(read.len(), facts.len());
@@ -52,7 +52,7 @@ fn each_change_emits_one_fact() {
     let at = subject.now;
     let mut hear = |kind| {
         let response = Response::to_contact(&contact, kind, at);
-        told(&subject.apply(&Command::Respond(response)).facts)
+        describe(&subject.apply(&Command::Respond(response)).facts)
     };
     assert_eq!(hear(ResponseKind::Delivered), ["contact delivered"]);
     assert_eq!(hear(ResponseKind::Delivered), Vec::<String>::new());
@@ -75,8 +75,8 @@ fn consents_and_overrides_emit_facts() {
         zone_shift_ms: 0,
     };
     let no = Command::PutConsents(vec![consent(ConsentState::Withdrawn)]);
-    assert_eq!(told(&subject.apply(&no).facts), ["consent withdrawn"]);
-    assert_eq!(told(&subject.apply(&no).facts), Vec::<String>::new());
+    assert_eq!(describe(&subject.apply(&no).facts), ["consent withdrawn"]);
+    assert_eq!(describe(&subject.apply(&no).facts), Vec::<String>::new());
     let pin = Override {
         offer: "coupon".into(),
         action: OverrideAction::Pin,
@@ -86,16 +86,22 @@ fn consents_and_overrides_emit_facts() {
         expires_at: subject.now.plus_ms(DAY_MS),
     };
     let facts = subject.apply(&Command::PutOverride(pin)).facts;
-    assert_eq!(told(&facts), ["override pin"]);
+    assert_eq!(describe(&facts), ["override pin"]);
     assert!(!format!("{:?}", facts[0].body).contains("desk-7"), "who says so goes with the customer");
-    assert_eq!(told(&subject.apply(&Command::RemoveOverride("coupon".into())).facts), ["override remove"]);
-    assert_eq!(told(&subject.apply(&Command::RemoveOverride("coupon".into())).facts), Vec::<String>::new());
+    assert_eq!(
+        describe(&subject.apply(&Command::RemoveOverride("coupon".into())).facts),
+        ["override remove"]
+    );
+    assert_eq!(
+        describe(&subject.apply(&Command::RemoveOverride("coupon".into())).facts),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
 fn commands_that_only_show_or_count_emit_no_facts() {
     let mut subject = customer();
-    for command in [Command::View, Command::Plans, Command::Wake(subject.now)] {
+    for command in [Command::View, Command::Plans, Command::Timer(subject.now)] {
         assert!(subject.apply(&command).facts.is_empty(), "{command:?}");
     }
 }

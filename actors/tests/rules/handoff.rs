@@ -10,7 +10,7 @@ use actors::serving::identity::{Ask as EntryAsk, Entries, add_alias};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::command::{Admission, Ask, Command as Step, Move, PROTOCOL};
-use cluster::handle::{Answer as Told, Intake, Shared};
+use cluster::handle::{Answer as Responder, Intake, Shared};
 use cluster::id::{ClusterId, DiskId};
 use cluster::placement::policy::Policy;
 use cluster::state::{Refusal, State};
@@ -33,7 +33,7 @@ type Released = Arc<Mutex<Vec<(ShardId, Epoch)>>>;
 struct Confirmations(Released);
 
 impl Intake for Confirmations {
-    fn ask(&self, _: Ask, _: Option<u64>, answer: Told) {
+    fn ask(&self, _: Ask, _: Option<u64>, answer: Responder) {
         answer(Err(Refusal::Alone));
     }
 

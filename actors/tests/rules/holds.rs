@@ -55,7 +55,7 @@ fn stopped(subject: &mut Subject, message: &OutboundMessage) {
 fn fire_timer(subject: &mut Subject) -> Outcome {
     let due = subject.customer().next_due().expect("something is due");
     subject.now = subject.now.max(due);
-    subject.apply(&Command::Wake(due))
+    subject.apply(&Command::Timer(due))
 }
 
 fn holds_slot(subject: &Subject, contact_id: &str) -> bool {
@@ -228,8 +228,8 @@ fn an_abandoned_message_is_not_resent_during_a_hold() {
     let result = DispatchResult::Refused { why: "no such number".into() };
     ann.apply(&Command::Dispatched(DispatchReport { contact_id: contact_id.clone(), attempt, result, at }));
     hold(&mut ann, &[(HoldScope::Channel, "sms")]);
-    let refused = ann.apply(&Command::SendAnew(contact_id.clone()));
+    let refused = ann.apply(&Command::SendAgain(contact_id.clone()));
     assert!(matches!(refused.reply, Reply::Refused(refusal) if refusal.code == "held"));
     release(&mut ann);
-    assert_eq!(ann.apply(&Command::SendAnew(contact_id)).dispatches.len(), 1, "it is still there");
+    assert_eq!(ann.apply(&Command::SendAgain(contact_id)).dispatches.len(), 1, "it is still there");
 }

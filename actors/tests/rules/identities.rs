@@ -245,7 +245,7 @@ async fn an_alias_that_its_customer_does_not_know_is_nobodys() {
 /// A change of who is who, or an event.
 #[derive(Clone, Debug)]
 enum Op {
-    Hear(usize),
+    Receive(usize),
     Add(usize, usize),
     Remove(usize, usize),
     Erase(usize),
@@ -257,7 +257,7 @@ const NAMES: [&str; 6] = ["ann", "bob", "cid", "x", "y", "z"];
 fn ops() -> impl Strategy<Value = Vec<(Op, Option<(u32, Dies)>)>> {
     let name = 0..NAMES.len();
     let op = prop_oneof![
-        4 => name.clone().prop_map(Op::Hear),
+        4 => name.clone().prop_map(Op::Receive),
         4 => (name.clone(), 3..NAMES.len()).prop_map(|(customer, alias)| Op::Add(customer, alias)),
         2 => (name.clone(), 3..NAMES.len()).prop_map(|(customer, alias)| Op::Remove(customer, alias)),
         1 => name.prop_map(Op::Erase),
@@ -292,11 +292,13 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
     for (op, death) in history {
         let owner_of = async |name: usize| world.view(NAMES[name]).await.customer;
         let owner = match op {
-            Op::Hear(name) | Op::Add(name, _) | Op::Remove(name, _) | Op::Erase(name) => owner_of(name).await,
+            Op::Receive(name) | Op::Add(name, _) | Op::Remove(name, _) | Op::Erase(name) => {
+                owner_of(name).await
+            }
         };
         world.die_in(death);
         let tried = match op {
-            Op::Hear(name) => {
+            Op::Receive(name) => {
                 // The event is always recorded: after a crash it is retried with the same id.
                 world.events.set(world.events.get() + 1);
                 let event = world.events.get();
@@ -341,7 +343,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
                     assert_eq!(world.entry(name).await, None, "{name} is forgotten");
                 }
             }
-            Op::Hear(_) => {}
+            Op::Receive(_) => {}
         }
         world.assert_lists_are_complete().await;
     }

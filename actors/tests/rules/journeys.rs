@@ -25,7 +25,7 @@ pub fn pass(ann: &mut Subject, ms: i64) {
     let mut wakes = 0;
     while let Some(at) = ann.customer().next_due().filter(|at| *at <= until) {
         ann.now = at.max(ann.now);
-        ann.apply(&Command::Wake(at));
+        ann.apply(&Command::Timer(at));
         wakes += 1;
         assert!(wakes < 1_000, "the customer is woken for ever");
     }
@@ -408,7 +408,7 @@ fn a_repeated_timer_changes_nothing() {
     pass(&mut ann, 14 * DAY_MS);
     let before = ann.snapshot.clone();
     for _ in 0..3 {
-        let outcome = ann.apply(&Command::Wake(ann.now));
+        let outcome = ann.apply(&Command::Timer(ann.now));
         assert!(!outcome.changed);
     }
     assert_eq!(ann.snapshot, before);

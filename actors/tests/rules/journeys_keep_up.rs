@@ -123,7 +123,7 @@ fn talks() -> Subject {
     ann
 }
 
-fn mended(from: &str, to: &str) -> String {
+fn edited(from: &str, to: &str) -> String {
     assert!(TALKS.contains(from), "{from}");
     TALKS.replace(from, to)
 }
@@ -131,7 +131,7 @@ fn mended(from: &str, to: &str) -> String {
 fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something is due");
     ann.now = ann.now.max(due);
-    ann.apply(&Command::Wake(due))
+    ann.apply(&Command::Timer(due))
 }
 
 fn contents(outcome: &Outcome) -> Vec<String> {
@@ -142,7 +142,7 @@ fn contents(outcome: &Outcome) -> Vec<String> {
 fn a_corrected_text_reaches_waiting_customers() {
     let mut ann = talks();
     ann.event("began", &[("order", text("A-1"))]);
-    switch(&mut ann, &mended("old words", "new words"));
+    switch(&mut ann, &edited("old words", "new words"));
     ann.now = ann.now.plus_ms(30 * DAY_MS);
     let told = fire_timer(&mut ann);
     assert_eq!(contents(&told), [format!("{:?}", text("new words"))]);
@@ -154,7 +154,7 @@ fn a_text_corrected_overnight_is_sent_in_the_morning() {
     ann.event("began", &[("order", text("A-1"))]);
     ann.now = at("2026-12-10T22:00:00Z");
     assert!(fire_timer(&mut ann).dispatches.is_empty(), "it is night");
-    switch(&mut ann, &mended("old words", "Hello {{ t.first_name | 'there' }}"));
+    switch(&mut ann, &edited("old words", "Hello {{ t.first_name | 'there' }}"));
     ann.tag("first_name", text("Ann"));
     assert_eq!(contents(&fire_timer(&mut ann)), [format!("{:?}", text("Hello Ann"))]);
 
@@ -162,7 +162,7 @@ fn a_text_corrected_overnight_is_sent_in_the_morning() {
     bob.event("began", &[("order", text("A-1"))]);
     bob.now = at("2026-12-10T22:00:00Z");
     fire_timer(&mut bob);
-    switch(&mut bob, &mended("old words", "Order {{ event.order }}"));
+    switch(&mut bob, &edited("old words", "Order {{ event.order }}"));
     assert!(fire_timer(&mut bob).dispatches.is_empty(), "nothing leaves half");
     assert_eq!(&*bob.customer().outbox.unsent()[0].code, "no_text");
 }
@@ -194,7 +194,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     let report = engine::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));
     assert!(fire_timer(&mut ann).dispatches.is_empty());
-    switch(&mut ann, &mended("text: old}", "text: new}"));
+    switch(&mut ann, &edited("text: old}", "text: new}"));
     ann.active.holds = Arc::default();
     let left = fire_timer(&mut ann);
     assert_eq!(contents(&left), [format!("{:?}", crate::fixture::map(&[("text", text("new"))]))]);
@@ -204,7 +204,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
 
 #[test]
 fn a_wait_that_is_migrated_has_lasted_since_it_began() {
-    let shorter = mended("wait: {for: 30d}", "wait: {for: 14d}");
+    let shorter = edited("wait: {for: 30d}", "wait: {for: 14d}");
     let migrated = |ann: &mut Subject| {
         let steps = [("rest".into(), "rest".into())].into_iter().collect();
         let wanted = JourneyMove { journey: "talk".into(), steps };
@@ -247,7 +247,7 @@ fn who_is_migrated_is_not_sent_the_same_offer_again() {
     ann.event("wants_to_leave", &[]);
     assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
     pass(&mut ann, 2 * DAY_MS);
-    switch(&mut ann, &mended("after: 9d", "after: 8d"));
+    switch(&mut ann, &edited("after: 9d", "after: 8d"));
     let steps = [("keep".into(), "keep".into())].into_iter().collect();
     let moved = ann.apply(&Command::MoveJourney(Box::new(JourneyMove { journey: "leave".into(), steps })));
     assert_eq!((moved.reply, moved.dispatches.len()), (Reply::JourneyMoved { moved: 1 }, 0));

@@ -70,7 +70,7 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     let offers = playbook.offers.iter().step_by(2).map(|offer| (offer.id.clone(), own())).collect();
     let weights = (0..traits.len()).map(|_| (draw.below(400) as i16) - 200).collect();
     let touchpoint = Touchpoint { start: 70, weights, outcomes: 50 };
-    let lessons: Vec<TrainingExample> = (0..200).map(|_| lesson(draw, playbook)).collect();
+    let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(draw, playbook)).collect();
     let (leads, standings) = (
         draw.below(3) > 0,
         UpperStandings { touchpoint: draw.below(2) > 0, trees: true, ..UpperStandings::default() },
@@ -87,7 +87,7 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     };
     let upper = UpperTiers {
         touchpoints: [("app".into(), touchpoint)].into(),
-        forest: Some(Forest::learn(&lessons.iter().collect::<Vec<_>>(), &[], &Drift::default())),
+        forest: Some(Forest::learn(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default())),
         standings,
         ..UpperTiers::default()
     };
@@ -95,7 +95,7 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
 }
 
 /// What somebody thought of some offer, for trees.
-fn lesson(draw: &mut Draw, playbook: &Playbook) -> TrainingExample {
+fn example(draw: &mut Draw, playbook: &Playbook) -> TrainingExample {
     let offer = &playbook.offers[draw.below(playbook.offers.len() as u64) as usize];
     let mut tags: Vec<_> = playbook.tags.keys().copied().collect();
     tags.sort_unstable();

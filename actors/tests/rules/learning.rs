@@ -149,7 +149,7 @@ fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<EvidenceTable> {
             offer: (*offer).into(),
             channel: (*channel).into(),
             outcomes,
-            showing: Impression::default(),
+            impression: Impression::default(),
         });
     }
     Arc::new(EvidenceTable::freeze(counts))
@@ -219,7 +219,7 @@ proptest! {
 fn taught() -> Arc<InteractionTable> {
     let playbook = learning();
     let age = playbook.tag("age").expect("declared").number;
-    let lesson = |n: i64| TrainingExample {
+    let example = |n: i64| TrainingExample {
         offer: if n % 2 == 0 { "data-s" } else { "data-xl" }.into(),
         channel: "app".into(),
         foretold: -3.0,
@@ -229,10 +229,10 @@ fn taught() -> Arc<InteractionTable> {
         accepted: n % 2 == 0 && n % 60 > 30,
         ..TrainingExample::default()
     };
-    let lessons: Vec<TrainingExample> = (0..1_200).map(lesson).collect();
-    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
+    let training_examples: Vec<TrainingExample> = (0..1_200).map(example).collect();
+    let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     Arc::new(InteractionTable::learn(
-        &lessons,
+        &training_examples,
         1_200,
         Timestamp::from_ms(0),
         Standing::default(),

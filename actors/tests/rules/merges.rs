@@ -334,7 +334,7 @@ async fn an_erased_customer_takes_those_it_took_in_along() {
 /// A change of who is who, or something that protects.
 #[derive(Clone, Debug)]
 enum Op {
-    Hear(usize),
+    Receive(usize),
     Refuse(usize, usize),
     Contact(usize),
     Consent(usize, ConsentState),
@@ -350,7 +350,7 @@ fn histories() -> impl Strategy<Value = Vec<(Op, Option<(u32, Dies)>)>> {
     let name = 0..NAMES.len();
     let merge_id = 0..4usize;
     let op = prop_oneof![
-        2 => name.clone().prop_map(Op::Hear),
+        2 => name.clone().prop_map(Op::Receive),
         2 => (name.clone(), 0..OFFERS.len()).prop_map(|(name, offer)| Op::Refuse(name, offer)),
         2 => name.clone().prop_map(Op::Contact),
         2 => (0..3usize, prop_oneof![3 => Just(ConsentState::Granted), 1 => Just(ConsentState::Withdrawn)])
@@ -409,7 +409,9 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
         for attempt in 0..2 {
             world.die_in(death.filter(|_| attempt == 0));
             let done = match &op {
-                Op::Hear(name) => world.record_again(NAMES[*name], event).await.map(|_| "heard".to_owned()),
+                Op::Receive(name) => {
+                    world.record_again(NAMES[*name], event).await.map(|_| "heard".to_owned())
+                }
                 Op::Refuse(name, offer) => {
                     world.refuse(NAMES[*name], OFFERS[*offer]).await.map(|()| "refused".into())
                 }
@@ -425,7 +427,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
             };
             world.die_in(None);
             match (&op, done.as_deref()) {
-                (Op::Hear(name), Ok(_)) => {
+                (Op::Receive(name), Ok(_)) => {
                     promised.events.entry(*name).or_default().insert(event);
                 }
                 (Op::Refuse(name, offer), Ok(_)) => {

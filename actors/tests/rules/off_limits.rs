@@ -16,7 +16,7 @@ fn ann() -> Subject {
     ann
 }
 
-fn told(id: &str, at: Timestamp) -> ExternalContact {
+fn external_contact(id: &str, at: Timestamp) -> ExternalContact {
     ExternalContact {
         source: "classic".into(),
         id: id.into(),
@@ -49,7 +49,7 @@ fn an_external_contact_blocks_marketing_for_its_days_however_late_it_is_reported
     let check = |told_ago_ms: i64, expected: &str| {
         let mut ann = ann();
         let at = ann.now.plus_ms(-told_ago_ms);
-        assert!(report_contact(&mut ann, told("k1", at)));
+        assert!(report_contact(&mut ann, external_contact("k1", at)));
         assert!(asked(&mut ann).contains(expected), "{told_ago_ms}");
     };
     check(0, "off_limits");
@@ -62,7 +62,7 @@ fn an_external_contact_blocks_marketing_for_its_days_however_late_it_is_reported
 fn it_ends_by_itself_and_leaves_service_and_those_who_come_to_us_alone() {
     let mut ann = ann();
     let now = ann.now;
-    report_contact(&mut ann, told("k1", now));
+    report_contact(&mut ann, external_contact("k1", now));
     let decision = ann.decide("sms", Direction::Outbound);
     assert_eq!(&*decision.items[0].offer, "bill-help");
     let withheld = decision.withheld.iter().find(|one| &*one.code == "off_limits").expect("told");
@@ -81,7 +81,7 @@ fn it_counts_once_in_caps_with_its_own_time_in_any_order() {
         for _repeated in 0..2 {
             for days in days_ago {
                 let at = ann.now.plus_ms(-days * DAY_MS);
-                report_contact(&mut ann, told(&format!("k{days}"), at));
+                report_contact(&mut ann, external_contact(&format!("k{days}"), at));
             }
         }
         let Reply::View(view) = ann.apply(&Command::View).reply else { panic!("no view") };
@@ -99,7 +99,7 @@ fn a_reserved_contact_does_not_leave_behind_another_campaigns() {
     let decision = ann.decide("sms", Direction::Outbound);
     let contact = decision.items[0].contact_id.clone().expect("a contact");
     let now = ann.now;
-    report_contact(&mut ann, told("k1", now));
+    report_contact(&mut ann, external_contact("k1", now));
     let Reply::Clearance(objections) = ann.apply(&Command::Clearance(contact)).reply else {
         panic!("no answer")
     };
@@ -111,7 +111,7 @@ fn our_own_contacts_engage_a_customer_and_those_of_others_do_not() {
     let engaged = |ann: &Subject| ann.customer().engaged_until(&ann.active.playbook, ann.now);
     let mut ann = ann();
     let now = ann.now;
-    report_contact(&mut ann, told("k1", now.plus_ms(-8 * DAY_MS)));
+    report_contact(&mut ann, external_contact("k1", now.plus_ms(-8 * DAY_MS)));
     assert_eq!(engaged(&ann), None);
     let decision = ann.ask(to_ask());
     let contact = decision.items[0].contact_id.clone().expect("a contact");

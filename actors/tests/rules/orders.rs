@@ -97,14 +97,14 @@ fn report(ann: &mut Subject, order_id: &str, is_done: bool, at: Option<Timestamp
 fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something is due");
     ann.now = ann.now.max(due);
-    ann.apply(&Command::Wake(due))
+    ann.apply(&Command::Timer(due))
 }
 
 fn last(ann: &Subject) -> Order {
     ann.customer().orders().all().last().expect("an order").clone()
 }
 
-fn told(ann: &mut Subject) -> Option<Value> {
+fn reported_value(ann: &mut Subject) -> Option<Value> {
     let Reply::View(view) = ann.apply(&Command::View).reply else { panic!("a view") };
     view.tags.iter().find(|tag| &*tag.id == "told").map(|tag| tag.value.clone())
 }
@@ -245,18 +245,23 @@ fn a_journey_goes_on_by_what_became_of_its_order() {
     let mut ann = ann();
     let order = begin(&mut ann, "t-1");
     assert_eq!(order.data, [("ticket".into(), Value::Text("t-1".into()))]);
-    assert_eq!(told(&mut ann), None, "it waits");
+    assert_eq!(reported_value(&mut ann), None, "it waits");
     report(&mut ann, &order.key, false, None);
-    assert_eq!(told(&mut ann), Some(Value::Text("failed".into())));
+    assert_eq!(reported_value(&mut ann), Some(Value::Text("failed".into())));
     ann.wait(MINUTE_MS);
     let (second, third) = (begin(&mut ann, "t-2"), begin(&mut ann, "t-3"));
     report(&mut ann, &third.key, true, None);
-    assert_eq!(told(&mut ann), Some(Value::Text("done".into())));
+    assert_eq!(reported_value(&mut ann), Some(Value::Text("done".into())));
     assert_eq!(ann.customer().journeys.under_way().count(), 1, "the other one waits for its own");
     while ann.customer().journeys.under_way().count() > 0 {
         fire_timer(&mut ann);
     }
-    assert_eq!(told(&mut ann), Some(Value::Text("failed".into())), "nothing was heard of {}", second.key);
+    assert_eq!(
+        reported_value(&mut ann),
+        Some(Value::Text("failed".into())),
+        "nothing was heard of {}",
+        second.key
+    );
 }
 
 /// The offer's own order and the step that waits for it are one.
@@ -281,9 +286,9 @@ fn a_step_waits_for_the_order_that_left_with_the_yes() {
     assert_eq!(ann.customer().orders().all().len(), 1);
     let taken = only(&accepted).clone();
     dispatched(&mut ann, &taken, DispatchResult::Sent);
-    assert_eq!(told(&mut ann), None);
+    assert_eq!(reported_value(&mut ann), None);
     report(&mut ann, &order_id, true, None);
-    assert_eq!(told(&mut ann), Some(Value::Text("booked".into())));
+    assert_eq!(reported_value(&mut ann), Some(Value::Text("booked".into())));
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn plan_item(decision: &Decision) -> Option<&Item> {
     decision.items.iter().find(|item| &*item.offer == "own-size")
 }
 
-fn told(subject: &mut Subject, channel: &str) -> (String, PlanTerms) {
+fn present(subject: &mut Subject, channel: &str) -> (String, PlanTerms) {
     let decision = subject.decide(channel, Direction::Inbound);
     let plan = plan_item(&decision).and_then(|item| item.plan.clone());
     (decision.decision_id, plan.expect("a plan is told"))
@@ -167,7 +167,7 @@ fn without_the_usage_of_one_month_there_is_no_plan() {
     assert!(fate.actual.as_ref().is_some_and(|text| text.contains("a month of it")), "{fate:?}");
     assert!(told.replay_matches);
     let mut none = heard(&[(3, 2.4), (2, 0.0), (1, 2.4)]);
-    assert_eq!(self::told(&mut none, "app").1.volume, 1.6, "told to be nothing");
+    assert_eq!(self::present(&mut none, "app").1.volume, 1.6, "told to be nothing");
 }
 
 #[test]
@@ -256,17 +256,17 @@ fn a_price_below_the_floor_is_the_floor_where_the_plan_says_so() {
             .replace("min: 4.99", "min: 4.99, outside: clamp"),
     );
     let mut subject = with_months(cheap, &[2.2, 2.3, 2.4]);
-    assert_eq!(told(&mut subject, "app").1.price_minor, 499);
+    assert_eq!(present(&mut subject, "app").1.price_minor, 499);
 }
 
 /// The terms of the top recommendation are fixed: neither the channel nor time-dependent tags change them.
 #[test]
 fn every_channel_presents_the_same_terms_while_the_decision_stands() {
     let mut subject = light_user();
-    let (first, terms) = told(&mut subject, "app");
+    let (first, terms) = present(&mut subject, "app");
     subject.wait(5 * 3_600_000);
     for channel in ["desk", "web", "ivr", "sms"] {
-        let (decision_id, again) = told(&mut subject, channel);
+        let (decision_id, again) = present(&mut subject, channel);
         assert_ne!(decision_id, first);
         assert_eq!(again, terms, "{channel}");
     }
@@ -278,7 +278,7 @@ fn every_channel_presents_the_same_terms_while_the_decision_stands() {
     }
     // Something that matters changed: what stood stands no longer, and the terms are new ones.
     subject.tag("base", Value::Number(5.0));
-    let (_, fresh) = told(&mut subject, "desk");
+    let (_, fresh) = present(&mut subject, "desk");
     assert!(fresh.instance != terms.instance && fresh.price_minor == 1080, "{fresh:?}");
 }
 
@@ -288,19 +288,19 @@ fn a_new_month_does_not_change_presented_terms() {
     let mut subject = light_user();
     subject.event("used", &[("gb", Value::Number(0.5))]);
     subject.now = at("2026-11-30T20:00:00Z");
-    let (_, terms) = told(&mut subject, "app");
+    let (_, terms) = present(&mut subject, "app");
     // In Berlin it is December, and October is the last month but one.
     subject.now = at("2026-12-01T10:00:00Z");
-    assert_eq!(told(&mut subject, "desk").1, terms);
+    assert_eq!(present(&mut subject, "desk").1, terms);
 }
 
 #[test]
 fn an_accepted_plan_is_issued_once_as_presented() {
     let mut subject = light_user();
     let mut ledger = Ledger::default();
-    let (decision_id, terms) = told(&mut subject, "app");
+    let (decision_id, terms) = present(&mut subject, "app");
     subject.wait(DAY_MS / 2);
-    let (elsewhere, _) = told(&mut subject, "desk");
+    let (elsewhere, _) = present(&mut subject, "desk");
     assert_eq!(ledger.accept(&mut subject, &decision_id), Some((true, None)));
     // The same word again, and the same plan accepted at the desk: one plan.
     assert_eq!(ledger.accept(&mut subject, &decision_id), Some((true, None)));
@@ -326,12 +326,12 @@ fn with_many_plans() -> Subject {
 fn what_stands_can_be_accepted_however_often_it_was_repeated() {
     for by_first in [true, false] {
         let mut subject = with_many_plans();
-        let (first, terms) = told(&mut subject, "app");
+        let (first, terms) = present(&mut subject, "app");
         assert_eq!(subject.logged[0].decision.items.len(), 13);
         let mut last = String::new();
         for _ in 0..20 {
             subject.wait(60_000);
-            let again = told(&mut subject, "web");
+            let again = present(&mut subject, "web");
             assert_eq!(again.1, terms);
             last = again.0;
         }
@@ -350,7 +350,7 @@ fn what_was_sent_can_be_accepted_whatever_was_shown_since() {
     for base in 4..8 {
         // Nothing stands any more.
         subject.tag("base", Value::Number(f64::from(base)));
-        told(&mut subject, "app");
+        present(&mut subject, "app");
     }
     let yes = Response { contact_id: Some(contact_id), ..response(ResponseKind::Accepted) };
     let issued = subject.apply(&Command::Respond(yes)).plans;
@@ -372,7 +372,7 @@ fn an_outbound_plan_is_accepted_by_its_contact() {
 fn unpresented_and_expired_plans_are_not_issued() {
     let mut subject = light_user();
     let mut ledger = Ledger::default();
-    let (decision_id, terms) = told(&mut subject, "app");
+    let (decision_id, terms) = present(&mut subject, "app");
     let forgotten = Response { shown: Some(vec!["own-size".into()]), ..accepted("d-old", subject.now) };
     let Reply::Response(heard) = subject.apply(&Command::Respond(forgotten)).reply else {
         panic!("not heard")
@@ -397,13 +397,13 @@ fn billing_can_determine_the_applicable_plan_at_any_time() {
     let mut ledger = Ledger::default();
     let start = subject.now;
     let day = |days: i64| start.plus_ms(days * DAY_MS);
-    let (first, first_terms) = told(&mut subject, "app");
+    let (first, first_terms) = present(&mut subject, "app");
     subject.now = day(1);
     ledger.accept(&mut subject, &first);
     // A newer one replaces it on day 10, and is cancelled on day 15: the older does not come back.
     subject.now = day(9);
     subject.tag("base", Value::Number(4.0));
-    let (second, second_terms) = told(&mut subject, "app");
+    let (second, second_terms) = present(&mut subject, "app");
     subject.now = day(10);
     ledger.accept(&mut subject, &second);
     subject.now = day(15);
@@ -440,7 +440,7 @@ fn billing_can_determine_the_applicable_plan_at_any_time() {
 fn lines_and_units_are_rated_apart() {
     let mut subject = light_user();
     let mut ledger = Ledger::default();
-    let (whole, _) = told(&mut subject, "app");
+    let (whole, _) = present(&mut subject, "app");
     ledger.accept(&mut subject, &whole);
     subject.wait(DAY_MS * 2);
     let asked = playbook::base::decision_request::DecisionRequest {
@@ -466,7 +466,7 @@ fn what_is_let_go_is_in_the_ledger_and_the_customer_says_since_when() {
     for n in 0..40 {
         subject.wait(DAY_MS * 2);
         subject.tag("base", Value::Number(3.0 + f64::from(n % 7)));
-        let (decision_id, _) = told(&mut subject, "app");
+        let (decision_id, _) = present(&mut subject, "app");
         assert_eq!(ledger.accept(&mut subject, &decision_id), Some((true, None)), "plan {n}");
     }
     let kept = shown(&mut subject);
@@ -489,7 +489,7 @@ fn what_is_let_go_is_in_the_ledger_and_the_customer_says_since_when() {
 fn issued(n: u8, begins_day: i64, lasts_days: i64, cancelled_day: Option<i64>) -> Issued {
     let day = |days: i64| Timestamp::from_ms(days * DAY_MS);
     let mut subject = light_user();
-    let (_, terms) = told(&mut subject, "app");
+    let (_, terms) = present(&mut subject, "app");
     Issued {
         terms: PlanTerms {
             instance: format!("p-{n}").into(),
@@ -616,15 +616,15 @@ fn a_plan_refused_with_one_offer_is_refused_with_all_that_make_it() {
 #[test]
 fn who_says_yes_to_two_answers_that_showed_the_same_plan_has_one() {
     let mut subject = light_user();
-    let (earlier, _) = told(&mut subject, "app");
+    let (earlier, _) = present(&mut subject, "app");
     subject.tag("base", Value::Number(9.0));
-    let (later, terms) = told(&mut subject, "web");
+    let (later, terms) = present(&mut subject, "web");
     let mut ledger = Ledger::default();
     assert_eq!(ledger.accept(&mut subject, &later), Some((true, None)));
     assert_eq!(ledger.accept(&mut subject, &earlier), Some((true, None)));
     assert_eq!(ledger.0.iter().map(LedgerEntry::id).collect::<Vec<_>>(), [terms.instance.to_string()]);
     subject.wait(DAY_MS);
-    let (next, _) = told(&mut subject, "app");
+    let (next, _) = present(&mut subject, "app");
     assert_eq!(ledger.accept(&mut subject, &next), Some((true, None)));
     assert_eq!(ledger.0.len(), 2, "who asks again afterwards can buy again");
 }

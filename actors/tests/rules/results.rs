@@ -48,14 +48,14 @@ struct Count {
     chance: Option<f64>,
 }
 
-fn told(facts: &[Fact]) -> Vec<CountEntry> {
+fn count_entries(facts: &[Fact]) -> Vec<CountEntry> {
     let (bodies, personal) = encode(facts);
     decode::<CountEntry>(&bodies, &personal).expect("readable").into_iter().map(|fact| fact.body).collect()
 }
 
 /// Each count as `kind id group what`, a `+` behind the customer's first.
 fn counts(facts: &[Fact]) -> Vec<String> {
-    let told = told(facts);
+    let told = count_entries(facts);
     let words = |one: &Count| {
         let first = if one.first { "+" } else { "" };
         format!("{} {} {} {}{first}", one.kind, one.id, one.group, one.what)
@@ -107,7 +107,7 @@ fn a_customer_counts_once_and_outcomes_are_credited_to_its_first_day() {
     ann.wait(DAY_MS);
     let facts = buy(&mut ann, "p-1", 20.0);
     assert_eq!(counts(&facts), ["offer data-xl optimised outcome:purchase+"]);
-    let purchase = &told(&facts)[0];
+    let purchase = &count_entries(&facts)[0];
     assert_eq!((purchase.outcome.as_deref(), purchase.amount), (Some("purchase"), Some(20.0)));
     assert_eq!((purchase.counts[0].day.as_str(), purchase.counts[0].total), ("2026-11-10", Some(20.0)));
     let facts = buy(&mut ann, "p-2", 150.0);
@@ -152,8 +152,11 @@ fn who_is_held_out_counts_for_what_it_would_have_got() {
         let mut subject = subject(&format!("customer {n}"), &playbook);
         let facts = ask(&mut subject, "sms");
         let counts = counts(&facts);
-        let chances: Vec<f64> =
-            told(&facts).iter().flat_map(|fact| &fact.counts).filter_map(|count| count.chance).collect();
+        let chances: Vec<f64> = count_entries(&facts)
+            .iter()
+            .flat_map(|fact| &fact.counts)
+            .filter_map(|count| count.chance)
+            .collect();
         if counts[0] == "offer data-xl universal customers+" {
             held += 1;
         } else {
@@ -162,7 +165,7 @@ fn who_is_held_out_counts_for_what_it_would_have_got() {
         }
         assert!(chances.iter().all(|chance| (chance - 0.5).abs() < 1e-9), "{chances:?}");
         let bought = buy(&mut subject, "p", 1.0);
-        assert!(!told(&bought)[0].counts.is_empty(), "purchases happen without us");
+        assert!(!count_entries(&bought)[0].counts.is_empty(), "purchases happen without us");
     }
     assert!(held > 8 && shown > 8, "{held} {shown}");
 }
@@ -266,7 +269,7 @@ fn facts_carry_report_dimensions_and_amounts_owed() {
         shown: Some(shown),
         ..response(ResponseKind::Accepted)
     };
-    let told = told(&ann.apply(&Command::Respond(yes.clone())).facts);
+    let told = count_entries(&ann.apply(&Command::Respond(yes.clone())).facts);
     let arm = decision.experiment.map(|treatment| treatment.arm.to_string());
     assert_eq!((&told[0].segments[..], &told[0].experiment_arm), (&["grown".to_owned()][..], &arm));
     assert_eq!(

@@ -84,7 +84,7 @@ impl Play {
         for wakes in 0.. {
             let Some(at) = self.who.customer().next_due().filter(|at| *at <= until) else { break };
             self.who.now = at.max(self.who.now);
-            self.apply(&Command::Wake(at));
+            self.apply(&Command::Timer(at));
             assert!(wakes < 1_000, "woken for ever");
         }
         self.who.now = until;

@@ -61,7 +61,7 @@ fn rest(ann: &mut Subject, mut left: Outcome) -> Vec<String> {
             None => match ann.customer().next_due() {
                 Some(due) => {
                     ann.now = ann.now.max(due);
-                    ann.apply(&Command::Wake(due))
+                    ann.apply(&Command::Timer(due))
                 }
                 None => return texts,
             },
@@ -84,7 +84,7 @@ fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is(
             assert!(heard.dispatches.is_empty(), "{result:?}");
             let due = ann.customer().next_due().expect("tried again");
             ann.now = ann.now.max(due);
-            left = ann.apply(&Command::Wake(due));
+            left = ann.apply(&Command::Timer(due));
         }
         assert_eq!(rest(&mut ann, left), ["packed", "delivered"], "{results:?}");
     };
@@ -134,7 +134,7 @@ fn what_rested_together_leaves_in_the_order_decided_service_first() {
     }
     let due = ann.customer().next_due().expect("the morning");
     ann.now = due;
-    let morning = ann.apply(&Command::Wake(due));
+    let morning = ann.apply(&Command::Timer(due));
     assert_eq!(rest(&mut ann, morning), ["bill", "outage", "advert", "data-s"]);
 }
 
@@ -170,7 +170,7 @@ fn one_message_that_its_gateway_chokes_on_does_not_silence_the_channel() {
         if left.dispatches.is_empty() {
             let due = ann.customer().next_due().expect("tried again");
             ann.now = due;
-            left = ann.apply(&Command::Wake(due));
+            left = ann.apply(&Command::Timer(due));
         }
     }
     assert_eq!(left.dispatches.iter().map(text).collect::<Vec<_>>(), ["next"]);
@@ -185,7 +185,7 @@ fn the_wait_reason_shows_that_another_message_comes_first() {
     send_text(&mut ann, "second", "service");
     let waiting = ann.customer().pending_dispatches(&ann.active.playbook, ann.now);
     let reasons: Vec<_> = waiting.iter().map(|one| one.reason).collect();
-    assert_eq!(reasons, [WaitReason::InHand, WaitReason::InOrder]);
+    assert_eq!(reasons, [WaitReason::InFlight, WaitReason::InOrder]);
     assert_eq!(waiting[1].next_at, waiting[0].next_at, "it looks again when the first one does");
 }
 
@@ -218,7 +218,7 @@ fn a_message_that_became_pointless_is_dropped_by_its_rule() {
         }
         let due = ann.customer().next_due().expect("nothing was heard of the first");
         ann.now = due;
-        let left = ann.apply(&Command::Wake(due));
+        let left = ann.apply(&Command::Timer(due));
         assert_eq!(rest(&mut ann, left), expected, "{times:?}");
         let customer = ann.customer();
         let codes: Vec<&str> = customer.outbox.unsent().iter().map(|one| &*one.code).collect();
@@ -279,7 +279,7 @@ proptest! {
                 }
                 4 => ann.customer().next_due().map(|due| {
                     ann.now = ann.now.max(due);
-                    ann.apply(&Command::Wake(due))
+                    ann.apply(&Command::Timer(due))
                 }),
                 5 => {
                     on_the_way.clear();

@@ -61,7 +61,7 @@ fn record(refusals: &mut Refusals, (at, kind, by, offer): Word, rule: &Suppress)
 /// Since when and until when each id is suppressed.
 type Suppressed = BTreeMap<String, (Timestamp, Option<Timestamp>)>;
 
-fn heard(words: &[Word], rule: &Suppress) -> Suppressed {
+fn after_responses(words: &[Word], rule: &Suppress) -> Suppressed {
     let mut refusals = Refusals::default();
     for word in words {
         record(&mut refusals, *word, rule);
@@ -105,7 +105,7 @@ fn counted(words: &[Word], rule: &Suppress, flaw: Flaw) -> Suppressed {
 
 fn agree(words: &[Word], flaw: Flaw) -> Result<(), TestCaseError> {
     for rule in rules() {
-        prop_assert_eq!(heard(words, &rule), counted(words, &rule, flaw), "{:?}", rule);
+        prop_assert_eq!(after_responses(words, &rule), counted(words, &rule, flaw), "{:?}", rule);
     }
     Ok(())
 }
@@ -146,7 +146,7 @@ fn a_late_response_counts_among_those_around_it() {
     let three_in_two_weeks = &rules()[0];
     let check = |days: [i64; 3], ends_on: Option<i64>| {
         let said = days.map(|at| (at, ResponseKind::Rejected, ResponseBy::Customer, 0));
-        let until = heard(&said, three_in_two_weeks).get("data-s").and_then(|(_, until)| *until);
+        let until = after_responses(&said, three_in_two_weeks).get("data-s").and_then(|(_, until)| *until);
         assert_eq!(until, ends_on.map(day), "{days:?}");
     };
     check([0, 5, 13], Some(20));

@@ -40,8 +40,8 @@ fn sent(ann: &mut Subject, channel: &str) -> String {
 }
 
 fn writes(ann: &mut Subject, text: TextReply) -> Result<TextOutcome, CommandError> {
-    match ann.apply(&Command::HearText(Box::new(text))).reply {
-        Reply::TextHeard(heard) => Ok(heard),
+    match ann.apply(&Command::ReceiveText(Box::new(text))).reply {
+        Reply::TextReceived(heard) => Ok(heard),
         Reply::Refused(refusal) => Err(refusal),
         other => panic!("{other:?}"),
     }
@@ -103,7 +103,7 @@ fn stop_withdraws_consent_for_the_channel_with_the_words_as_proof_and_holds_back
     );
     let due = ann.customer().next_due().expect("it waits");
     ann.now = due;
-    assert_eq!(ann.apply(&Command::Wake(due)).dispatches, [], "what waited does not leave");
+    assert_eq!(ann.apply(&Command::Timer(due)).dispatches, [], "what waited does not leave");
     let unsent = ann.customer().outbox.unsent().to_vec();
     assert_eq!(
         unsent.last().map(|one| (one.contact_id.clone(), &*one.code.clone() == "consent")),

@@ -70,8 +70,8 @@ fn tags(playbook: &Playbook, [plan, usage, young]: [f64; 3]) -> Vec<(TagNumber, 
     tags
 }
 
-fn lessons(playbook: &Playbook, count: usize) -> Vec<TrainingExample> {
-    let lesson = |n: usize| {
+fn training_examples(playbook: &Playbook, count: usize) -> Vec<TrainingExample> {
+    let example = |n: usize| {
         let known = [(draw("plan", n) * 3.0).floor(), draw("usage", n), draw("young", n).round()];
         let offer = (draw("offer", n) * OFFERS as f64) as usize;
         TrainingExample {
@@ -86,7 +86,7 @@ fn lessons(playbook: &Playbook, count: usize) -> Vec<TrainingExample> {
             ..TrainingExample::default()
         }
     };
-    (0..count).map(lesson).collect()
+    (0..count).map(example).collect()
 }
 
 fn learned(
@@ -95,10 +95,11 @@ fn learned(
     standing: Standing,
     upper: UpperTiers,
 ) -> Arc<InteractionTable> {
-    let lessons = lessons(playbook, count);
-    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
-    let table = InteractionTable::learn(&lessons, count as u64, Timestamp::from_ms(0), standing, upper);
-    let forest = Some(Forest::learn(&lessons, &table.body.traits, &table.upper.drift));
+    let training_examples = training_examples(playbook, count);
+    let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
+    let table =
+        InteractionTable::learn(&training_examples, count as u64, Timestamp::from_ms(0), standing, upper);
+    let forest = Some(Forest::learn(&training_examples, &table.body.traits, &table.upper.drift));
     Arc::new(InteractionTable::freeze(table.body, UpperTiers { forest, ..table.upper }))
 }
 
@@ -277,8 +278,8 @@ offers: [{id: o, value: {clv: 1}}]",
     }
     subject.decide("app", Direction::Inbound);
     let told = subject.logged[0]
-        .lesson(&subject.id, &subject.active, &[], true)
+        .example(&subject.id, &subject.active, &[], true)
         .expect("readable")
         .expect("a lesson");
-    assert_eq!(told.lesson.tags, [(playbook.tag_numbers["open"], TagValue::Int(1))]);
+    assert_eq!(told.example.tags, [(playbook.tag_numbers["open"], TagValue::Int(1))]);
 }

@@ -25,7 +25,7 @@ fn outbound(subject: &mut Subject) -> (Decision, UnitMoves) {
     ((*outcome.decisions[0].decision).clone(), outcome.units)
 }
 
-fn told(subject: &mut Subject, contact: &str, kind: ResponseKind) -> UnitMoves {
+fn report_response(subject: &mut Subject, contact: &str, kind: ResponseKind) -> UnitMoves {
     let about = Response { contact_id: Some(contact.into()), at: Some(subject.now), ..response(kind) };
     subject.apply(&Command::Respond(about)).units
 }
@@ -40,7 +40,7 @@ fn a_contact_takes_one_unit_and_failure_gives_it_back_once() {
     );
     let contact = decision.items[0].contact_id.clone().expect("reserved");
     let check = |ann: &mut Subject, kind: ResponseKind, given_back: usize, owed: usize| {
-        let moves = told(ann, &contact, kind);
+        let moves = report_response(ann, &contact, kind);
         assert_eq!((moves.given_back.len(), moves.owed.len()), (given_back, owed), "{kind:?}");
         assert!(moves.taken.is_empty());
     };
@@ -59,7 +59,7 @@ fn a_contact_holds_a_unit_of_each_month_it_may_be_sent_in_until_it_is_sent() {
     let (decision, moves) = outbound(&mut ann);
     assert_eq!(moves.taken.len(), 2);
     let contact = decision.items[0].contact_id.clone().expect("reserved");
-    let moves = told(&mut ann, &contact, ResponseKind::Sent);
+    let moves = report_response(&mut ann, &contact, ResponseKind::Sent);
     let months: Vec<_> = moves.given_back.iter().map(|unit| unit.from).collect();
     assert_eq!(months, [Some(at("2026-11-30T23:00:00Z"))], "it left in November");
 }
@@ -135,5 +135,5 @@ fn a_silent_contact_keeps_its_unit() {
     let (decision, _) = outbound(&mut ann);
     let contact = decision.items[0].contact_id.clone().expect("reserved");
     ann.wait(40 * DAY_MS + HOUR_MS);
-    assert_eq!(told(&mut ann, &contact, ResponseKind::Seen), UnitMoves::default());
+    assert_eq!(report_response(&mut ann, &contact, ResponseKind::Seen), UnitMoves::default());
 }

@@ -46,7 +46,7 @@ fn a_message_waits_for_what_became_of_its_last_attempt() {
             assert!(one.next_at > ann.now);
         }
     };
-    check(None, Some(WaitReason::InHand));
+    check(None, Some(WaitReason::InFlight));
     check(Some(not_sent("connection refused")), Some(WaitReason::Retry));
     check(Some(DispatchResult::Doubtful { why: "reset".into() }), Some(WaitReason::Retry));
     check(Some(not_sent(KeptBack::GatewayFails.sentence())), Some(WaitReason::GatewayDown));

@@ -106,8 +106,8 @@ impl Learner {
         metrics::set_learning_tiers(&active.priors);
         let fallback = active.priors.fallback();
         if logged.replace(fallback) != fallback {
-            match fallback.map(|one| (one.rung.word(), one.fault.word())) {
-                Some((rung, fault)) => warn!(rung, fault, "a model tier is unhealthy: a lower one decides"),
+            match fallback.map(|one| (one.tier.word(), one.fault.word())) {
+                Some((tier, fault)) => warn!(tier, fault, "a model tier is unhealthy: a lower one decides"),
                 None => info!("all model tiers are healthy again"),
             }
         }
@@ -223,7 +223,7 @@ impl<'a> Learning<'a> {
             let now = (self.learner.clock)();
             is_stale |= [&self.sample, &self.trial_sample]
                 .iter()
-                .any(|one| one.next_ripe.is_some_and(|at| at <= now));
+                .any(|one| one.next_matures_at.is_some_and(|at| at <= now));
             if is_stale && (Instant::now() >= next_read || job.is_awaited()) {
                 let store = &*self.learner.store;
                 (self.entries, self.matured_at) = (self.sample.read(store, now, None).await?, now);
@@ -283,9 +283,10 @@ impl<'a> Learning<'a> {
         }
         let examples = self.examples.read(store, &self.entries, &active.playbook).await?;
         let models = before.as_ref().map_or_else(Vec::new, |table| lay_out(&active.playbook, table));
-        let lessons = self.examples.lessons(store, &examples, (active, &models), &mut self.gates).await?;
-        debug!(examples = examples.len(), impressions = lessons.len(), "read the learner's sample");
-        if lessons.is_empty() {
+        let training_examples =
+            self.examples.training_examples(store, &examples, (active, &models), &mut self.gates).await?;
+        debug!(examples = examples.len(), impressions = training_examples.len(), "read the learner's sample");
+        if training_examples.is_empty() {
             return Ok(None);
         }
         let mut central = None;
@@ -298,15 +299,20 @@ impl<'a> Learning<'a> {
             let new =
                 examples.iter().filter(|one| one.offer.is_some() && one.ripe_at > table.body.learned_at);
             // While nothing has left the sample, its size is exact.
-            let is_whole = table.body.outcomes <= lessons.len() as u64 && size < MANY_EXAMPLES;
+            let is_whole = table.body.outcomes <= training_examples.len() as u64 && size < MANY_EXAMPLES;
             if is_whole { 0 } else { table.body.outcomes + new.count() as u64 }
         });
-        let (outcomes, playbook) = (outcomes.max(lessons.len() as u64), Arc::clone(&active.playbook));
+        let (outcomes, playbook) =
+            (outcomes.max(training_examples.len() as u64), Arc::clone(&active.playbook));
         let upper = UpperTiers { central, ..UpperTiers::default() };
         let (mut gates, last) = (self.gates.clone(), before.clone());
         let (table, gates) = apart(move || {
-            let (lessons, before) = (&lessons[..], last.as_deref());
-            (Training { lessons, outcomes, before, playbook: &playbook, now, upper }.run(&mut gates), gates)
+            let (training_examples, before) = (&training_examples[..], last.as_deref());
+            (
+                Training { training_examples, outcomes, before, playbook: &playbook, now, upper }
+                    .run(&mut gates),
+                gates,
+            )
         })
         .await?;
         self.gates = gates;

@@ -262,10 +262,10 @@ pub async fn retry(
     customer: CustomerId,
     ContactPath(contact_id): ContactPath,
 ) -> ApiResult<ResendAnswer> {
-    let answer = core.router.call(&customer, Command::SendAnew(contact_id), Priority::Event).await?;
+    let answer = core.router.call(&customer, Command::SendAgain(contact_id), Priority::Event).await?;
     let origin = (&answer).into();
     match answer.reply {
-        Reply::SentAnew { contact_id } => Ok(reply::customer_json(origin, &ResendAnswer { contact_id })),
+        Reply::SentAgain { contact_id } => Ok(reply::customer_json(origin, &ResendAnswer { contact_id })),
         Reply::Refused(refusal) => Err(refusal.into()),
         _ => Err(reply::unexpected_reply()),
     }

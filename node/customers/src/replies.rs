@@ -129,10 +129,10 @@ async fn apply_reply(
     customer: &CustomerId,
     text: TextReply,
 ) -> Result<(Origin, TextOutcome), Problem> {
-    let answer = core.router.call(customer, Command::HearText(Box::new(text)), Priority::Event).await?;
+    let answer = core.router.call(customer, Command::ReceiveText(Box::new(text)), Priority::Event).await?;
     let origin = (&answer).into();
     match answer.reply {
-        Reply::TextHeard(heard) => Ok((origin, heard)),
+        Reply::TextReceived(heard) => Ok((origin, heard)),
         Reply::Refused(refusal) => Err(refusal.into()),
         _ => Err(reply::unexpected_reply()),
     }

@@ -204,7 +204,7 @@ impl Playbooks {
     }
 
     /// The playbook last recorded as active; `None` before the first.
-    pub async fn in_force(&self) -> Result<Option<Active>, PlaybookError> {
+    pub async fn last_activated(&self) -> Result<Option<Active>, PlaybookError> {
         let noted = self.store.activations().await?;
         let Some(last) = noted.last() else { return Ok(None) };
         self.with_former_journeys(&last.playbook_id, &noted).await.map(Some)
@@ -396,7 +396,7 @@ mod tests {
             store.activate(noted, u64::from(days) - 1).await.expect("noted");
         }
         assert_eq!(versions.len(), 40);
-        let started = Playbooks::new(store, clock).in_force().await.expect("read").expect("in force");
+        let started = Playbooks::new(store, clock).last_activated().await.expect("read").expect("in force");
         for version in &versions {
             assert!(started.journey(&"long".into(), version).is_some(), "{version}");
         }

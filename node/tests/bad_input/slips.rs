@@ -87,7 +87,7 @@ pub fn of(body: &Body) -> Vec<Slip> {
 }
 
 fn of_field(body: &Body, path: &[Step], slips: &mut Vec<Slip>) {
-    let field = told(path);
+    let field = describe(path);
     let value = at(&body.right, path);
     let is_optional = body.optional.contains(&field.trim_start_matches("[0].").trim_start_matches("[1]."));
     let mut put = |kind: Kind, wrong: Json, raw: &str| {
@@ -156,7 +156,7 @@ fn of_keys(body: &Body, path: &[Step], fields: &Map<String, Json>, slips: &mut V
         let inner: Vec<Step> =
             path.iter().cloned().chain(step.map(|key| Step::Key(key.to_owned()))).collect();
         let text = whole.to_string().replace(AGAIN, "");
-        slips.push(Slip { kind, field: told(&inner), text, names: named });
+        slips.push(Slip { kind, field: describe(&inner), text, names: named });
     };
     let mut more = fields.clone();
     more.insert("zzzz".to_owned(), json!(1));
@@ -167,8 +167,8 @@ fn of_keys(body: &Body, path: &[Step], fields: &Map<String, Json>, slips: &mut V
         let mut twice = fields.clone();
         twice.insert(format!("{AGAIN}{key}"), value.clone());
         put(Kind::Twice, Some(key), vec![key.clone()], Json::Object(twice));
-        let free = ["context", "set"].iter().any(|free| told(path).starts_with(free));
-        let plain = told(&inner);
+        let free = ["context", "set"].iter().any(|free| describe(path).starts_with(free));
+        let plain = describe(&inner);
         let plain = plain.trim_start_matches("[0].").trim_start_matches("[1].");
         if !free && !body.optional.contains(&plain) {
             let mut less = fields.clone();
@@ -211,7 +211,7 @@ fn at_mut<'a>(value: &'a mut Json, path: &[Step]) -> &'a mut Json {
     })
 }
 
-fn told(path: &[Step]) -> String {
+fn describe(path: &[Step]) -> String {
     path.iter().fold(String::new(), |told, step| match step {
         Step::Key(key) if told.is_empty() => key.clone(),
         Step::Key(key) => format!("{told}.{key}"),
@@ -225,9 +225,10 @@ fn names(path: &[Step]) -> Vec<String> {
         Step::Key(key) => Some(key.clone()),
         Step::Item(_) => None,
     });
-    if told(path).ends_with("].text") {
+    if describe(path).ends_with("].text") {
         return vec!["all.yaml".to_owned(), "[0].text".to_owned()];
     }
-    let names: Vec<String> = [told(path)].into_iter().chain(key).filter(|name| !name.is_empty()).collect();
+    let names: Vec<String> =
+        [describe(path)].into_iter().chain(key).filter(|name| !name.is_empty()).collect();
     if names.is_empty() { vec![String::new()] } else { names }
 }

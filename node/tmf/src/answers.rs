@@ -23,7 +23,7 @@ const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
 const ADDRESS_BYTES_MAX: usize = 2_000;
 
 pub fn one(resource: &Json, query: &ResourceQuery) -> JsonResponse<Json> {
-    reply::json(&filter::told(resource, query))
+    reply::json(&filter::select_fields(resource, query))
 }
 
 /// A resource in full or in part, if there is one of this kind and id.

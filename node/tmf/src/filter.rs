@@ -25,11 +25,11 @@ pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) ->
         }
     }
     keep_first(&mut found);
-    (found.iter().skip(query.offset).map(|one| told(one, query)).collect(), total)
+    (found.iter().skip(query.offset).map(|one| select_fields(one, query)).collect(), total)
 }
 
 /// Keeps only the requested attributes, plus `id` and `href`.
-pub fn told(resource: &Json, query: &ResourceQuery) -> Json {
+pub fn select_fields(resource: &Json, query: &ResourceQuery) -> Json {
     let Some(fields) = &query.fields else { return resource.clone() };
     let always = [["id".to_owned()], ["href".to_owned()]];
     let paths: Vec<&[String]> =
@@ -154,7 +154,11 @@ mod tests {
     #[test]
     fn only_selected_attributes_are_returned_with_id_and_href() {
         let check = |query: &str, expected: Json| {
-            assert_eq!(told(&resources()[0], &ResourceQuery::read(query).unwrap()), expected, "{query}");
+            assert_eq!(
+                select_fields(&resources()[0], &ResourceQuery::read(query).unwrap()),
+                expected,
+                "{query}"
+            );
         };
         check("fields=none", json!({"id": "a", "href": "/a"}));
         check("fields=size,unknown", json!({"id": "a", "href": "/a", "size": 2}));

@@ -59,7 +59,7 @@ impl CatalogueView {
         let all: Vec<&Name> = sent.chain(written).filter(is_wanted).collect();
         if query.conditions.is_empty() && query.order.is_empty() {
             let page = all.iter().skip(query.offset).take(query.limit);
-            return (page.map(|id| filter::told(&self.resource(id), query)).collect(), all.len());
+            return (page.map(|id| filter::select_fields(&self.resource(id), query)).collect(), all.len());
         }
         filter::page(all.iter().map(|id| self.resource(id)), query)
     }

@@ -15,7 +15,7 @@ fn turn(customer: &CustomerKey, fence: u64, revision: u64, at_ms: i64) -> Save {
     Save { facts: Some(facts), ..save(customer, fence, revision) }
 }
 
-fn told(turns: &[StoredFacts]) -> Vec<String> {
+fn describe(turns: &[StoredFacts]) -> Vec<String> {
     turns.iter().map(|turn| String::from_utf8_lossy(&turn.body).into_owned()).collect()
 }
 
@@ -31,7 +31,7 @@ pub(super) async fn facts_are_read_in_the_order_of_the_turns(store: SharedStore)
         store.save(save(&customer(9), 1, revision)).await.unwrap_or_else(|e| panic!("{e}"));
     }
     let all = all_facts(&*store, None, 1000).await;
-    assert_eq!(told(&all), expected);
+    assert_eq!(describe(&all), expected);
     assert_eq!(all[0].customer.as_deref(), Some(&*customer(1).id));
     assert_eq!(all[0].personal, bytes("ids of customer-1 1"));
     assert_eq!(all_facts(&*store, None, 5).await, all, "page by page");
@@ -47,7 +47,7 @@ pub(super) async fn facts_of_a_customer_keep_their_order_over_owners(store: Shar
         store.save(one).await.unwrap_or_else(|e| panic!("{e}"));
         expected.push(format!("customer-1 {revision}"));
     }
-    assert_eq!(told(&all_facts(&*store, None, 4).await), expected);
+    assert_eq!(describe(&all_facts(&*store, None, 4).await), expected);
 }
 
 pub(super) async fn a_refused_turn_publishes_no_facts(store: SharedStore) {
@@ -55,7 +55,7 @@ pub(super) async fn a_refused_turn_publishes_no_facts(store: SharedStore) {
     store.save(turn(&key, 2, 1, 10)).await.unwrap_or_else(|e| panic!("{e}"));
     assert!(store.save(turn(&key, 1, 2, 11)).await.is_err());
     store.save(turn(&key, 2, 2, 12)).await.unwrap_or_else(|e| panic!("{e}"));
-    assert_eq!(told(&all_facts(&*store, None, 9).await), ["customer-1 1", "customer-1 2"]);
+    assert_eq!(describe(&all_facts(&*store, None, 9).await), ["customer-1 1", "customer-1 2"]);
 }
 
 pub(super) async fn facts_of_an_erased_customer_name_nobody(store: SharedStore) {

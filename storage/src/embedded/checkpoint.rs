@@ -312,7 +312,7 @@ pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints
             }
             Err(setback) => {
                 if setbacks.add(setback) {
-                    tell(conn, setback, setbacks.lasted);
+                    log_setback(conn, setback, setbacks.lasted);
                 }
                 checkpoints.want_again(round.checkpoint);
             }
@@ -331,7 +331,7 @@ pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints
 }
 
 /// Says what keeps the log from being emptied, and what helps.
-fn tell(conn: &Connection, setback: &Setback, lasted: Duration) {
+fn log_setback(conn: &Connection, setback: &Setback, lasted: Duration) {
     let file = conn.path().unwrap_or_default();
     let log_bytes = read_wal_usage(conn).map_or(0, |log| log.used_bytes);
     match setback {

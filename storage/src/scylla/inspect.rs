@@ -88,7 +88,7 @@ pub async fn run_contract(
         StoreError::Unavailable(format!(
             "drop keyspace {} yourself: {}",
             scratch.keyspace,
-            outcome::told(&error)
+            outcome::describe(&error)
         ))
     })
 }

@@ -82,7 +82,7 @@ impl Link {
         let session = threads.run(async move { builder.build().await }).await?;
         let hosts = options.hosts.join(",");
         let session = session
-            .map_err(|error| StoreError::Unavailable(format!("{hosts}: {}", outcome::told(&error))))?;
+            .map_err(|error| StoreError::Unavailable(format!("{hosts}: {}", outcome::describe(&error))))?;
         // Left alone, the driver asks any replica anywhere, and the quorum of whichever data centre that is in.
         let named = options.datacenter.as_deref();
         let datacenter = datacenter::settle(named, &options.hosts[0], &session.get_cluster_state()).await?;
@@ -134,7 +134,7 @@ impl Link {
     pub async fn prepare(&self, text: &str) -> Result<PreparedStatement, StoreError> {
         let text = text.replace("ks.", &format!("{}.", self.keyspace));
         let prepared = self.session.prepare(text).await;
-        prepared.map_err(|error| StoreError::Unavailable(outcome::told(&error)))
+        prepared.map_err(|error| StoreError::Unavailable(outcome::describe(&error)))
     }
 
     /// Prepares a read: repeated by the driver when that may help.

@@ -8,13 +8,13 @@ use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 
 /// The error of a read: nothing was changed.
 pub(super) fn of_read(error: &ExecutionError) -> StoreError {
-    StoreError::Unavailable(told(error))
+    StoreError::Unavailable(describe(error))
 }
 
 pub(super) fn of_write(error: &ExecutionError) -> StoreError {
     match certainly_not_applied(error) {
-        true => StoreError::Unavailable(told(error)),
-        false => StoreError::MaybeApplied(told(error)),
+        true => StoreError::Unavailable(describe(error)),
+        false => StoreError::MaybeApplied(describe(error)),
     }
 }
 
@@ -61,7 +61,7 @@ fn was_refused(error: &RequestAttemptError) -> bool {
 }
 
 /// The error in words, with what to do about it where that is known.
-pub(super) fn told(error: &impl std::fmt::Display) -> String {
+pub(super) fn describe(error: &impl std::fmt::Display) -> String {
     let text = error.to_string();
     match advice(&text) {
         Some(advice) => format!("{text}; {advice}"),
@@ -176,9 +176,9 @@ mod tests {
         assert!(may_pass(&absent), "a server that starts mends it: {absent}");
         let forbidden = of_read(&from_server(DbError::Unauthorized));
         assert!(!may_pass(&forbidden), "nobody but an operator mends it: {forbidden}");
-        assert!(may_pass(&StoreError::Unavailable(told(&"Couldn't resolve any hostname: [\"db1\"]"))));
-        assert!(told(&"unconfigured table customers").contains("rapport store migrate"));
+        assert!(may_pass(&StoreError::Unavailable(describe(&"Couldn't resolve any hostname: [\"db1\"]"))));
+        assert!(describe(&"unconfigured table customers").contains("rapport store migrate"));
         let refused = "Cannot use LightWeight Transactions for table k.ownership: LWT is not yet supported with tablets";
-        assert!(told(&refused).contains("tablets = {'enabled': false}"));
+        assert!(describe(&refused).contains("tablets = {'enabled': false}"));
     }
 }

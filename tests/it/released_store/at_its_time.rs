@@ -71,7 +71,7 @@ async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
     let told = Arc::clone(&now_ms);
     let clock: Clock = Arc::new(move || Timestamp::from_ms(told.load(Ordering::Relaxed)));
     let playbooks = Playbooks::new(Arc::clone(&store), Arc::clone(&clock));
-    let active = ActivePlaybook::new(playbooks.in_force().await.unwrap().expect("a playbook in force"));
+    let active = ActivePlaybook::new(playbooks.last_activated().await.unwrap().expect("a playbook in force"));
     let region = Region::start(RegionOptions::default(), store, active, clock, owned);
     let mut count = 0;
     for answer in answers {

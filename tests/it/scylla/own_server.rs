@@ -28,7 +28,7 @@ fn a_server_that_denies_hangs_or_dies_is_reported_and_loses_nothing() {
 
     let home = home_of(&server, KEYSPACE, &[]);
     let node = home.start();
-    the_wrong_clock_is_told_of(&node);
+    the_wrong_clock_is_reported(&node);
     let mut outages = Outages { client: node.client(), count: 0 };
     outages.outage("without rights", || forbid(&root, KEYSPACE), || allow(&root, KEYSPACE));
     assert!(node.log().contains("grant the role"), "the log says what to do");
@@ -121,7 +121,7 @@ fn nobody_gets_in_without_a_password_or_rights(server: &OwnServer, root: &Cql) {
     }
 }
 
-fn the_wrong_clock_is_told_of(node: &Node) {
+fn the_wrong_clock_is_reported(node: &Node) {
     let log = node.log();
     let line = log.lines().find(|line| line.contains("server_ahead_ms")).expect("a word about the clock");
     let line: serde_json::Value = serde_json::from_str(line).unwrap();

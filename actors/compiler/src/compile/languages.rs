@@ -17,7 +17,7 @@ pub fn languages(source: &Source, look_up: &mut LookUp<'_>) -> Languages {
             |text: &Option<Text>, default: Name| text.as_ref().map_or(default, |it| it.value.as_str().into());
         let words = FixedWords {
             why_this: said(&words.why_this, default.why_this),
-            told_before: said(&words.told_before, default.told_before),
+            presented_before: said(&words.presented_before, default.presented_before),
             yes: said(&words.yes, default.yes),
             no: said(&words.no, default.no),
             thousands: said(&words.thousands, default.thousands),

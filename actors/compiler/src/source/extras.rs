@@ -70,7 +70,7 @@ sections! {
     Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, Words>, }
     /// The fixed words of one of `languages`
     Words {
-        why_this: Option<Text>, told_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
+        why_this: Option<Text>, presented_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
     }
 }
 
@@ -180,7 +180,7 @@ pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
     let read = |mut fields: Fields<'_>| {
         let words = Words {
             why_this: fields.text("why_this"),
-            told_before: fields.text("told_before"),
+            presented_before: fields.text("told_before"),
             yes: fields.text("yes"),
             no: fields.text("no"),
             thousands: fields.text("thousands"),

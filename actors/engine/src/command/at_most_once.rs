@@ -40,7 +40,7 @@ impl Customer {
         let is_open = |order: &&mut Order| order.state == OrderState::Waiting && !order.is_doubtful;
         if self.outbox.holds_back(id) {
             if let Some(message) = self.outbox.message_mut(id).filter(|one| one.attempts == claim.attempt) {
-                (message.standing, message.last_error) = (DeliveryState::InHand, None);
+                (message.standing, message.last_error) = (DeliveryState::InFlight, None);
                 return granted;
             }
         } else if let Some(order) = self.billing.orders.get_mut(id).filter(is_open)

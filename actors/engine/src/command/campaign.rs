@@ -79,7 +79,7 @@ impl Customer {
         if terms.parts_paid == 0
             && let Some(hold) = self.hold_against_run(question, &terms.run, &decided.decision, turn.active)
         {
-            return Err(CommandError { code: CODE, detail: hold.told() });
+            return Err(CommandError { code: CODE, detail: hold.description() });
         }
         let parts = match deferred_until(decided) {
             Some(_) if terms.parts_paid == 0 => self.forecast(question, turn.active, turn.now).parts.max(1),

@@ -56,7 +56,7 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let Some(message) = self.outbox.message_mut(&report.contact_id) else { return };
-        let certain = if standing == DeliveryState::InHand { DeliveryState::NotSent } else { standing };
+        let certain = if standing == DeliveryState::InFlight { DeliveryState::NotSent } else { standing };
         match &report.result {
             DispatchResult::Sent => {}
             DispatchResult::NotSent { why, not_before } => {

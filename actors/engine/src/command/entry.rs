@@ -68,7 +68,7 @@ impl StoredEntry {
                     }
                     EntryAfter::Kept(_) | EntryAfter::Same => DueMoves::default(),
                 };
-                if let Command::Wake(row) = command {
+                if let Command::Timer(row) = command {
                     let next_at = if outcome.changed { customer.next_due() } else { agenda.next_at() };
                     outcome.due = outcome.due.fired_by(*row, next_at);
                 }
@@ -88,7 +88,7 @@ impl StoredEntry {
                     EntryAfter::Nothing => None,
                 };
                 outcome.due = DueMoves::between(before, next_at);
-                if let Command::Wake(row) = command {
+                if let Command::Timer(row) = command {
                     outcome.due = outcome.due.fired_by(*row, next_at);
                 }
                 (outcome, after)
@@ -187,7 +187,7 @@ impl Alias {
         let done = || Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         let step = match command {
             Command::Identity(step) => step,
-            Command::Wake(_) if !self.is_frozen() => {
+            Command::Timer(_) if !self.is_frozen() => {
                 return (Outcome::unchanged(Reply::Woken { next_at: None }), EntryAfter::Same);
             }
             _ => return (self.elsewhere(id), EntryAfter::Same),

@@ -32,13 +32,13 @@ impl Customer {
         }
         let outcomes =
             self.exposures.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
-        let showing = Impression {
+        let impression = Impression {
             lean: self.lean(&first.offer, &decision.channel, playbook, decision.at),
             silent_at: silent_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
         };
-        change(&first.offer, &decision.channel, outcomes).map(|change| OutcomeChange { showing, ..change })
+        change(&first.offer, &decision.channel, outcomes).map(|change| OutcomeChange { impression, ..change })
     }
 
     /// What the customer's affinities add to the log-odds of an offer.
@@ -89,7 +89,7 @@ pub(crate) fn change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option
         offer: Name::clone(offer),
         channel: Name::clone(channel),
         outcomes,
-        showing: Impression::default(),
+        impression: Impression::default(),
     };
     (!outcomes.is_zero()).then(change)
 }

@@ -160,7 +160,7 @@ impl Customer {
             refusals: (**refusals).clone(),
             recent: (**recent).clone(),
             standing: standing.to_vec(),
-            told: standing.told(now).cloned().collect(),
+            told: standing.presented(now).cloned().collect(),
             decision_count: **decision_count,
             life: (**life).clone(),
             identity: (**identity).clone(),

@@ -24,7 +24,7 @@ impl Customer {
         }
         let of_channel = HoldMarks::of_channel(&unsent.channel);
         if let Some(hold) = turn.active.holds.against(&of_channel) {
-            return Outcome::refused(CODE, hold.told());
+            return Outcome::refused(CODE, hold.description());
         }
         let letter = unsent.letter.map(|letter| *letter);
         let sent = match letter {
@@ -59,7 +59,7 @@ impl Customer {
         };
         self.outbox.take_unsent(contact_id);
         let contact_id = sent.contacts.first().map(|contact| contact.id.clone());
-        let reply = Reply::SentAnew { contact_id };
+        let reply = Reply::SentAgain { contact_id };
         Outcome { reply, changed: true, ..sent }
     }
 }

@@ -111,7 +111,7 @@ impl Customer {
         }
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let shown_by = || self.exposures.only_channel(&offer.id).cloned();
-        let told = self.standing.told(turn.now).find(|one| one.first.offer == offer.id);
+        let told = self.standing.presented(turn.now).find(|one| one.first.offer == offer.id);
         let cause = OrderCause {
             key: format!("{decision_id}\n{}", offer.id),
             offer: Some(offer),

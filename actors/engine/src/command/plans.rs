@@ -82,16 +82,17 @@ impl Customer {
         }
         let (standing, contacts) = (&self.standing, &self.contacts);
         let stands = |told: &OfferedPlan| {
-            let heard = standing.told(decision.at).map(|one| &one.first);
+            let heard = standing.presented(decision.at).map(|one| &one.first);
             let mut plans = standing.iter().chain(heard).filter_map(|one| one.plan.as_ref());
             plans.any(|plan| plan.instance == told.terms.instance)
         };
         let was_sent = |told: &OfferedPlan| {
             let is_ours = |one: &Contact| {
-                one.direction == Direction::Outbound && told.tellings().any(|(_, offer)| *one.offer == *offer)
+                one.direction == Direction::Outbound
+                    && told.presentations().any(|(_, offer)| *one.offer == *offer)
             };
             let mut sent = contacts.about(is_ours).filter(|one| one.progress.holds_slot());
-            sent.any(|one| told.tellings().any(|(decision_id, _)| one.is_of(decision_id)))
+            sent.any(|one| told.presentations().any(|(decision_id, _)| one.is_of(decision_id)))
         };
         self.plans.evict_surplus(|told| stands(told) || was_sent(told));
     }

@@ -44,7 +44,7 @@ impl Customer {
                     one.first.plan.as_ref().is_some_and(|told| Some(&told.instance) == plan.as_ref())
                 };
                 let is_answered = |one: &PresentedOffer| one.first.offer == *offer || is_same_plan(one);
-                if self.standing.told(turn.now).any(is_answered) {
+                if self.standing.presented(turn.now).any(is_answered) {
                     self.standing.end(is_answered);
                 }
             }
@@ -80,8 +80,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<(PresentedOffer, bool)> {
         let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
-        let by = self.telling(response, target, turn)?;
-        let mut known = self.standing.told(turn.now).filter(|one| one.first.offer == *offer);
+        let by = self.channel_presentation(response, target, turn)?;
+        let mut known = self.standing.presented(turn.now).filter(|one| one.first.offer == *offer);
         if known.any(|one| one.presented_by(&by.telling.channel).is_some_and(|at| at >= by.telling.at)) {
             return None;
         }
@@ -113,12 +113,13 @@ impl Customer {
             },
         };
         let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| first.plan.is_none());
-        let told = PresentedOffer { first, tellings: vec![by.telling], price, holds_unit: by.holds_unit };
+        let told =
+            PresentedOffer { first, presentations: vec![by.telling], price, holds_unit: by.holds_unit };
         Some((told, by.was_sent))
     }
 
     /// Who presented it, when and where.
-    fn telling(
+    fn channel_presentation(
         &self,
         response: &Response,
         target: &ResponseTarget,

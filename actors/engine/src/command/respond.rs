@@ -307,13 +307,13 @@ impl Customer {
                 0 => 0.0,
                 _ => self.lean(&contact.offer, &contact.channel, playbook, contact.reserved_at),
             };
-            let showing = Impression {
+            let impression = Impression {
                 lean,
                 silent_at: None,
                 decided_at: Some(contact.reserved_at),
                 is_outbound: true,
             };
-            return Some(OutcomeChange { showing, ..change });
+            return Some(OutcomeChange { impression, ..change });
         }
         let of_contact = contact.map(|(contact, _)| contact.decision_id.as_str());
         let decision_id = response.decision_id.as_deref().or(of_contact)?;
@@ -325,9 +325,9 @@ impl Customer {
         let shown_at = self.exposures.shown_at(offer, decision_id)?;
         let (channel, outcomes) = self.exposures.record(offer, decision_id, response.kind)?;
         let silent_at = silent_at(playbook, offer, &channel, shown_at);
-        let showing = Impression { lean: 0.0, silent_at, decided_at: Some(shown_at), is_outbound: false };
+        let impression = Impression { lean: 0.0, silent_at, decided_at: Some(shown_at), is_outbound: false };
         let change = change(offer, &channel, outcomes).filter(|_| learns_in(playbook, &channel))?;
-        Some(OutcomeChange { showing, ..change })
+        Some(OutcomeChange { impression, ..change })
     }
 
     /// The contact and the offer that a response is about. A decision is believed when the customer remembers it or its log

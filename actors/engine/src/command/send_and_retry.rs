@@ -355,7 +355,7 @@ impl Customer {
             let next_evaluation_at = hold.next_check_at(contact_id, turn.now);
             if let Some(message) = self.outbox.message_mut(contact_id) {
                 message.next_at = next_evaluation_at.min(message.give_up_at);
-                message.last_error = Some(shortened(&hold.told()));
+                message.last_error = Some(shortened(&hold.description()));
             }
             return;
         }

@@ -91,7 +91,7 @@ impl Customer {
     fn holds_up_others(&self, message: &WaitingMessage, contact: &Contact, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
         match message.standing {
-            DeliveryState::InHand => true,
+            DeliveryState::InFlight => true,
             DeliveryState::Doubtful if message.attempts >= DOUBTFUL_ATTEMPTS_MAX => false,
             DeliveryState::Doubtful | DeliveryState::NotSent => {
                 message.last_error.as_deref() != Some(KeptBack::Blocklist.sentence())

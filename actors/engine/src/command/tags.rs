@@ -228,7 +228,7 @@ fn typed<'a>(playbook: &'a Playbook, id: &str, value: &Value) -> Result<(&'a Tag
     }
     let value = tag_value(&playbook.dictionary, tag, value).map_err(|expected| CommandError {
         code: "bad_tag_value",
-        detail: format!("tag {id} takes {expected}, not {}", told(value)),
+        detail: format!("tag {id} takes {expected}, not {}", describe(value)),
     })?;
     if let Some(range) = tag.range().filter(|range| !range.holds(&value)) {
         let value = number(&value).unwrap_or_default();
@@ -247,7 +247,7 @@ fn typed<'a>(playbook: &'a Playbook, id: &str, value: &Value) -> Result<(&'a Tag
 }
 
 /// Describes a value for an error message. Short strings are quoted.
-fn told(value: &Value) -> String {
+fn describe(value: &Value) -> String {
     match value {
         Value::Text(text) if text.chars().count() <= 40 => format!("{text:?}"),
         Value::Text(text) => format!("{} bytes of text", text.len()),

@@ -61,7 +61,7 @@ impl Customer {
                 detail: Some("received before".to_owned()),
                 ..TextOutcome::nothing(means, matched)
             };
-            return Outcome::unchanged(Reply::TextHeard(heard));
+            return Outcome::unchanged(Reply::TextReceived(heard));
         }
         // A STOP counts whatever its id was used for.
         if is_known && means != Meaning::Stop {
@@ -115,7 +115,7 @@ impl Customer {
             }
         }
         heard.kept = self.keep(text, means, contact.as_ref(), at, turn, &mut outcome);
-        outcome.reply = Reply::TextHeard(heard);
+        outcome.reply = Reply::TextReceived(heard);
         outcome
     }
 

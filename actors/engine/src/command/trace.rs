@@ -73,7 +73,9 @@ impl Customer {
                 let event = answered(response.kind, told.code);
                 Some(ObservedStep { id, event, at: response.at.unwrap_or(turn.now), note })
             }
-            (Command::HearText(text), Reply::TextHeard(heard)) if is_news(heard.applied, heard.code) => {
+            (Command::ReceiveText(text), Reply::TextReceived(heard))
+                if is_news(heard.applied, heard.code) =>
+            {
                 let event = match heard.means {
                     Meaning::Yes => answered(ResponseKind::Accepted, heard.code),
                     Meaning::No => TraceEvent::Response(ResponseKind::Rejected),
@@ -96,10 +98,15 @@ impl Customer {
         });
         let steps = of_journeys.filter_map(|one| {
             let words = words_of(&one.content);
-            let noted = self.feedback.trace.told(&one.contact_id);
+            let noted = self.feedback.trace.presented_text(&one.contact_id);
             let is_news = !words.is_empty() && noted.is_none_or(|noted| !words.starts_with(&**noted));
             let id = one.contact_id.clone();
-            is_news.then_some(ObservedStep { id, event: TraceEvent::Told, at: turn.now, note: Some(words) })
+            is_news.then_some(ObservedStep {
+                id,
+                event: TraceEvent::Presented,
+                at: turn.now,
+                note: Some(words),
+            })
         });
         steps.collect()
     }

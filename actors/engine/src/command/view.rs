@@ -193,7 +193,7 @@ impl Customer {
         let contact = |contact: &Contact| ContactView {
             // A journey or another tool's campaign may be called like an offer.
             title: title(&contact.offer).filter(|_| !contact.decision_id.is_empty()),
-            text: self.feedback.trace.told(&contact.id).cloned(),
+            text: self.feedback.trace.presented_text(&contact.id).cloned(),
             ..contact.view(now)
         };
         let mut contacts: Vec<ContactView> = self.contacts.iter().map(contact).collect();
@@ -245,7 +245,7 @@ impl Customer {
         let is_shown =
             |one: &&StandingOffer| now < one.expires_at && !self.standing.has_presented(&one.offer);
         let shown = self.standing.iter().filter(is_shown).map(|one| (one, Vec::new()));
-        let told = self.standing.told(now).map(|one| (&one.first, one.tellings.clone()));
+        let told = self.standing.presented(now).map(|one| (&one.first, one.presentations.clone()));
         let open = |(standing, told): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
             title: title(&standing.offer),
             told,

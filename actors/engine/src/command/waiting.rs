@@ -29,7 +29,7 @@ pub enum WaitReason {
     /// Its last attempt failed; the next one has its time.
     Retry,
     /// It was passed to its gateway, and has no result yet.
-    InHand,
+    InFlight,
     /// More messages wait for the gateway than there is room for.
     QueueFull,
     /// Quiet hours apply.
@@ -50,7 +50,7 @@ impl WaitReason {
         match self {
             WaitReason::GatewayDown => "gateway_down",
             WaitReason::Retry => "retry",
-            WaitReason::InHand => "in_hand",
+            WaitReason::InFlight => "in_hand",
             WaitReason::QueueFull => "queue_full",
             WaitReason::QuietHours => "quiet_hours",
             WaitReason::BestHour => "best_hour",
@@ -62,7 +62,7 @@ impl WaitReason {
 
     /// Whether it leaves as soon as its gateway takes it.
     pub fn is_up_to_gateway(self) -> bool {
-        matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InHand)
+        matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InFlight)
     }
 }
 
@@ -173,10 +173,10 @@ impl Customer {
         let reason = match (message.standing, kept_back) {
             (_, Some(kept_back @ (KeptBack::InOrder | KeptBack::Blocklist))) => kept_back.reason(),
             _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
-            (DeliveryState::InHand, _) => WaitReason::InHand,
+            (DeliveryState::InFlight, _) => WaitReason::InFlight,
             (_, Some(kept_back)) => kept_back.reason(),
             _ if self.rests(contact, playbook, now) => WaitReason::QuietHours,
-            _ if message.attempts > 0 && message.last_error.is_none() => WaitReason::InHand,
+            _ if message.attempts > 0 && message.last_error.is_none() => WaitReason::InFlight,
             _ => WaitReason::Retry,
         };
         let writes = *contact.kind == *MESSAGE;
@@ -251,9 +251,11 @@ impl PendingDispatch {
         };
         let deadline = self.run.as_ref().and_then(|run| holds.deadline(run));
         match holds.against(&marks) {
-            Some(hold) => {
-                PendingDispatch { reason: WaitReason::Held, last_error: Some(hold.told().into()), ..self }
-            }
+            Some(hold) => PendingDispatch {
+                reason: WaitReason::Held,
+                last_error: Some(hold.description().into()),
+                ..self
+            },
             None if self.contact_id.is_none() && deadline.is_some_and(|one| one.at <= self.next_at) => {
                 PendingDispatch { last_error: Some(RUN_HAS_ENDED.into()), ..self }
             }
@@ -264,7 +266,7 @@ impl PendingDispatch {
     fn of_order(order: &Order) -> Self {
         let kept_back = order.reason.as_deref().and_then(KeptBack::of);
         let reason = match &order.reason {
-            None => WaitReason::InHand,
+            None => WaitReason::InFlight,
             Some(_) => kept_back.map_or(WaitReason::Retry, KeptBack::reason),
         };
         PendingDispatch {
@@ -286,7 +288,7 @@ impl PendingDispatch {
     fn of_instruction((place, pending): (usize, &PendingInstruction)) -> Self {
         let kept_back = pending.last_error.as_deref().and_then(KeptBack::of);
         let reason = match (place, &pending.last_error) {
-            (0, None) => WaitReason::InHand,
+            (0, None) => WaitReason::InFlight,
             (0, Some(_)) => kept_back.map_or(WaitReason::Retry, KeptBack::reason),
             _ => WaitReason::InOrder,
         };

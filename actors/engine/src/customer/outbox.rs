@@ -65,7 +65,8 @@ pub enum DeliveryState {
     /// It was certainly not sent.
     NotSent,
     /// One attempt is under way; those before were certainly not sent.
-    InHand,
+    #[serde(rename = "InHand")]
+    InFlight,
     /// It may have been sent.
     Doubtful,
 }
@@ -299,8 +300,8 @@ impl WaitingMessage {
         self.standing = match self.standing {
             // It is in flight only once the attempt is claimed.
             DeliveryState::NotSent if adapter.is_at_most_once() => DeliveryState::NotSent,
-            DeliveryState::NotSent => DeliveryState::InHand,
-            DeliveryState::InHand | DeliveryState::Doubtful => DeliveryState::Doubtful,
+            DeliveryState::NotSent => DeliveryState::InFlight,
+            DeliveryState::InFlight | DeliveryState::Doubtful => DeliveryState::Doubtful,
         };
         self.attempts += 1;
         self.next_at = now.plus_ms(patience_ms(&self.contact_id, self.attempts, adapter));

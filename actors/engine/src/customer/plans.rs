@@ -126,7 +126,7 @@ pub enum NoPlan {
 
 impl OfferedPlan {
     /// The (decision, offer) pairs that presented it.
-    pub(crate) fn tellings(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn presentations(&self) -> impl Iterator<Item = (&str, &str)> {
         self.decisions.iter().map(|one| one.split_once('\n').unwrap_or((one, &self.terms.offer)))
     }
 }
@@ -370,7 +370,7 @@ impl Plans {
     /// The plan presented with this decision and offer, while it may be accepted.
     pub fn presented_by(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
         let told =
-            self.told.iter().find(|told| told.tellings().any(|telling| telling == (decision_id, offer)));
+            self.told.iter().find(|told| told.presentations().any(|telling| telling == (decision_id, offer)));
         told.map(|told| &told.terms)
     }
 

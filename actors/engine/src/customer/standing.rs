@@ -32,7 +32,8 @@ pub struct PresentedOffer {
     /// The original recommendation and its plan. Expires with the response window.
     pub first: StandingOffer,
     /// The latest presentation in each channel.
-    pub tellings: Vec<ChannelPresentation>,
+    #[serde(rename = "tellings")]
+    pub presentations: Vec<ChannelPresentation>,
     /// Its price then, where it has no plan.
     pub price: Option<f64>,
     /// Whether a unit of the stock is kept for it.
@@ -97,22 +98,22 @@ impl StandingOffer {
 impl PresentedOffer {
     /// The latest presentation.
     pub fn last(&self) -> Option<&ChannelPresentation> {
-        self.tellings.iter().max_by_key(|one| one.at)
+        self.presentations.iter().max_by_key(|one| one.at)
     }
 
     /// When this channel presented it.
     pub fn presented_by(&self, channel: &str) -> Option<Timestamp> {
-        self.tellings.iter().find(|one| *one.channel == *channel).map(|one| one.at)
+        self.presentations.iter().find(|one| *one.channel == *channel).map(|one| one.at)
     }
 
     /// Adds another presentation of the offer, keeping the original terms.
     fn repeat(&mut self, again: PresentedOffer) {
         self.first.expires_at = self.first.expires_at.max(again.first.expires_at);
         self.holds_unit |= again.holds_unit;
-        for telling in again.tellings {
-            match self.tellings.iter_mut().find(|one| one.channel == telling.channel) {
+        for telling in again.presentations {
+            match self.presentations.iter_mut().find(|one| one.channel == telling.channel) {
                 Some(known) => known.at = known.at.max(telling.at),
-                None => self.tellings.push(telling),
+                None => self.presentations.push(telling),
             }
         }
     }
@@ -120,7 +121,7 @@ impl PresentedOffer {
 
 impl StandingOffers {
     /// The open presented offers by precedence: the latest message first, then those read out.
-    pub fn told(&self, now: Timestamp) -> impl Iterator<Item = &PresentedOffer> {
+    pub fn presented(&self, now: Timestamp) -> impl Iterator<Item = &PresentedOffer> {
         self.told.iter().filter(move |one| now < one.first.expires_at)
     }
 
@@ -148,14 +149,14 @@ impl StandingOffers {
     /// Retracts this channel's presentation because the message did not arrive.
     pub fn take_back(&mut self, offer: &str, channel: &str) {
         for one in self.told.iter_mut().filter(|one| *one.first.offer == *offer) {
-            one.tellings.retain(|telling| *telling.channel != *channel);
+            one.presentations.retain(|telling| *telling.channel != *channel);
         }
-        self.told.retain(|one| !one.tellings.is_empty());
+        self.told.retain(|one| !one.presentations.is_empty());
     }
 
     /// Merges another customer's presented offers.
     pub fn absorb_presented(&mut self, other: &StandingOffers, now: Timestamp) {
-        for one in other.told(now) {
+        for one in other.presented(now) {
             self.mark_presented(one.clone(), false, now);
         }
         self.told.shared_sort_by_key(|one| std::cmp::Reverse(one.last().map(|telling| telling.at)));
@@ -224,13 +225,13 @@ mod tests {
         }
     }
 
-    fn told(offer: &str, channel: &str, at: i64) -> PresentedOffer {
-        let tellings = vec![ChannelPresentation { channel: channel.into(), at: Timestamp::from_ms(at) }];
-        PresentedOffer { first: standing(offer, 100), tellings, price: Some(9.5), holds_unit: false }
+    fn presented(offer: &str, channel: &str, at: i64) -> PresentedOffer {
+        let presentations = vec![ChannelPresentation { channel: channel.into(), at: Timestamp::from_ms(at) }];
+        PresentedOffer { first: standing(offer, 100), presentations, price: Some(9.5), holds_unit: false }
     }
 
     fn leading(offers: &StandingOffers, now: i64) -> Vec<&str> {
-        offers.told(Timestamp::from_ms(now)).map(|one| &*one.first.offer).collect()
+        offers.presented(Timestamp::from_ms(now)).map(|one| &*one.first.offer).collect()
     }
 
     #[test]
@@ -243,7 +244,7 @@ mod tests {
             StandingOffers::read_form(&SectionBytes::new(&all, 0..all.len())).expect("readable")
         };
         assert_eq!(read(&earlier), offers, "as an earlier release wrote it");
-        offers.mark_presented(told("data", "sms", 5), true, Timestamp::from_ms(5));
+        offers.mark_presented(presented("data", "sms", 5), true, Timestamp::from_ms(5));
         let mut bytes = Vec::new();
         offers.write_form(&mut bytes);
         assert_eq!(read(&bytes), offers);
@@ -257,11 +258,11 @@ mod tests {
     fn the_last_message_leads_and_what_was_read_out_follows() {
         let mut offers = StandingOffers::default();
         let now = Timestamp::from_ms(9);
-        offers.mark_presented(told("data", "sms", 5), true, now);
-        offers.mark_presented(told("phone", "desk", 6), false, now);
+        offers.mark_presented(presented("data", "sms", 5), true, now);
+        offers.mark_presented(presented("phone", "desk", 6), false, now);
         assert_eq!(leading(&offers, 9), ["data", "phone"]);
-        offers.mark_presented(told("coupon", "email", 7), true, now);
-        offers.mark_presented(told("data", "desk", 8), false, now);
+        offers.mark_presented(presented("coupon", "email", 7), true, now);
+        offers.mark_presented(presented("data", "desk", 8), false, now);
         assert_eq!(leading(&offers, 9), ["coupon", "data", "phone"]);
         offers.take_back("data", "sms");
         assert_eq!(leading(&offers, 9), ["coupon", "data", "phone"], "the desk told it as well");

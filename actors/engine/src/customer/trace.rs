@@ -31,7 +31,8 @@ pub enum TraceEvent {
     /// Accepted after the response window.
     AcceptedLate,
     /// A journey's message was dispatched. The note has its text, which no decision records.
-    Told,
+    #[serde(rename = "Told")]
+    Presented,
     /// An event from a newer release.
     Other(u8),
 }
@@ -59,7 +60,7 @@ impl From<u8> for TraceEvent {
             35 => TraceEvent::GivenUp,
             36 => TraceEvent::Stopped,
             37 => TraceEvent::AcceptedLate,
-            38 => TraceEvent::Told,
+            38 => TraceEvent::Presented,
             _ => RESPONSES
                 .get(usize::from(number))
                 .map_or(TraceEvent::Other(number), |kind| TraceEvent::Response(*kind)),
@@ -79,7 +80,7 @@ impl From<TraceEvent> for u8 {
             TraceEvent::GivenUp => 35,
             TraceEvent::Stopped => 36,
             TraceEvent::AcceptedLate => 37,
-            TraceEvent::Told => 38,
+            TraceEvent::Presented => 38,
             TraceEvent::Other(number) => number,
         }
     }
@@ -101,7 +102,7 @@ impl TraceEvent {
             TraceEvent::GivenUp => "given_up",
             TraceEvent::Stopped => "stopped",
             TraceEvent::AcceptedLate => "accepted_late",
-            TraceEvent::Told => "told",
+            TraceEvent::Presented => "told",
             TraceEvent::Other(_) => "other",
         }
     }
@@ -129,7 +130,8 @@ impl Trace {
     /// Notes a step of a contact or a decision. Attempts that fail one after the other are one step, with the last reason given.
     pub fn note(&mut self, id: &str, event: TraceEvent, at: Timestamp, note: Option<&str>) {
         let about = hash(id);
-        let bytes_max = if event == TraceEvent::Told { PRESENTED_BYTES_MAX } else { SEND_ERROR_BYTES_MAX };
+        let bytes_max =
+            if event == TraceEvent::Presented { PRESENTED_BYTES_MAX } else { SEND_ERROR_BYTES_MAX };
         let note = note.map(|text| Name::from(&text[..text.floor_char_boundary(bytes_max)]));
         let last = self.0.iter_mut().rev().find(|step| step.about == about);
         if let Some(last) = last.filter(|last| last.event == event && is_attempt(event)) {
@@ -151,7 +153,7 @@ impl Trace {
     }
 
     /// What a journey's message said last.
-    pub fn told(&self, contact_id: &str) -> Option<&Name> {
+    pub fn presented_text(&self, contact_id: &str) -> Option<&Name> {
         presented_text(self.of(contact_id))
     }
 
@@ -206,7 +208,7 @@ pub fn view_of_row(row: &[u8], now: Timestamp) -> Result<ContactView, Unreadable
 }
 
 fn presented_text<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a Name> {
-    steps.filter(|step| step.event == TraceEvent::Told).last()?.note.as_ref()
+    steps.filter(|step| step.event == TraceEvent::Presented).last()?.note.as_ref()
 }
 
 /// The content's text on one line, title first, without links or styling.
@@ -310,11 +312,11 @@ mod tests {
     fn the_words_of_a_message_go_with_its_row_and_stay_whole() {
         let text = "é".repeat(150);
         let mut trace = Trace::default();
-        trace.note("k", TraceEvent::Told, at(1), Some("before it was mended"));
-        trace.note("k", TraceEvent::Told, at(2), Some(&text));
+        trace.note("k", TraceEvent::Presented, at(1), Some("before it was mended"));
+        trace.note("k", TraceEvent::Presented, at(2), Some(&text));
         trace.note("k", TraceEvent::Response(ResponseKind::Sent), at(3), None);
-        assert_eq!(trace.told("k").map(|told| &**told), Some(&*text));
-        assert_eq!(trace.told("another"), None);
+        assert_eq!(trace.presented_text("k").map(|told| &**told), Some(&*text));
+        assert_eq!(trace.presented_text("another"), None);
         let contact = contact("k");
         let row = row_with_steps(&contact, trace.steps());
         let expected = ContactView { text: Some(text.into()), ..contact.view(at(5)) };

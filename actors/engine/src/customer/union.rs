@@ -51,7 +51,7 @@ impl Customer {
             self.exposures.absorb(&other.exposures);
         }
         self.changed_for_decisions();
-        if other.standing.told(now).next().is_some() {
+        if other.standing.presented(now).next().is_some() {
             self.standing.absorb_presented(&other.standing, now);
         }
         let (mut taken, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));

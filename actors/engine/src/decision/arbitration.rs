@@ -59,7 +59,7 @@ pub enum Lead<'a> {
     /// This one, if it passes all stages and the caps have room.
     Chosen(&'a Name),
     /// A presented offer. It skips the stages, but the caps must have room.
-    Told(ScoredOffer),
+    Presented(ScoredOffer),
 }
 
 /// The best offers in order, and why the others are not among them.
@@ -208,7 +208,7 @@ pub fn arrange(
     let offers = &case.facts.playbook.offers;
     let mut arrangement = Arrangement::new(case, limit);
     let leading = lead.and_then(|lead| match lead {
-        Lead::Told(one) => Some(one),
+        Lead::Presented(one) => Some(one),
         Lead::Chosen(id) => scored.iter().find(|one| offers[one.ix].id == *id).map(&again),
     });
     if let Some(leading) = leading.filter(|leading| arrangement.lead_with(case, *leading)) {

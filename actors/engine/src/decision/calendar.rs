@@ -74,7 +74,7 @@ impl CalendarMeetings {
     }
 
     /// Those that concern somebody and are not over.
-    pub fn told(&self, now: Timestamp) -> impl Iterator<Item = &CalendarMeeting> {
+    pub fn current(&self, now: Timestamp) -> impl Iterator<Item = &CalendarMeeting> {
         self.0.iter().filter(move |one| one.customers > 0 && now < one.to)
     }
 }

@@ -23,7 +23,7 @@ const TEXT_BYTES_MAX: usize = 64;
 /// A training example with each model tier's prediction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScoredExample {
-    pub lesson: TrainingExample,
+    pub example: TrainingExample,
     /// The base tier's acceptance probability.
     pub first: f64,
     /// The same by each of the learned models.
@@ -35,7 +35,7 @@ impl LoggedDecision {
     ///
     /// # Errors
     /// [`Unreadable`] when the logged customer can't be read.
-    pub fn lesson(
+    pub fn example(
         &self,
         customer: &CustomerId,
         active: &Active,
@@ -44,7 +44,7 @@ impl LoggedDecision {
     ) -> Result<Option<ScoredExample>, Unreadable> {
         let (decision, playbook) = (&self.decision, &active.playbook);
         let Some((shown, offer_ix)) =
-            self.showing().and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
+            self.impression().and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
         else {
             return Ok(None);
         };
@@ -62,7 +62,7 @@ impl LoggedDecision {
             learned.propensity(&seen)
         });
         let learned = learned.collect();
-        let lesson = TrainingExample {
+        let example = TrainingExample {
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
@@ -77,11 +77,11 @@ impl LoggedDecision {
             at: now,
         };
         let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
-        Ok(Some(ScoredExample { lesson, first, learned }))
+        Ok(Some(ScoredExample { example, first, learned }))
     }
 
     /// The first item, if it counts as an impression. Repeats and decisions for later display do not.
-    pub fn showing(&self) -> Option<&Item> {
+    pub fn impression(&self) -> Option<&Item> {
         let is_showing = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
         self.decision.items.first().filter(|_| is_showing)
     }

@@ -335,7 +335,7 @@ fn words(case: &Case<'_>, offer: &Offer, reason: ExclusionReason) -> (Option<Str
             )
         }),
         ExclusionReason::Held => {
-            let told = case.hold_of(offer).map_or_else(String::new, |hold| hold.told());
+            let told = case.hold_of(offer).map_or_else(String::new, |hold| hold.description());
             said("not on hold".to_owned(), told)
         }
         ExclusionReason::NotFinite => said(

@@ -54,7 +54,7 @@ pub fn decide_without_turn(
     };
     let shown: Vec<usize> = considered.iter().copied().filter(may_be_shown).collect();
     let lead = leading.as_ref().and_then(|leading| match leading.lead {
-        Some(Lead::Told(one)) => Some(Lead::Told(one)),
+        Some(Lead::Presented(one)) => Some(Lead::Presented(one)),
         _ => leading.repeated.map(|one| Lead::Chosen(&one.offer)),
     });
     let ranking = rank(&case, &shown, request.limit, lead);

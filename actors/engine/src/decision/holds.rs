@@ -31,7 +31,7 @@ pub fn hold_against<'a>(
 
 /// A hold as a clearance objection, for callers that send contacts themselves.
 pub fn objection(hold: &Hold) -> Objection {
-    Objection { code: CODE, detail: hold.told(), until: None, on_hit: None }
+    Objection { code: CODE, detail: hold.description(), until: None, on_hit: None }
 }
 
 /// The keys by which a consent import identifies a customer: hashes of all ids, raw and canonical.

@@ -311,7 +311,7 @@ impl Preflight {
             decisions: self.decisions,
             empty_decisions: self.empty_decisions,
             offers: offers.map(|(offer, count)| (Name::clone(&offer.id), *count)).collect(),
-            meetings: self.meetings.told(self.now).copied().collect(),
+            meetings: self.meetings.current(self.now).copied().collect(),
             coverage: self.coverage.report(),
             findings,
         }

@@ -26,7 +26,7 @@ pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, S
     let facts = &case.facts;
     let is_outbound = facts.request.direction == Direction::Outbound;
     let asked = |told: &PresentedOffer| !is_outbound || !asks_for_others(facts.customer, &told.first.offer);
-    facts.customer.standing.told(facts.now).filter(|told| asked(told)).find_map(|told| {
+    facts.customer.standing.presented(facts.now).filter(|told| asked(told)).find_map(|told| {
         let ix = facts.playbook.offer_ix(&told.first.offer)?;
         let offer = &facts.playbook.offers[ix];
         let leads = may_still_have(case, offer)
@@ -53,7 +53,7 @@ pub(crate) fn present_again(
     if let Some(last) = told.last().filter(|_| facts.request.direction == Direction::Inbound) {
         let zone = facts.customer.zone(facts.playbook, facts.now);
         let at = zone.to_datetime(last.at.to_jiff()).strftime("%Y-%m-%d %H:%M");
-        item.script.push_str(&format!(" {} {}, {at}.", voice.words.told_before, last.channel));
+        item.script.push_str(&format!(" {} {}, {at}.", voice.words.presented_before, last.channel));
     }
 }
 

@@ -77,7 +77,7 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
 /// quoted.
 pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
-    let mut told = facts.customer.standing.told(facts.now).filter_map(|told| told.first.plan.as_ref());
+    let mut told = facts.customer.standing.presented(facts.now).filter_map(|told| told.first.plan.as_ref());
     if let Some(told) = told.find(|told| told.plan == plan.id && told.line == facts.request.line) {
         return Some(told.clone());
     }

@@ -102,7 +102,7 @@ impl LearnedModel<'_> {
 
 impl PropensityModel for LearnedModel<'_> {
     fn id(&self) -> String {
-        format!("{}-1", self.model.scorer().rung().word())
+        format!("{}-1", self.model.scorer().tier().word())
     }
 
     fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {

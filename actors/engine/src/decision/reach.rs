@@ -95,7 +95,7 @@ impl Reach {
                 break;
             }
             let basis = outlook.case.facts.basis;
-            why_not.get_or_insert_with(|| main_reason(&withheld.told(&outlook.case).0, basis).to_owned());
+            why_not.get_or_insert_with(|| main_reason(&withheld.finish(&outlook.case).0, basis).to_owned());
         }
         self.could_get += u64::from(chances.could_get);
         self.would_get += u64::from(chances.would_get);

@@ -64,7 +64,7 @@ impl Withholding {
     }
 
     /// The entries in a fixed order, and when the first offer that only time holds back becomes possible.
-    pub fn told(mut self, case: &Case<'_>) -> (Vec<Withheld>, Option<Timestamp>) {
+    pub fn finish(mut self, case: &Case<'_>) -> (Vec<Withheld>, Option<Timestamp>) {
         self.entries.sort_unstable_by_key(|entry| (entry.code, entry.cap));
         let told = self.entries.iter().map(|entry| Withheld {
             code: entry.code.into(),

@@ -96,7 +96,7 @@ impl Hold {
     }
 
     /// For people: what was stopped, by whom and why.
-    pub fn told(&self) -> String {
+    pub fn description(&self) -> String {
         format!("{} is held by {}: {}", self.id(), self.by, self.reason)
     }
 

@@ -177,7 +177,7 @@ impl Region {
     async fn fire<E: Entries>(&self, row: Row, entries: E) -> bool {
         let fired = match CustomerId::new(&row.customer) {
             Some(customer) => {
-                let command = Arc::new(Command::Wake(Timestamp::from_ms(row.at_ms)));
+                let command = Arc::new(Command::Timer(Timestamp::from_ms(row.at_ms)));
                 crate::serving::identity::call(&entries, &customer, command).await
             }
             None => {

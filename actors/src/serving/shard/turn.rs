@@ -85,7 +85,7 @@ impl Shard {
             EntryAfter::Same => {
                 // A dry run checks totals but consumes no units.
                 self.settle(&outcome.units, call.deadline).await;
-                if matches!(*call.command, Command::Wake(_)) {
+                if matches!(*call.command, Command::Timer(_)) {
                     self.make_certain(call, &customer).await?;
                 }
                 self.claim_row(call, &customer).await?
@@ -387,7 +387,7 @@ pub(super) fn as_not_applied(error: TurnError) -> TurnError {
 /// whose entries wrap a customer's state.
 fn bytes_max(command: &Command) -> usize {
     match command {
-        Command::PutConsents(_) | Command::HearText(_) | Command::Identity(_) => {
+        Command::PutConsents(_) | Command::ReceiveText(_) | Command::Identity(_) => {
             SNAPSHOT_BYTES_MAX + CONSENT_RESERVE_BYTES
         }
         _ => SNAPSHOT_BYTES_MAX,

@@ -64,7 +64,7 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
 
 fn learned_model(active: &Active) -> LearnedModelAnswer {
     let priors = &active.priors;
-    let decides = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().rung());
+    let decides = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
     let (fallback, choice) = (priors.fallback(), active.playbook.learning.model());
     // A table may hold the incremental model alone.
     let scoring = active.interactions.as_ref().filter(|table| table.body.learned_from > 0);
@@ -74,7 +74,7 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
         (_, Some(TierFault::Broken), _) => "the learned model can't be read",
         (_, Some(TierFault::Slow), _) => "the learned model is too slow",
         (.., None) => "no outcome has matured yet",
-        (_, Some(TierFault::Drifting), _) if fallback.is_some_and(|one| one.rung == ModelChoice::Central) => {
+        (_, Some(TierFault::Drifting), _) if fallback.is_some_and(|one| one.tier == ModelChoice::Central) => {
             "the central policy has not been shown to perform better"
         }
         (_, Some(TierFault::Drifting), _) if decides == ModelChoice::Trees => {

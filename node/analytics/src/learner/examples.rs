@@ -45,7 +45,7 @@ pub struct Example {
 pub struct Examples {
     sampled: HashMap<Pointer, Option<(Arc<str>, Sampled)>>,
     /// By decision id.
-    lessons: HashMap<String, Option<TrainingExample>>,
+    training_examples: HashMap<String, Option<TrainingExample>>,
 }
 
 impl Examples {
@@ -95,7 +95,7 @@ impl Examples {
     }
 
     /// What the examples teach, as far as their tags fit into memory. Those that are new to the active table judge it first.
-    pub async fn lessons(
+    pub async fn training_examples(
         &mut self,
         store: &dyn Store,
         examples: &[Example],
@@ -104,8 +104,8 @@ impl Examples {
     ) -> Result<Vec<TrainingExample>, StoreError> {
         let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
         let shown: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
-        let (mut cached, mut lessons, mut judges, mut tags) =
-            (std::mem::take(&mut self.lessons), Vec::new(), Vec::new(), 0);
+        let (mut cached, mut training_examples, mut judges, mut tags) =
+            (std::mem::take(&mut self.training_examples), Vec::new(), Vec::new(), 0);
         for chunk in shown.chunks(LOOKUPS_AT_ONCE) {
             let missing: Vec<&Example> =
                 chunk.iter().copied().filter(|one| !cached.contains_key(&one.decision_id)).collect();
@@ -121,12 +121,12 @@ impl Examples {
             for example in chunk {
                 let lesson = cached.remove(&example.decision_id).flatten();
                 tags += lesson.as_ref().map_or(0, |lesson| lesson.tags.len());
-                lessons.extend(lesson.clone().map(|lesson| TrainingExample {
+                training_examples.extend(lesson.clone().map(|lesson| TrainingExample {
                     accepted: example.accepted,
                     weight: example.weight,
                     ..lesson
                 }));
-                self.lessons.insert(example.decision_id.clone(), lesson);
+                self.training_examples.insert(example.decision_id.clone(), lesson);
             }
             if tags > TAGS_MAX {
                 break;
@@ -135,9 +135,10 @@ impl Examples {
         }
         judges.sort_by_key(|(ripe_at, _)| *ripe_at);
         judges.iter().for_each(|(_, told)| gates.judge(&told.lesson, told.first, &told.learned));
-        let mean = lessons.iter().map(|lesson| lesson.weight).sum::<f64>() / lessons.len() as f64;
-        lessons.iter_mut().for_each(|lesson| lesson.weight /= mean);
-        Ok(lessons)
+        let mean = training_examples.iter().map(|lesson| lesson.weight).sum::<f64>()
+            / training_examples.len() as f64;
+        training_examples.iter_mut().for_each(|lesson| lesson.weight /= mean);
+        Ok(training_examples)
     }
 }
 
@@ -161,7 +162,7 @@ async fn read_example(
     let Some((customer, row)) = logged(store, &example.customer, &example.decision_id).await? else {
         return Ok(None);
     };
-    let told = row.lesson(&customer, active, models, example.accepted);
+    let told = row.example(&customer, active, models, example.accepted);
     // One row that nobody can read must not end all learning.
     let told = told
         .inspect_err(|error| warn!(%error, "a decision can't be used as a training example"))

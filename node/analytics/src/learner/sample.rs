@@ -195,7 +195,7 @@ type HourEntries = ((HourCounts, Levels), Vec<Entry>);
 pub struct Sample {
     hours: BTreeMap<(i64, Stratum), HourEntries>,
     /// When the next entry matures.
-    pub next_ripe: Option<Timestamp>,
+    pub next_matures_at: Option<Timestamp>,
 }
 
 impl Sample {
@@ -238,7 +238,7 @@ impl Sample {
             }
         }
         let entries = self.hours.values().flat_map(|(_, entries)| entries);
-        self.next_ripe =
+        self.next_matures_at =
             entries.clone().map(|entry| entry.ripe_at).chain(waiting).filter(|at| *at > now).min();
         Ok(entries
             .filter(|entry| entry.ripe_at <= now || entry.pointer.stratum == Stratum::Histories)
@@ -399,7 +399,7 @@ mod tests {
         let (mut sample, ripe_at) = (Sample::default(), at.plus_ms(DAY_MS));
         assert!(Sample::default().read(&store, ripe_at, None).await.unwrap().is_empty());
         assert!(sample.read(&store, ripe_at.plus_ms(-1), Some(DAY_MS)).await.unwrap().is_empty());
-        assert_eq!(sample.next_ripe, Some(ripe_at));
+        assert_eq!(sample.next_matures_at, Some(ripe_at));
         let entries = sample.read(&store, ripe_at, Some(DAY_MS)).await.unwrap();
         let count = |stratum| entries.iter().filter(|entry| entry.pointer.stratum == stratum).count();
         assert_eq!(count(Stratum::Untreated), 400);

@@ -96,8 +96,9 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
     for change in outcome_changes(&turn.body).unwrap_or_default() {
         let about_offer = facts.iter().filter(|fact| fact.body.first_offer() == Some(&change.offer));
         let (id, [shown, _, accepted]) = (about_offer.filter_map(id_of).next(), change.outcomes.signed());
-        if let Some((decision_id, at)) = id.clone().zip(change.showing.decided_at).filter(|_| shown > 0) {
-            let direction = if change.showing.is_outbound { Direction::Outbound } else { Direction::Inbound };
+        if let Some((decision_id, at)) = id.clone().zip(change.impression.decided_at).filter(|_| shown > 0) {
+            let direction =
+                if change.impression.is_outbound { Direction::Outbound } else { Direction::Inbound };
             let ripe_at = matured(playbook, &change.offer, &change.channel, direction, at);
             sources.push(Source::Decision(Sampled {
                 decision_id,
@@ -145,9 +146,9 @@ impl Source {
         let row = match self {
             Source::Decision(sampled) => return Ok(Some(sampled)),
             Source::Accepted(change, id) => {
-                let (Some(id), Some(at)) = (id, change.showing.decided_at) else { return Ok(None) };
+                let (Some(id), Some(at)) = (id, change.impression.decided_at) else { return Ok(None) };
                 let mut row = by_id(&id).await?;
-                if !change.showing.is_outbound && row.as_ref().is_none_or(|row| row.decision.at != at) {
+                if !change.impression.is_outbound && row.as_ref().is_none_or(|row| row.decision.at != at) {
                     let mut then = taken_at(store, customer, at).await?.into_iter();
                     row = then.find(|row| {
                         row.decision.channel == change.channel

@@ -51,13 +51,13 @@ fn place(n: i64) -> FactPlace {
 }
 
 fn impression(n: i64) -> OutcomeChange {
-    let showing =
+    let impression =
         Impression { silent_at: Some(Impression::silent_at(time(n), DAY_MS)), ..Impression::default() };
     OutcomeChange {
         offer: OFFERS[n as usize % 2].into(),
         channel: "app".into(),
         outcomes: Outcomes::new(1, 0, 0),
-        showing,
+        impression,
     }
 }
 

@@ -315,7 +315,7 @@ async fn a_control_group_gets_no_marketing_of_a_journey_but_what_was_promised() 
         tenant.now = day(1.0);
         let reserved = tenant.event(person, "recharge", 0.0).contacts;
         (tenant.now, tenant.active) = (day(3.0), active(&format!("{PLAYBOOK}{BONUS}{then}")));
-        let orders = tenant.apply(person, &Command::Wake(tenant.now)).orders.len().min(1);
+        let orders = tenant.apply(person, &Command::Timer(tenant.now)).orders.len().min(1);
         (Vec::from_iter(reserved.iter().map(|contact| contact.purpose.to_string())).join(" "), orders)
     };
     for scope in ["", ", match: \"c.purpose == 'marketing'\"", ", use_case: loyalty"] {

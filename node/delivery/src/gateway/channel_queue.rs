@@ -183,7 +183,9 @@ impl QueueWorker {
         if let Some(hold) = marks.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.against(marks)) {
             metrics::count_message("held");
             let not_before = Some(hold.next_check_at(contact_id, now));
-            return self.report(queued, DispatchResult::NotSent { why: hold.told(), not_before }, now).await;
+            return self
+                .report(queued, DispatchResult::NotSent { why: hold.description(), not_before }, now)
+                .await;
         }
         if now >= queued.message.begin_by {
             // Queued too long: the customer must recheck whether it may be sent.

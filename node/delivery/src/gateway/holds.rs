@@ -185,8 +185,10 @@ impl HoldRegistry {
                 return Ok(known.clone());
             }
             let before = holds.release(HoldScope::All.word());
-            let reason = before
-                .map_or_else(|| reason.to_owned(), |before| format!("{reason}; before, {}", before.told()));
+            let reason = before.map_or_else(
+                || reason.to_owned(),
+                |before| format!("{reason}; before, {}", before.description()),
+            );
             let hold = Hold {
                 scope: HoldScope::All,
                 subject: "".into(),

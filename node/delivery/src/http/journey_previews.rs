@@ -131,7 +131,7 @@ impl DryRun {
                 self.apply(command)?;
             } else if let Some(at) = self.customer.next_due().filter(|at| *at < horizon) {
                 self.now = at.max(self.now);
-                self.apply(Command::Wake(at))?;
+                self.apply(Command::Timer(at))?;
             } else {
                 break;
             }

@@ -81,7 +81,7 @@ impl LogCluster for ClusterView<'_> {
             let Some(clock) = self.clock else { return false };
             let Some(customer) = CustomerId::new(customer) else { return true };
             // Not as bulk work, which an overloaded node refuses first: readers wait for this.
-            self.router.call(&customer, Command::Wake(clock()), Priority::Event).await.is_ok()
+            self.router.call(&customer, Command::Timer(clock()), Priority::Event).await.is_ok()
         })
     }
 }

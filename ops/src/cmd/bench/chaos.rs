@@ -53,14 +53,14 @@ mod tests {
     fn a_command_that_does_not_end_does_not_hold_the_run_up() {
         let schedule = Schedule::start(None, Duration::from_secs(60));
         let over = AtomicBool::new(false);
-        let troubles = thread::scope(|scope| {
+        let failures = thread::scope(|scope| {
             let (schedule, is_over) = (&schedule, || over.load(Ordering::Relaxed));
             let stirring = scope
                 .spawn(move || run_repeatedly("exec sleep 5", Duration::from_millis(1), schedule, &is_over));
             over.store(true, Ordering::Relaxed);
             stirring.join().expect("it ends")
         });
-        assert_eq!(troubles, 0);
+        assert_eq!(failures, 0);
         assert!(schedule.elapsed() < schedule.lasts(), "the run is not waited for");
     }
 

@@ -99,7 +99,7 @@ impl LoadRun<'_> {
         let schedule = Schedule::start(self.args.rate, Duration::from_secs(seconds.into()));
         let over = AtomicBool::new(false);
         let is_over = || over.load(Ordering::Relaxed) || self.interrupt.is_raised();
-        let (taken, troubles) = thread::scope(|scope| {
+        let (taken, failures) = thread::scope(|scope| {
             let connections: Vec<_> = (0..self.args.connections)
                 .map(|number| {
                     scope.spawn({
@@ -120,9 +120,9 @@ impl LoadRun<'_> {
                 .map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
                 .collect();
             over.store(true, Ordering::Relaxed);
-            let troubles =
+            let failures =
                 stirring.map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-            (taken, troubles)
+            (taken, failures)
         });
         let took = schedule.elapsed();
         let mut sum = CallCounts::new();
@@ -134,7 +134,7 @@ impl LoadRun<'_> {
             rows: sum.rows(),
             took,
             cpu_seconds: None,
-            troubles: troubles.unwrap_or(0),
+            failures: failures.unwrap_or(0),
             rate: self.args.rate,
             connections: self.args.connections,
         }

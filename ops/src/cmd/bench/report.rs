@@ -44,7 +44,7 @@ pub struct LoadReport {
     /// CPU seconds of the node in that time.
     pub cpu_seconds: Option<f64>,
     /// How often the chaos command worked.
-    pub troubles: u64,
+    pub failures: u64,
     /// Calls a second that were asked for; none for as fast as it goes.
     pub rate: Option<u32>,
     /// Calls at once at most.
@@ -150,7 +150,7 @@ impl LoadReport {
         json!({
             "seconds": self.took.as_secs_f64(), "rate": self.rate, "connections": self.connections,
             "count": self.succeeded(), "a_second": self.a_second(self.succeeded()),
-            "cpu_seconds": self.cpu_seconds, "a_cpu_second": self.a_cpu_second(), "troubles": self.troubles,
+            "cpu_seconds": self.cpu_seconds, "a_cpu_second": self.a_cpu_second(), "troubles": self.failures,
             "unsent": self.unsent(),
             "operations": self.rows.iter().map(row).collect::<Vec<_>>(),
         })
@@ -202,8 +202,8 @@ impl fmt::Display for LoadReport {
                 format_count(rate as u64)
             )?;
         }
-        if self.troubles > 0 {
-            write!(f, "; the chaos command ran {} times", self.troubles)?;
+        if self.failures > 0 {
+            write!(f, "; the chaos command ran {} times", self.failures)?;
         }
         if self.unsent() > 0 {
             write!(
@@ -245,7 +245,7 @@ pub(super) mod tests {
         }
         let (took, cpu_seconds) = (Duration::from_secs(2), Some(0.5));
         let (rows, due_count) = (taken.rows(), Some(4));
-        LoadReport { rows, due_count, took, cpu_seconds, troubles: 0, rate: Some(2), connections: 4 }
+        LoadReport { rows, due_count, took, cpu_seconds, failures: 0, rate: Some(2), connections: 4 }
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             reach.as_object_mut().into_iter().for_each(|sums| sums.retain(|_, sum| !sum.is_null()));
             print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
         }
-        Shape::Text => print(&told(&reach)),
+        Shape::Text => print(&describe(&reach)),
     }
     Ok(())
 }
@@ -46,7 +46,7 @@ fn count(client: &Client, args: &CampaignRunArgs) -> Result<ReachPage, Failure> 
     Ok(sums)
 }
 
-fn told(reach: &ReachPage) -> String {
+fn describe(reach: &ReachPage) -> String {
     let mut lines = vec![
         format!(
             "{} customers scanned, {} of them in the segment{}",
@@ -81,6 +81,6 @@ mod tests {
         sums.add(&page, EXAMPLES_MAX);
         sums.add(&page, EXAMPLES_MAX);
         assert_eq!((sums.walked, sums.could_get, sums.gets_now), (10, 8, 2));
-        assert!(told(&sums).contains("excluded: 4 frequency cap reached; 2 no consent"));
+        assert!(describe(&sums).contains("excluded: 4 frequency cap reached; 2 no consent"));
     }
 }

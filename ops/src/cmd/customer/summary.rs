@@ -31,7 +31,8 @@ pub fn render(
         (Some(decision), None) => vec![format!("Nothing to offer now{}", words::main_obstacle(decision))],
         (Some(decision), Some(first)) => {
             let why = words::because(precedence(decision, first, view), first, explanation);
-            [offer(first), vec![line("why", &why), line("told", &told(decision, first, view))]].concat()
+            [offer(first), vec![line("why", &why), line("told", &presentation_text(decision, first, view))]]
+                .concat()
         }
     };
     lines.extend(labelled("before", earlier(first.map(|first| &first.offer), view)));
@@ -69,7 +70,7 @@ fn precedence(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnsw
 }
 
 /// Where and when this offer was presented before, and the response.
-fn told(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) -> String {
+fn presentation_text(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) -> String {
     let open = view.open_decisions.iter().find(|one| one.offer == first.offer);
     if let Some(open) = open.filter(|open| !open.told.is_empty()) {
         let earlier: Vec<String> = open.told.iter().map(|one| by_and_when(&one.channel, one.at)).collect();

@@ -15,7 +15,7 @@ pub fn show_first(file: &mut OpenedFile, shape: Shape) -> Result<(), Failure> {
     let rows: Result<Vec<Row>, _> = rows.take(SHOWN_MAX).collect();
     bar.finish_and_clear();
     let rows: Vec<Value> =
-        rows.map_err(|error| file_failure("read", file.path(), &error))?.iter().map(told).collect();
+        rows.map_err(|error| file_failure("read", file.path(), &error))?.iter().map(row_json).collect();
     match shape {
         Shape::Json => print_json(&json!({ "found": file.to_string(), "rows": rows })),
         Shape::Text => rows.iter().for_each(|row| print(&line(row))),
@@ -24,7 +24,7 @@ pub fn show_first(file: &mut OpenedFile, shape: Shape) -> Result<(), Failure> {
     Ok(())
 }
 
-fn told(row: &Row) -> Value {
+fn row_json(row: &Row) -> Value {
     match row {
         Row::Ready(row) => {
             json!({ "line": row.line, "row": serde_json::from_slice::<Value>(&row.json).unwrap_or_default() })

@@ -186,7 +186,7 @@ impl Customer {
     /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.
     pub(crate) fn apply_for(&mut self, via: &Via, command: &Command, turn: Turn<'_>) -> Outcome {
         let before = match command {
-            Command::PutConsents(_) | Command::HearText(_) => Some(self.consents.history().to_vec()),
+            Command::PutConsents(_) | Command::ReceiveText(_) => Some(self.consents.history().to_vec()),
             _ => None,
         };
         let outcome = self.apply(command, turn);

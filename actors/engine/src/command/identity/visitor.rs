@@ -114,7 +114,7 @@ fn names_a_person(command: &Command) -> bool {
         Command::PatchTags(patch) => patch.source != SEGMENT_SOURCE,
         Command::PutConsents(records) => !records.iter().all(is_from_segment),
         Command::Decide(request) => request.direction == Direction::Inbound,
-        Command::HearText(_) | Command::PutOverride(_) | Command::NoteContact(_) => true,
+        Command::ReceiveText(_) | Command::PutOverride(_) | Command::NoteContact(_) => true,
         Command::Identity(step) => {
             matches!(**step, IdentityStep::NoteAlias { .. } | IdentityStep::OpenMerge { .. })
         }

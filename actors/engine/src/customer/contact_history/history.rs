@@ -112,7 +112,7 @@ impl ContactHistory {
     }
 
     /// Channel and time of the offer's latest outbound contact.
-    pub fn told(&self, offer: &str) -> Option<(Name, Timestamp)> {
+    pub fn last_presented(&self, offer: &str) -> Option<(Name, Timestamp)> {
         if let Some(findings) = &self.findings {
             return findings.told.clone();
         }

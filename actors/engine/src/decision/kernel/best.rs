@@ -87,7 +87,7 @@ pub fn best<'a>(
     let weights = active_weights(case);
     let mut arrangement = Arrangement::new(case, limit);
     let leading = lead.and_then(|lead| match lead {
-        Lead::Told(one) => Some(one),
+        Lead::Presented(one) => Some(one),
         Lead::Chosen(id) => {
             let place = case.facts.playbook.offer_ix(id)? as u32;
             let one = remaining.contains(place).then(|| exact(case, index, scratch, place, &weights))?;

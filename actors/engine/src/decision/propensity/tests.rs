@@ -38,13 +38,13 @@ fn evidence(channel: &str, shown: i64, accepted: i64) -> EvidenceTable {
         offer: "a".into(),
         channel: channel.into(),
         outcomes,
-        showing: Impression::default(),
+        impression: Impression::default(),
     });
     counts.add(&OutcomeChange {
         offer: "gone".into(),
         channel: channel.into(),
         outcomes,
-        showing: Impression::default(),
+        impression: Impression::default(),
     });
     EvidenceTable::freeze(counts)
 }

@@ -58,7 +58,7 @@ fn cards(active: &Active) -> Vec<ModelCard> {
             .evidence
             .as_ref()
             .map(|table| table.counts().iter().map(|(.., seen)| seen.shown()).sum()),
-        ..rung(
+        ..tier(
             active,
             ModelChoice::Bayes,
             "Estimates the acceptance rate of each offer and channel, and adds the playbook's affinities.",
@@ -72,11 +72,11 @@ fn cards(active: &Active) -> Vec<ModelCard> {
         .collect()
 }
 
-fn rung(active: &Active, rung: ModelChoice, does: &str) -> ModelCard {
-    let decides = active.priors.decides_by(rung);
-    let table = active.interactions.as_ref().filter(|_| decides && rung != ModelChoice::Central);
+fn tier(active: &Active, tier: ModelChoice, does: &str) -> ModelCard {
+    let decides = active.priors.decides_by(tier);
+    let table = active.interactions.as_ref().filter(|_| decides && tier != ModelChoice::Central);
     let calibrated = calibrated(table.map(|table| &table.upper.calibration));
-    ModelCard { id: rung.word().into(), does: does.to_owned(), decides, ..calibrated }
+    ModelCard { id: tier.word().into(), does: does.to_owned(), decides, ..calibrated }
 }
 
 /// A model's gain over another, with its interval. The verdict and the sentence follow from those figures alone.
@@ -155,7 +155,7 @@ fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] 
         reads: tags_asked(playbook, traits),
         since: Some(Time(body.learned_at)),
         learned_from: Some(learned_from),
-        ..rung(active, which, does)
+        ..tier(active, which, does)
     };
     let tier = |which, does: &str, traits: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
         let (card, (gate, auc)) = (card(which, does, traits, learned_from), tier_gate(table, which));

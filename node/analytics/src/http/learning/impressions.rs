@@ -30,7 +30,7 @@ pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Ap
     let facts = reader.read_on(TURNS, TURNS).await;
     let mut showings = Vec::new();
     for fact in facts.map_err(|error| read_problem(error, core.options.facts_days))? {
-        showings.extend(showing(&core, fact, &in_force, with_control == Some(true)).await?);
+        showings.extend(impression(&core, fact, &in_force, with_control == Some(true)).await?);
     }
     let outcome_windows_ms =
         in_force.results.outcomes.iter().map(|one| (one.id.clone(), one.within_ms)).collect();
@@ -42,7 +42,7 @@ pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Ap
     Ok(reply::json_bytes(core.long_work.run(move || serde_json::to_vec(&page)).await?))
 }
 
-async fn showing(
+async fn impression(
     core: &Core,
     fact: FactAnswer,
     in_force: &Playbook,
@@ -61,7 +61,7 @@ async fn showing(
             .filter(|_| decision.items.is_empty() && row.request.delivery != Delivery::Later),
     };
     let withheld = withheld.filter(|_| with_control);
-    let item = row.showing().filter(|_| withheld.is_none());
+    let item = row.impression().filter(|_| withheld.is_none());
     let Some(offer) = withheld.or(item.map(|item| &item.offer)).and_then(|id| playbook.offer(id)) else {
         return Ok(None);
     };

@@ -82,7 +82,7 @@ struct Observed {
     accepted: BTreeSet<Name>,
 }
 
-fn told(history: &ContactHistory, ids: &[(String, String)]) -> Observed {
+fn observe(history: &ContactHistory, ids: &[(String, String)]) -> Observed {
     let mut contacts: Vec<Contact> = history.iter().cloned().collect();
     assert_eq!(contacts.len(), history.len());
     contacts.sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
@@ -90,7 +90,8 @@ fn told(history: &ContactHistory, ids: &[(String, String)]) -> Observed {
         .iter()
         .map(|(id, decision)| [history.get(id).cloned(), history.of_decision(decision, None).cloned()])
         .collect();
-    let by_offer = OFFERS.iter().map(|offer| (history.told(offer), history.accepted(offer))).collect();
+    let by_offer =
+        OFFERS.iter().map(|offer| (history.last_presented(offer), history.accepted(offer))).collect();
     let counted = history.about(|one| &*one.offer == OFFERS[1]).filter(|one| one.progress.holds_slot());
     let mut spans: Vec<_> = counted.map(|one| one.progress.span()).collect();
     spans.sort_unstable();
@@ -138,7 +139,7 @@ proptest! {
                 Step::Pack(newest) => packed.pack(newest),
                 Step::SaveAndLoad => packed = loaded(&packed).expect("readable"),
             }
-            prop_assert_eq!(told(&packed, &ids), told(&plain, &ids));
+            prop_assert_eq!(observe(&packed, &ids), observe(&plain, &ids));
         }
     }
 
