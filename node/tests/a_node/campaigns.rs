@@ -1,6 +1,5 @@
 //! Campaign runs: holds, ends, schedules, edits, budgets and journeys on one node, and a run on nodes that come and go.
 
-#[path = "campaigns/tenant.rs"]
 mod tenant;
 
 use crate::opt_outs::site::{ok, until};

@@ -1,8 +1,6 @@
 //! The TM Forum's resources as rows of their customers: what they mean for ownership and caps, what they cost, and the upgrade.
 
-#[path = "tmf/model.rs"]
 mod model;
-#[path = "tmf/stored.rs"]
 mod stored;
 
 use super::jobs::wait_until;

@@ -1,7 +1,6 @@
 //! A client that speaks HTTP/1.1 over a plain socket, so that headers, broken bodies and cut connections are exactly as
 //! written. Every answer is held against the description that clients are generated from.
 
-#[path = "description.rs"]
 mod description;
 
 use serde_json::Value as Json;

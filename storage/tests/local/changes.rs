@@ -1,5 +1,4 @@
 //! The embedded store's unfolded deltas are transparent to callers, even after a crash.
-#![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 use futures_util::future::join_all;
 use proptest::prelude::*;

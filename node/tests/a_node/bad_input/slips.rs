@@ -1,6 +1,6 @@
 //! The ways a field can be wrong.
 
-use crate::bodies::Body;
+use super::bodies::Body;
 use serde_json::{Map, Value as Json, json};
 
 /// What is wrong with a field.

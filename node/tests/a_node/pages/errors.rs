@@ -1,8 +1,8 @@
 //! The tables of docs/reference/errors.md.
 
-use crate::sources::{CodeStatuses, codes};
-use crate::variants::each;
-use crate::{Tables, table};
+use super::sources::{CodeStatuses, codes};
+use super::variants::each;
+use super::{Tables, table};
 use actix_web::http::header::RETRY_AFTER;
 use actors::serving::error::TurnError;
 use node_api::remedies::{DATA, DECISION, FAULT, IDENTITY, OPERATION, PLAN, REQUEST, Remedies, all_codes};

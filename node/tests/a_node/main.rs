@@ -1,63 +1,37 @@
 //! A whole node in this process, tested over HTTP: from an event to a decision, every route, malformed bodies, and a restart.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-#[path = "support/client.rs"]
 mod client;
-#[path = "a_node/words.rs"]
+mod bad_input;
+mod pages;
+mod sample_config;
 mod words;
-#[path = "a_node/requests.rs"]
 mod requests;
-#[path = "a_node/segment.rs"]
 mod segment;
-#[path = "a_node/segment_identity.rs"]
 mod segment_identity;
-#[path = "a_node/web_tokens.rs"]
 mod web_tokens;
-#[path = "a_node/cloud_events.rs"]
 mod cloud_events;
-#[path = "a_node/fallback.rs"]
 mod fallback;
-#[path = "a_node/looks.rs"]
 mod looks;
-#[path = "a_node/edits.rs"]
 mod edits;
-#[path = "a_node/drafts.rs"]
 mod drafts;
-#[path = "a_node/message_tests.rs"]
 mod message_tests;
-#[path = "a_node/schedules.rs"]
 mod schedules;
-#[path = "a_node/campaigns.rs"]
 mod campaigns;
-#[path = "a_node/jobs.rs"]
 mod jobs;
-#[path = "a_node/scans.rs"]
 mod scans;
-#[path = "a_node/tasks.rs"]
 mod tasks;
-#[path = "a_node/consumers.rs"]
 mod consumers;
-#[path = "a_node/counting.rs"]
 mod counting;
-#[path = "a_node/incremental.rs"]
 mod incremental;
-#[path = "a_node/activations.rs"]
 mod activations;
-#[path = "a_node/access.rs"]
 mod access;
-#[path = "a_node/opt_outs.rs"]
 mod opt_outs;
-#[path = "a_node/shared_state.rs"]
 mod shared_state;
-#[path = "a_node/imports.rs"]
 mod imports;
-#[path = "a_node/tmf.rs"]
 mod tmf;
-#[path = "a_node/masking.rs"]
 mod masking;
-#[path = "a_node/destinations.rs"]
 mod destinations;
-#[path = "a_node/sign_on.rs"]
 mod sign_on;
 
 use client::{Client, Reply};

@@ -1,5 +1,4 @@
 //! Model-based tests: every store matches a simple model under random histories.
-#![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 use proptest::prelude::*;
 use std::collections::BTreeMap;

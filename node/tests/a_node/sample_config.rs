@@ -1,7 +1,5 @@
 //! The sample config file in docs/ is the one that the options generate.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
 use node::NodeOptions;
 use std::path::Path;
 

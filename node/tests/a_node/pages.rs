@@ -2,8 +2,6 @@
 //!
 //! People write the pages. Only what stands between `<!-- table of .. -->` and `<!-- end of table -->` is generated.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
 mod errors;
 mod metrics;
 mod openapi;

@@ -3,18 +3,11 @@
 //! Each route has one valid body ([`bodies`]) with all fields in its OpenAPI schema; the test fails if one is missing. The fields
 //! are then corrupted one at a time ([`slips`]). [`ALLOWED`] lists the deliberate exceptions with reasons.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-#[path = "support/client.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod client;
-#[path = "bad_input/bodies.rs"]
 mod bodies;
-#[path = "bad_input/slips.rs"]
 mod slips;
 
+use crate::client::{Client, Reply};
 use bodies::{Body, Sent};
-use client::{Client, Reply};
 use node::ROUTES;
 use node::{Background, NodeOptions};
 use serde_json::{Value as Json, json};

@@ -1,6 +1,6 @@
 //! The table of docs/how-to/enable-authentication.md: who may do what.
 
-use crate::{Tables, table};
+use super::{Tables, table};
 use node_web::access::rights::{ROLES, Right, Role};
 
 pub fn tables() -> Tables {

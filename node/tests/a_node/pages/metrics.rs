@@ -1,7 +1,7 @@
 //! The tables of docs/reference/metrics.md: what each crate says to a recorder, with the labels that it counts by.
 
-use crate::sources::labels;
-use crate::{Tables, table};
+use super::sources::labels;
+use super::{Tables, table};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
