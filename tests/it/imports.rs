@@ -165,6 +165,7 @@ fn peak_mib(pid: u32) -> u64 {
 
 /// More than the node may keep comes in: 50 MB of customers, of which 16 MiB may stay in memory.
 #[test]
+#[ignore = "needs --long"]
 fn a_node_needs_no_more_memory_the_more_rows_an_import_has() {
     let home = Home::with(&[("RAPPORT_RESIDENT_BYTES_MAX", "16777216")]);
     let dir = home.path().join("texts");

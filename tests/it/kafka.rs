@@ -19,6 +19,20 @@ const NARROW: [&str; 2] = ["--config", "max.message.bytes=100"];
 
 #[test]
 #[ignore = "needs kafka"]
+fn a_kafka_channel_writes_each_contact_under_its_customer() {
+    let broker = Broker::start();
+    broker.make_topic("texts", &["--partitions", "3"]);
+    let home = Home::with(&[("RAPPORT_CHANNEL_SECRET_SMS", "s3cret")]);
+    let dir = playbook(&broker, home.path());
+    let home = home.playing(dir);
+    let (node, customers, mut contacts) = (home.start(), named(4), BTreeMap::new());
+    grant_all(&node, &customers);
+    deliver_all(&node, &customers, &mut contacts);
+    all_arrive(&broker.read("texts"), &contacts);
+}
+
+#[test]
+#[ignore = "needs kafka, --long"]
 fn every_contact_lies_under_its_customer_in_the_topic_though_the_broker_dies() {
     let broker = Broker::start();
     broker.make_topic("texts", &["--partitions", "3"]);

@@ -118,6 +118,7 @@ fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn the_card_names_what_matters_and_what_is_left_out_and_counts_each_impression_once() {
     let tags = "{id: noise, type: int}, {id: unset, type: int}, {id: sex, type: bool, learn: false}, \
         {id: ill, type: bool, private: true}, {id: plan";

@@ -65,7 +65,7 @@ fn a_pilot_runs_from_a_playbook_on_one_node() {
 }
 
 #[test]
-#[ignore = "needs cql, npm"]
+#[ignore = "needs cql, npm, --long"]
 fn a_pilot_on_three_nodes_outlives_the_owner_of_the_bind() {
     let shared = tempfile::tempdir().unwrap();
     let pilot = Pilot::new(shared.path());

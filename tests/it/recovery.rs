@@ -40,7 +40,7 @@ fn a_restored_embedded_node_contacts_nobody_who_left_and_repeats_messages_under_
 
 /// The copy of a keyspace stands for the servers' snapshots, which a client can't take.
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_restored_keyspace_contacts_nobody_who_left_and_repeats_messages_under_their_keys() {
     let (server, first) = keyspace();
     let copy = |verb: &str, keyspace: &str, dir: &str| {

@@ -76,7 +76,7 @@ fn the_server_reports_its_name_and_version() {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn kills_lose_nothing_that_was_acknowledged_in_scylla() {
     let (server, keyspace) = keyspace();
     kills_lose_nothing(&home(&server, &keyspace));
@@ -193,7 +193,7 @@ fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_starting_node_waits_out_requests_that_time_out() {
     let (server, keyspace) = keyspace();
     let killed = home(&server, &keyspace);
@@ -220,7 +220,7 @@ fn a_starting_node_waits_out_requests_that_time_out() {
 
 /// A pilot on the embedded store moves to a cluster, and back: everybody is the same in both, and goes on.
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
     let (server, keyspace) = keyspace();
     let pilot = Home::new();

@@ -224,7 +224,7 @@ fn an_smsc_that_refuses_hangs_or_talks_nonsense_causes_clear_errors_and_no_secon
 }
 
 #[test]
-#[ignore = "needs cql, npm"]
+#[ignore = "needs cql, npm, --long"]
 fn a_cluster_keeps_to_one_bind_while_the_holder_stops_and_the_next_dies() {
     let smsc = Smsc::start(&json!({"receipts": "after", "delay_ms": 20}));
     let mut fleet = crate::cluster::Fleet::of(&["n1", "n2", "n3"]);

@@ -163,6 +163,7 @@ fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handov
 
 /// Sixteen thousand shards, as many as a cluster has by default: the shards go in batches, each of which is agreed on a few times.
 #[test]
+#[ignore = "needs --long"]
 fn a_node_of_many_shards_is_drained_in_seconds_and_few_steps() {
     let drained = drain(&Scenario::many_shards()).unwrap_or_else(|why| panic!("{why}"));
     println!("{drained:?}");

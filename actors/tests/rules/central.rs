@@ -69,6 +69,7 @@ fn taught(chances: [f64; 2]) -> Active {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn who_tires_is_left_in_peace_and_buys_more() {
     let (chances, greedy) = ([0.6, 0.03], world("auto", "marketing", 0.0));
     let central = taught(chances);
@@ -92,6 +93,7 @@ fn who_tires_is_left_in_peace_and_buys_more() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn where_nobody_tires_the_policy_gets_no_say() {
     let priors = taught([0.2, 0.2]).priors;
     assert!(priors.central().is_none());

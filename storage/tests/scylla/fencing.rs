@@ -149,7 +149,7 @@ async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
 /// This must not happen: two processes under one epoch. Even then nobody ever reads half of one and half of the other: a whole
 /// snapshot is the one or the other, and a change of one on a snapshot of the other is refused.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
     let server = server();
     for last in [1, 2, 15, 16, 17] {

@@ -144,7 +144,7 @@ async fn holds_and_notes_of_both_releases_become_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 async fn records_are_not_migrated_while_a_node_runs() {
     let server = server();
     let options = released(&server, 8).await;

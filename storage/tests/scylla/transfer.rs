@@ -197,7 +197,7 @@ async fn goes_on(store: &dyn Store, before: &[String]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing() {
     let server = server();
     let dir = tempfile::tempdir().unwrap();
@@ -225,7 +225,7 @@ async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 async fn a_move_from_the_servers_that_is_cut_short_again_and_again_loses_nothing() {
     let server = server();
     let (proxy, direct, wired) = wired(&server).await;

@@ -16,7 +16,7 @@ const CUSTOMERS: usize = 200;
 const RATE: u64 = 25;
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_campaign_asks_contacts_and_counts_everybody_once_whichever_nodes_are_killed() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();

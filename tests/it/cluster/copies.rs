@@ -12,7 +12,7 @@ fn copy(fleet: &Fleet, dir: &Path) -> Said {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_clusters_keyspace_is_copied_when_all_of_its_nodes_are_stopped() {
     let mut fleet = Fleet::of(&["n1"]);
     for n in 0..20 {

@@ -6,7 +6,7 @@ use crate::harness::{Answer, Gateway, Node, rapport, until};
 use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playbook, story};
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
@@ -43,7 +43,7 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
 }
 
 #[test]
-#[ignore = "needs cql, duckdb"]
+#[ignore = "needs cql, duckdb, --long"]
 fn the_parquet_files_of_all_nodes_hold_each_fact_once_though_a_node_dies() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let dir = lake_playbook(fleet.home(0).path(), ", parallel: true");

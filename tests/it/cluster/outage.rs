@@ -19,7 +19,7 @@ fn until_status_contains(fleet: &Fleet, ix: usize, words: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     until_status_contains(&fleet, 0, &["3 of 3 voters answer, a majority"]);

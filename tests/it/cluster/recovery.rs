@@ -6,7 +6,7 @@ use crate::harness::{event, rapport};
 use std::fs::remove_dir_all;
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customers() {
     let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let crowd = Crowd::begin(fleet.running());

@@ -55,7 +55,7 @@ fn a_newer_node() -> String {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_refused_join_reports_the_reason_and_remedy() {
     let mut fleet = Fleet::of(&["n1"]);
     let mut other = Fleet::of(&["m1"]);

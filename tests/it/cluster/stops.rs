@@ -41,7 +41,7 @@ fn any_node_answers_for_any_customer_and_a_planned_stop_fails_no_call() {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_node_that_is_killed_or_stands_still_loses_its_shards_and_nothing_else() {
     let mut fleet = Fleet::of(&THREE);
     let owners = Owners::watch(&fleet);

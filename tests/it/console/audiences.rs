@@ -40,7 +40,7 @@ fn members(client: &Client, audience: &str) -> Vec<u32> {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     let (_node, client, gateway) = customers();
     let decision = client.decide("c-3", &json!({"channel": "sms", "direction": "inbound"})).ok();
@@ -153,7 +153,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
     let (_node, client, _gateway) = customers();
     let dir = tempfile::tempdir().unwrap();

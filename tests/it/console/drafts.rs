@@ -10,7 +10,7 @@ fn item(sample: &Sample, path: &str) -> Json {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
     let sample = Sample::start();
     for n in 0..125 {
@@ -71,7 +71,7 @@ fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());

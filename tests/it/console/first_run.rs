@@ -27,7 +27,7 @@ fn check_no_page_is_red(client: &Client, browser: &Browser) {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn an_empty_node_leads_to_its_first_decision() {
     let (home, gateway) = (Home::new().playing_on(), Gateway::new());
     let node = home.spawn().listening();

@@ -44,7 +44,7 @@ fn daytime_zone(sample: &Sample) -> String {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
@@ -127,7 +127,7 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn every_sample_journey_is_drawn_without_overlaps_and_saved_unchanged() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
@@ -150,7 +150,7 @@ fn every_sample_journey_is_drawn_without_overlaps_and_saved_unchanged() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_template_gets_a_branch_and_loses_a_step_without_script() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
@@ -176,6 +176,7 @@ fn a_template_gets_a_branch_and_loses_a_step_without_script() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn a_dry_run_follows_a_customer_and_changes_nothing() {
     let sample = Sample::start();
     let run = |body: Json| sample.client.json("POST", "/v1/journey-previews", &body);

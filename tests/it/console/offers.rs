@@ -72,7 +72,7 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_slipped_price_is_questioned_and_a_submitted_change_is_decided() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
@@ -117,7 +117,7 @@ fn a_slipped_price_is_questioned_and_a_submitted_change_is_decided() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_cap_is_changed_in_the_contact_policy() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());

@@ -174,7 +174,7 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
     let site = Site::start();
     let browser = Browser::start(site.client.server());

@@ -73,7 +73,7 @@ fn item(client: &Client, path: &str) -> Json {
 }
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() {
     let (client, _cluster, _dir) = start(360);
     let browser = Browser::start(client.server());

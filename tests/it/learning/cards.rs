@@ -5,7 +5,7 @@ use crate::console::browser::Browser;
 use crate::harness::until;
 
 #[test]
-#[ignore = "needs browser"]
+#[ignore = "needs browser, --long"]
 fn model_cards_for_web_pages_have_plain_words_and_charts() {
     let tags =
         "{id: ill, type: bool, private: true}, {id: unset, type: int}, {id: plan, text: '<script>plan'";

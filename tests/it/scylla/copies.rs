@@ -12,7 +12,7 @@ use std::process::Stdio;
 const CUSTOMERS: i64 = 150;
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     let (server, keyspace) = keyspace();
     let owner = home(&server, &keyspace);

@@ -38,7 +38,7 @@ fn says(text: &str, words: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_schema_that_is_older_newer_or_half_there_is_refused_with_the_way_out() {
     let (server, name) = keyspace();
     let cql = Cql::at(&server);
@@ -69,7 +69,7 @@ fn a_schema_that_is_older_newer_or_half_there_is_refused_with_the_way_out() {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
     let (server, ours) = keyspace();
     let (cql, theirs) = (Cql::at(&server), format!("{ours}_theirs"));
@@ -91,7 +91,7 @@ fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
 }
 
 #[test]
-#[ignore = "needs cql"]
+#[ignore = "needs cql, --long"]
 fn more_copies_than_servers_are_refused_with_what_fits_before_anything_is_made() {
     let (server, name) = no_keyspace_yet();
     let said = rapport(&["store", "migrate", "--scylla", &server, "--keyspace", &name]);
