@@ -5,8 +5,9 @@
 
 use super::{HOUR_US, Head, LEASE, SEGMENTS_MAX, Segment, SharedLog, Stage, lock};
 use crate::{FactPlace, FactRow, StoreError, StoredFacts};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
