@@ -150,7 +150,7 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
             match self.concurrency {
                 Concurrency::Exclusive(busy) => (running.count() == 1).then_some(()).ok_or_else(busy)?,
                 Concurrency::Newest(count) => {
-                    running.skip(count).for_each(|status| status.state = TaskState::Stopped)
+                    running.skip(count).for_each(|status| status.state = TaskState::Stopped);
                 }
             }
             let kept = all.len().min(self.kept_max);

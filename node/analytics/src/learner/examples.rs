@@ -111,22 +111,25 @@ impl Examples {
                 chunk.iter().copied().filter(|one| !cached.contains_key(&one.decision_id)).collect();
             let read =
                 try_join_all(missing.iter().map(|one| read_example(store, one, active, models))).await?;
-            for (example, told) in missing.into_iter().zip(read) {
-                cached.insert(example.decision_id.clone(), told.as_ref().map(|told| told.lesson.clone()));
+            for (example, scored) in missing.into_iter().zip(read) {
+                cached.insert(
+                    example.decision_id.clone(),
+                    scored.as_ref().map(|scored| scored.example.clone()),
+                );
                 // The check takes no weights, so it gets the uniform part of the sample.
                 if example.is_unconditional && learned_at.is_some_and(|at| example.ripe_at > at) {
-                    judges.extend(told.map(|told| (example.ripe_at, told)));
+                    judges.extend(scored.map(|scored| (example.ripe_at, scored)));
                 }
             }
             for example in chunk {
-                let lesson = cached.remove(&example.decision_id).flatten();
-                tags += lesson.as_ref().map_or(0, |lesson| lesson.tags.len());
-                training_examples.extend(lesson.clone().map(|lesson| TrainingExample {
+                let row = cached.remove(&example.decision_id).flatten();
+                tags += row.as_ref().map_or(0, |row| row.tags.len());
+                training_examples.extend(row.clone().map(|row| TrainingExample {
                     accepted: example.accepted,
                     weight: example.weight,
-                    ..lesson
+                    ..row
                 }));
-                self.training_examples.insert(example.decision_id.clone(), lesson);
+                self.training_examples.insert(example.decision_id.clone(), row);
             }
             if tags > TAGS_MAX {
                 break;
@@ -134,10 +137,10 @@ impl Examples {
             tokio::task::yield_now().await;
         }
         judges.sort_by_key(|(ripe_at, _)| *ripe_at);
-        judges.iter().for_each(|(_, told)| gates.judge(&told.lesson, told.first, &told.learned));
-        let mean = training_examples.iter().map(|lesson| lesson.weight).sum::<f64>()
-            / training_examples.len() as f64;
-        training_examples.iter_mut().for_each(|lesson| lesson.weight /= mean);
+        judges.iter().for_each(|(_, scored)| gates.judge(&scored.example, scored.first, &scored.learned));
+        let mean =
+            training_examples.iter().map(|row| row.weight).sum::<f64>() / training_examples.len() as f64;
+        training_examples.iter_mut().for_each(|row| row.weight /= mean);
         Ok(training_examples)
     }
 }
@@ -168,7 +171,7 @@ async fn read_example(
         .inspect_err(|error| warn!(%error, "a decision can't be used as a training example"))
         .ok()
         .flatten();
-    Ok(told.filter(|told| example.offer.as_ref() == Some(&told.lesson.offer)))
+    Ok(told.filter(|told| example.offer.as_ref() == Some(&told.example.offer)))
 }
 
 #[cfg(test)]
