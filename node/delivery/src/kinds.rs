@@ -139,11 +139,13 @@ pub struct Attempt {
     pub response: Vec<u8>,
     /// Whether the address does not exist, and goes on the built-in blocklist.
     pub is_hard_bounce: bool,
+    /// Whether a temporary failure concerns only this recipient. The message is retried, and the gateway counts as healthy.
+    pub is_about_recipient: bool,
 }
 
 impl From<DispatchResult> for Attempt {
     fn from(result: DispatchResult) -> Self {
-        Attempt { result, response: Vec::new(), is_hard_bounce: false }
+        Attempt { result, response: Vec::new(), is_hard_bounce: false, is_about_recipient: false }
     }
 }
 

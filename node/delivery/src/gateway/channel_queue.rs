@@ -208,7 +208,7 @@ impl QueueWorker {
         if is_ready.is_ok() && queued.message.is_at_most_once && !self.claim(queued).await {
             return;
         }
-        let Attempt { result, response: answer, is_hard_bounce } =
+        let Attempt { result, response: answer, is_hard_bounce, is_about_recipient } =
             match (is_ready, vouchers::pool_of(&self.channel), &queued.message.order) {
                 (Err(why), ..) => Attempt::not_sent(why),
                 (_, Some(pool), Some(order)) => self.give_code(pool, order).await,
@@ -217,8 +217,9 @@ impl QueueWorker {
         if let Some(address) = queued.message.to.as_deref().filter(|_| is_hard_bounce) {
             self.suppress(address).await;
         }
-        self.context.health.note_attempt(&queued.message.channel, now, &result);
-        self.with_breaker(&route, |breaker, now_ms| match &result {
+        let of_gateway = if is_about_recipient { &DispatchResult::Sent } else { &result };
+        self.context.health.note_attempt(&queued.message.channel, now, of_gateway);
+        self.with_breaker(&route, |breaker, now_ms| match of_gateway {
             DispatchResult::Sent | DispatchResult::Refused { .. } => breaker.succeeded(),
             DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. } => breaker.failed(now_ms),
         });
