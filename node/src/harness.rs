@@ -13,6 +13,8 @@ use storage::faulty::Faulty;
 
 /// How long [`TestCluster::catch_up`] waits for each node.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
+/// One node can cause work on another, so [`TestCluster::settle`] makes up to this many passes over them.
+const SETTLE_PASSES_MAX: usize = 1_000;
 
 /// Nodes `n0`, `n1`, … that share a store. Two or more form a cluster.
 pub struct TestCluster {
@@ -32,24 +34,26 @@ impl TestCluster {
         clock: &TestClock,
     ) -> Result<TestCluster, NodeError> {
         let network = InProcessNetwork::default();
-        let start = |number: usize| {
-            let options = NodeOptions {
-                node_id: format!("n{number}"),
-                data_dir: dir.join(format!("n{number}")),
-                http: "127.0.0.1:0".to_owned(),
-                peer: (count > 1).then(|| TestCluster::peer_address(number)),
-                join: if number > 0 { TestCluster::peer_address(0) } else { String::new() },
-                ..options.clone()
-            };
-            // A handle of its own, because a handle has one listener for changes.
-            let (store, network) =
-                (Some(Arc::new(Faulty::new(Arc::clone(store))) as Arc<dyn Store>), Some(network.clone()));
-            Background::start_in(
-                options,
-                Environment { clock: clock.clock(), store, network, ..Environment::system() },
-            )
+        let start = |number| {
+            let options = TestCluster::node_options(number, count, dir, options);
+            TestCluster::start_node(options, store, clock, &network)
         };
         Ok(TestCluster { nodes: (0..count).map(start).collect::<Result<_, _>>()?, network })
+    }
+
+    /// Stops one node and starts it again, on another HTTP port. The other arguments are those of [`TestCluster::start`].
+    pub fn restart(
+        &mut self,
+        number: usize,
+        dir: &Path,
+        options: &NodeOptions,
+        store: &Arc<dyn Store>,
+        clock: &TestClock,
+    ) -> Result<(), NodeError> {
+        let options = TestCluster::node_options(number, self.nodes.len(), dir, options);
+        self.nodes.remove(number).stop()?;
+        self.nodes.insert(number, TestCluster::start_node(options, store, clock, &self.network)?);
+        Ok(())
     }
 
     /// A node's address in the peer network.
@@ -62,6 +66,20 @@ impl TestCluster {
         self.nodes.iter().try_for_each(|node| node.catch_up(CATCH_UP_MAX))
     }
 
+    /// Fires all timers that are due by the test clock, and waits until every delivery attempt has its result.
+    pub fn settle(&self) -> Result<(), String> {
+        for _ in 0..SETTLE_PASSES_MAX {
+            let mut was_busy = false;
+            for node in &self.nodes {
+                was_busy |= node.send_due(CATCH_UP_MAX)?;
+            }
+            if !was_busy {
+                return Ok(());
+            }
+        }
+        Err("the nodes keep firing timers or sending messages".to_owned())
+    }
+
     /// Stops all nodes together.
     pub fn stop(self) -> Result<(), NodeError> {
         std::thread::scope(|scope| {
@@ -70,5 +88,28 @@ impl TestCluster {
                 .into_iter()
                 .try_for_each(|stop| stop.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
         })
+    }
+
+    fn node_options(number: usize, count: usize, dir: &Path, common: &NodeOptions) -> NodeOptions {
+        NodeOptions {
+            node_id: format!("n{number}"),
+            data_dir: dir.join(format!("n{number}")),
+            http: "127.0.0.1:0".to_owned(),
+            peer: (count > 1).then(|| TestCluster::peer_address(number)),
+            join: if number > 0 { TestCluster::peer_address(0) } else { String::new() },
+            ..common.clone()
+        }
+    }
+
+    fn start_node(
+        options: NodeOptions,
+        store: &Arc<dyn Store>,
+        clock: &TestClock,
+        network: &InProcessNetwork,
+    ) -> Result<Background, NodeError> {
+        // A handle of its own, because a handle has one listener for changes.
+        let store = Some(Arc::new(Faulty::new(Arc::clone(store))) as Arc<dyn Store>);
+        let (clock, network) = (clock.clock(), Some(network.clone()));
+        Background::start_in(options, Environment { clock, store, network, ..Environment::system() })
     }
 }

@@ -65,6 +65,8 @@ pub struct QueuedMessage {
     pub epoch: u64,
     /// For a message that is only tried out; its customer is then the address.
     pub trial: Option<Trial>,
+    /// Keeps [`Gateway::is_idle`] false while the message exists.
+    _pending: Arc<()>,
 }
 
 /// Counts the attempts of all lanes, and ends them at the stop.
@@ -104,6 +106,8 @@ pub struct Gateway {
     inbox: Mutex<MessageQueue>,
     unsent: UnsentQueue,
     unsent_inbox: Mutex<UnsentInbox>,
+    /// Every queued message holds a clone.
+    pending: Arc<()>,
 }
 
 /// What all lanes work with.
@@ -125,15 +129,24 @@ impl Gateway {
         let (entrance, inbox) = line(INBOX_MAX);
         let (unsent, unsent_inbox) = queue_full::queue();
         let (trials, without_room) = (TestSender(entrance.clone()), unsent.clone());
+        let pending = Arc::new(());
+        let weak = Arc::downgrade(&pending);
         let sink = MessageSink::new(move |message, epoch| {
-            if let Err(refused) = entrance.push(QueuedMessage { message, epoch, trial: None }) {
+            let queued =
+                QueuedMessage { message, epoch, trial: None, _pending: weak.upgrade().unwrap_or_default() };
+            if let Err(refused) = entrance.push(queued) {
                 metrics::count_message("dropped");
                 without_room.push(&refused.message);
             }
         });
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
-        Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox }
+        Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox, pending }
+    }
+
+    /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.
+    pub fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.pending) == 1
     }
 
     /// The state of the gateways of the active playbook's channels.

@@ -2,22 +2,29 @@
 
 use super::Node;
 use actix_web::rt;
+use node_delivery::gateway::Gateway;
 use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
+use node_web::Core;
 use std::net::SocketAddr;
-use std::sync::mpsc;
+use std::sync::{Arc, Weak, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
+
+/// How often [`Background::send_due`] checks for attempts in flight.
+const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// A node on a thread of its own.
 pub struct Background {
     address: SocketAddr,
     jobs: Jobs,
+    core: Weak<Core>,
+    system: rt::System,
     stop: oneshot::Sender<()>,
     thread: JoinHandle<Result<(), NodeError>>,
 }
@@ -35,15 +42,16 @@ impl Background {
         let run = move || {
             rt::System::new().block_on(async move {
                 let node = Node::start(options, environment).await?;
+                let (core, system) = (Arc::downgrade(&node.core), rt::System::current());
                 // The receiver is gone only when nobody waits for this node any more: then it stops.
-                let _ = started.send((node.address(), node.core.jobs.clone()));
+                let _ = started.send((node.address(), node.core.jobs.clone(), core, system));
                 node.serve_until(async { drop(stopped.await) }).await
             })
         };
         let thread = std::thread::Builder::new().name("node".into()).spawn(run);
         let thread = thread.map_err(|error| NodeError::system("a thread", &error))?;
         match starting.recv() {
-            Ok((address, jobs)) => Ok(Background { address, jobs, stop, thread }),
+            Ok((address, jobs, core, system)) => Ok(Background { address, jobs, core, system, stop, thread }),
             Err(_) => Err(join(thread).err().unwrap_or_else(thread_panicked)),
         }
     }
@@ -61,6 +69,27 @@ impl Background {
         let runtime =
             Builder::new_current_thread().enable_time().build().map_err(|error| error.to_string())?;
         runtime.block_on(async { self.jobs.catch_up(Instant::now() + patience).await })
+    }
+
+    /// Fires the timers that are due, and waits for the results of all delivery attempts. Returns whether there were any of either.
+    ///
+    /// # Errors
+    /// The node has stopped, or was still busy after `patience`.
+    pub fn send_due(&self, patience: Duration) -> Result<bool, String> {
+        let core = self.core.upgrade().ok_or("the node has stopped")?;
+        let (done, result) = mpsc::channel();
+        self.system.arbiter().spawn_fn(move || {
+            drop(rt::spawn(async move {
+                let mut was_busy = false;
+                while !core.state::<Gateway>().is_idle() || core.router.fire_timers_once().await {
+                    was_busy = true;
+                    sleep(POLL_EVERY).await;
+                }
+                // The caller may have given up.
+                let _ = done.send(was_busy);
+            }));
+        });
+        result.recv_timeout(patience).map_err(|error| format!("timers or messages are still due: {error}"))
     }
 
     /// Stops the node and waits for its thread.

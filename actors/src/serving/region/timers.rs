@@ -111,6 +111,11 @@ impl Region {
         round
     }
 
+    /// Whether any timer that has been read is due or still firing.
+    pub fn has_due_timers(&self) -> bool {
+        self.timers().has_due((self.shared.clock)().ms())
+    }
+
     fn timers_per_round(&self) -> usize {
         let per_second = self.shared.options.wakes_per_second_max as usize;
         (per_second * ROUND.as_millis() as usize / 1_000).max(1)

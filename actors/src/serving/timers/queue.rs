@@ -184,6 +184,12 @@ impl TimerQueue {
         due
     }
 
+    /// Whether any row is due or in flight.
+    pub fn has_due(&self, now_ms: i64) -> bool {
+        self.rows.len() > self.waiting.len()
+            || self.waiting.first().is_some_and(|(at_ms, _)| *at_ms <= now_ms)
+    }
+
     /// Finishes a row in flight, or schedules its retry.
     pub fn was_fired(&mut self, row: Row, is_done: bool, now_ms: i64) {
         if is_done {

@@ -34,7 +34,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 /// Messages of each kind that wait in a lane at most. Their customers hand out those beyond again.
 const WAITING_MAX: usize = 1_024;
@@ -62,7 +62,6 @@ impl ChannelQueue {
             opened: RefCell::default(),
             pacer: Pacer::new(),
             transport: Transport::new(Arc::clone(&context.core.outbound)),
-            began: Instant::now(),
         });
         (ChannelQueue { entrance, context }, sender.send_all(messages))
     }
@@ -94,7 +93,6 @@ struct QueueWorker {
     opened: RefCell<Option<(Destination, Rc<dyn ChannelKind>)>>,
     pacer: Pacer,
     transport: Transport,
-    began: Instant,
 }
 
 /// How this node sends by a channel at the moment.
@@ -347,7 +345,7 @@ impl QueueWorker {
     }
 
     fn with_breaker<T>(&self, route: &Route, ask: impl FnOnce(&mut Breaker, u64) -> T) -> T {
-        let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let now_ms = u64::try_from((self.context.clock)().ms()).unwrap_or(0);
         let mut breaker = self.breaker.borrow_mut();
         breaker.limit_to(route.adapter.retry_most_ms.unsigned_abs(), now_ms);
         ask(&mut breaker, now_ms)

@@ -42,7 +42,12 @@ impl TestSender {
         patience: Duration,
     ) -> Option<DispatchResult> {
         let (heard, mut result) = mpsc::channel(1);
-        let queued = QueuedMessage { message, epoch, trial: Some(Trial { filled_for, heard }) };
+        let queued = QueuedMessage {
+            message,
+            epoch,
+            trial: Some(Trial { filled_for, heard }),
+            _pending: Default::default(),
+        };
         self.0.push(queued).ok()?;
         match timeout(patience, result.recv()).await {
             Ok(result) => result,

@@ -166,15 +166,27 @@ impl Router {
     pub fn fire_timers(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             let Ok(region) = self.node.open_region() else { return };
-            let entries = || AdmittedCall {
-                router: self,
-                region: Arc::clone(&region),
-                deadline: Instant::now() + TIMER_TIMEOUT,
-                urgency: Urgency::Bulk,
-                _ticket: None,
-            };
-            region.region.run_timers(entries).await;
+            region.region.run_timers(|| self.timer_call(&region)).await;
         })
+    }
+
+    /// Fires one round of timers without waiting for the polling interval. Returns whether any were due.
+    pub fn fire_timers_once(&self) -> LocalBoxFuture<'_, bool> {
+        Box::pin(async move {
+            let Ok(region) = self.node.open_region() else { return false };
+            let round = region.region.fire_due_timers_through(|| self.timer_call(&region)).await;
+            round.fired > 0 || region.region.has_due_timers()
+        })
+    }
+
+    fn timer_call(&self, region: &Arc<LocalRegion>) -> AdmittedCall<'_> {
+        AdmittedCall {
+            router: self,
+            region: Arc::clone(region),
+            deadline: Instant::now() + TIMER_TIMEOUT,
+            urgency: Urgency::Bulk,
+            _ticket: None,
+        }
     }
 
     /// The owner of the call's shard: the one in this node's view, or one of a later epoch that another node
