@@ -102,7 +102,7 @@ async fn spare_units_follow_demand_and_an_idle_node_returns_them() {
 #[test]
 fn only_a_total_that_an_acceptance_can_match_counts_acceptances() {
     for (cap, expected) in [
-        ("match: \"true\", window: {calendar: day}", "is not over all customers"),
+        ("match: \"true\", window: {calendar: day}", "is not over several customers"),
         ("match: \"true\", subject: offer_total, reserve: 2", "has a reserve"),
         ("match: \"c.placement == 'top'\", subject: offer_total", "an acceptance has no c.placement"),
     ] {

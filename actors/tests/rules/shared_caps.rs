@@ -7,11 +7,13 @@ use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::event::Event;
+use engine::command::respond::Response;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use learning::active::{Active, ActivePlaybook};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
 use playbook::base::value::Value;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
@@ -80,12 +82,12 @@ struct Town {
 }
 
 impl Town {
-    fn new() -> Town {
+    fn new(playbook: Arc<Playbook>) -> Town {
         let node = NodeId::new("n1").expect("a name");
         let placement = Placement::all_on(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-        let active = ActivePlaybook::new(Active::new(playbook("calendar: month"), now));
+        let active = ActivePlaybook::new(Active::new(playbook, now));
         let store = Arc::new(Memory::new());
         let region = Region::start(RegionOptions::default(), store, active, Arc::new(move || now), ownership);
         Town { region }
@@ -120,10 +122,14 @@ impl Town {
 
     /// Whether the customer got an offer.
     async fn offers(&self, customer: usize) -> bool {
+        self.contact(customer).await.is_some()
+    }
+
+    async fn contact(&self, customer: usize) -> Option<String> {
         let question =
             DecisionRequest { purpose: Some("marketing".into()), ..request("sms", Direction::Outbound) };
         match self.call(customer, Command::Decide(Box::new(question))).await {
-            Reply::Decision(decision) => !decision.items.is_empty(),
+            Reply::Decision(decision) => decision.items.first()?.contact_id.clone(),
             other => panic!("{other:?}"),
         }
     }
@@ -147,7 +153,7 @@ impl Town {
 
 #[actix::test]
 async fn a_home_is_never_contacted_more_often_than_its_cap_allows() {
-    let town = Town::new();
+    let town = Town::new(playbook("calendar: month"));
     for customer in 0..12 {
         town.move_in(customer, ["Main Street 7", "Main Street 8"][customer % 2]).await;
     }
@@ -167,4 +173,29 @@ fn a_cap_shared_by_a_tag_reads_back_from_its_canonical_form() {
     let compiled = compiler::compile::compile(&files, &dictionary).expect("sound");
     let read = compiler::compile::from_canonical(&compiled.canonical, &dictionary).expect("sound");
     assert_eq!(read.caps[0].subject, playbook_of(&text).caps[0].subject);
+}
+
+#[actix::test]
+async fn a_whole_home_is_offered_what_only_one_member_can_accept() {
+    for window in ["", ", window: {calendar: month}", ", window: {rolling: 30d}"] {
+        let cap = format!(
+            "caps:\n  - {{id: one, match: \"true\", subject: {{tag: t.home}}, limit: 1, counts: accepted{window}}}"
+        );
+        let town = Town::new(answers::playbook_with(&[TAG, JOURNEY, ("caps:", &cap)]));
+        let mut contacts = Vec::new();
+        for (customer, home) in ["7", "7", "8"].into_iter().enumerate() {
+            town.move_in(customer, home).await;
+            assert!(town.greets(customer).await, "a message takes no unit");
+            contacts.push(town.contact(customer).await.expect("an offer takes no unit"));
+        }
+        for (customer, code) in [(0, None), (0, Some("repeated")), (1, Some("out_of_stock")), (2, None)] {
+            let contact_id = Some(contacts[customer].clone());
+            let accept = Response { contact_id, ..fixture::response(ResponseKind::Accepted) };
+            let reply = town.call(customer, Command::Respond(accept)).await;
+            assert!(matches!(&reply, Reply::Response(outcome) if outcome.code == code), "{window} {reply:?}");
+        }
+        town.move_in(3, "7").await;
+        town.move_in(4, "9").await;
+        assert_eq!((town.offers(3).await, town.offers(4).await), (false, true), "{window}");
+    }
 }

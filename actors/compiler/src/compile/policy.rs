@@ -185,8 +185,18 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
         let what = format!("{about}: the limit is {}", written.limit.value);
         look_up.error(written.limit.at, what, format!("give a number from 0 to {limit_max}"));
     }
+    let words = [
+        ("reserved", CountedContacts::Reserved),
+        ("shown", CountedContacts::Shown),
+        ("accepted", CountedContacts::Accepted),
+    ];
+    let counts = written
+        .counts
+        .as_ref()
+        .map_or(Some(CountedContacts::Reserved), |text| look_up.word(text, &about, &words));
+    let is_shared = matches!(subject, Some(CapSubject::Shared(_)));
     let window = match (&written.calendar, &written.rolling) {
-        (None, None) if total => Some(CapWindow::Life),
+        (None, None) if total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Life),
         (_, Some(rolling)) if total => {
             let fix =
                 "write window: {calendar: month}, or leave the window out for a total for its whole life";
@@ -206,21 +216,15 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
         let what = format!("{about} is shared and rolls by {}", rolling.value);
         look_up.error(rolling.at, what, "give a day or more");
     }
-    let words = [
-        ("reserved", CountedContacts::Reserved),
-        ("shown", CountedContacts::Shown),
-        ("accepted", CountedContacts::Accepted),
-    ];
-    let counts = written
-        .counts
-        .as_ref()
-        .map_or(Some(CountedContacts::Reserved), |text| look_up.word(text, &about, &words));
     if let (Some(CountedContacts::Accepted), Some(text)) = (counts, &written.counts) {
         let mut refuse = |what: &str, fix: &str| {
             look_up.error(text.at, format!("{about} counts acceptances, and {what}"), fix.to_owned());
         };
-        if subject.is_some() && !total {
-            refuse("is not over all customers", "add subject: offer_total");
+        if subject.is_some() && !total && !is_shared {
+            refuse(
+                "is not over several customers",
+                "add subject: offer_total, or subject: {tag: t.household}",
+            );
         }
         if written.reserve.is_some() {
             refuse("has a reserve", "remove reserve");

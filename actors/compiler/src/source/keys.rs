@@ -640,10 +640,10 @@ keys! {
         "subject": Either(&Text, &Object(&CAP_SUBJECT)), title("text or map") => "customer";
         /// Maximum number of contacts.
         "limit": Int, required;
-        /// The time window. Only an `offer_total` may omit it, and then never resets.
+        /// The time window. Only an `offer_total` or a cap on acceptances may omit it, and then never resets.
         "window": Object(&CAP_WINDOW);
         /// `reserved` counts outbound contacts. `shown` also counts inbound impressions. `accepted` counts
-        /// acceptances, and is for `offer_total` only.
+        /// acceptances, and is for `offer_total` and shared caps.
         "counts": OneOf(&["reserved", "shown", "accepted"]) => "reserved";
         /// Reserves the last contact for an offer whose priority is at least this.
         "reserve": Number;

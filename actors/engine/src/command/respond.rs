@@ -428,7 +428,7 @@ fn identities(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, 
 fn why_not(code: Word) -> String {
     let words = match code {
         EXPIRED => "the response window had closed",
-        OUT_OF_STOCK => "the offer is out of stock",
+        OUT_OF_STOCK => "the offer is out of stock, or a shared cap on its acceptances is used up",
         NEEDS_EVENT => "this offer is accepted by the event that its accepted_by names, not by a reply",
         _ => "received before",
     };

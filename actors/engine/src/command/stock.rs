@@ -1,5 +1,5 @@
-//! Caps with `counts: accepted`: a stock of which each acceptance takes a unit. Presenting the offer takes none, and stops when
-//! the stock is exhausted.
+//! Caps with `counts: accepted`: a stock, of all customers or of a household, of which each acceptance takes a unit. Presenting the
+//! offer takes none, and stops when the stock is exhausted.
 
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};

@@ -19,7 +19,7 @@ use crate::decision::windows::{next_quiet_start, quiet_until, quiet_until_all};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::Word;
-use playbook::contact_rules::{Cap, CapSubject, OnQuiet, QuietHours};
+use playbook::contact_rules::{Cap, CapSubject, CountedContacts, OnQuiet, QuietHours};
 use playbook::fields::REMEMBERED;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
@@ -126,7 +126,7 @@ pub fn units_shared(
     let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
     let sending = SendingSpan { from: now, until: contact.expires_at };
     let shared = playbook.caps.iter().filter(|cap| matches!(cap.subject, CapSubject::Shared(_)));
-    let about = shared.filter(|cap| facts.bound_by(&cap.matches));
+    let about = shared.filter(|cap| cap.counts != CountedContacts::Accepted && facts.bound_by(&cap.matches));
     let taken = |cap: &Cap| {
         let units = units_of(cap, customer, sending, &playbook.tenant.zone).into_iter();
         units.map(|unit| TakenUnit { unit, limit: cap.limit }).collect::<Vec<_>>()

@@ -110,7 +110,8 @@ fn limit(cap: &Cap) -> String {
     let whose = match cap.subject {
         CapSubject::Customer => "for each customer",
         CapSubject::Line => "for each line",
-        _ => "for all customers together",
+        CapSubject::Shared(_) => "for customers who share an attribute value",
+        CapSubject::OfferTotal => "for all customers together",
     };
     format!("{count}{span}, {whose}")
 }
