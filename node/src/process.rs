@@ -12,7 +12,6 @@ mod membership;
 pub(crate) mod plaintext_peers;
 pub mod background;
 
-use crate::{FEATURES, ROUTES};
 use futures_util::future::OptionFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
 use node_delivery::addresses::Addresses;
@@ -21,6 +20,7 @@ use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, Jobs, StopPhase};
 use node_runtime::options::NodeOptions;
 use node_runtime::options::StoreKind;
+use node_runtime::routing::StartRegion;
 use node_runtime::start_wait::StartWait;
 use node_runtime::{telemetry, time_zones};
 use node_web::access::admin_token::{access_error, provide_admin_token};
@@ -39,7 +39,7 @@ use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_playbooks::Playbooks;
 use node_runtime::peer::renewal::follow_files;
-use node_runtime::routing::NodeState;
+use node_runtime::routing::node_state::{NodeState, StartRegion};
 use node_runtime::store::claim::ClaimedShards;
 use node_runtime::store::{NodeStore, retention};
 use node_web::Core;
@@ -259,10 +259,12 @@ fn node_state(
         ..RegionOptions::default()
     };
     let (store, clock, owned) = (Arc::clone(store), Arc::clone(clock), ownership.clone());
-    let start_region = move |playbook| {
+    let link_prefix_chars = states.get::<Gateway>().links.prefix_chars();
+    let start_region: StartRegion = Box::new(move |playbook| {
+        playbook.set_link_prefix_chars(link_prefix_chars);
         Region::start(region.clone(), Arc::clone(&store), playbook, Arc::clone(&clock), owned.clone())
-    };
-    NodeState::new(ownership.clone(), uptime, Box::new(start_region))
+    });
+    NodeState::new(ownership.clone(), uptime, start_region)
 }
 
 /// Starts the jobs that belong to no feature.

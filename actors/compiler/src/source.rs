@@ -394,6 +394,8 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cost: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        sms: Option<Located<bool>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         delivery: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         http: Option<http_channel::HttpKeys>,

@@ -44,6 +44,7 @@ mod life;
 pub(crate) mod evidence;
 pub(crate) mod facts;
 mod assignment;
+mod attribution;
 pub mod results;
 mod fact_marks;
 mod trace;

@@ -9,7 +9,7 @@ use authored::AuthoredUrls;
 use find::{each_text, links_in};
 use learning::active::Active;
 use playbook::base::value::{Name, Value};
-use playbook::text_message::{is_text_message, parts_paid};
+use playbook::text_message::count_parts;
 use std::collections::{BTreeSet, HashMap};
 
 /// The URLs of a message that become short links.
@@ -52,12 +52,26 @@ pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Val
     content
 }
 
+/// The length of a short link to this customer: the prefix, and a token in base64. Without a prefix there are none, and it is 0.
+pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
+    /// The token's header, target, contact and signature.
+    const FIXED_BYTES: usize = 1 + 4 + 8 + 8;
+    if prefix_chars == 0 {
+        return 0;
+    }
+    let digits = customer.strip_prefix('+').unwrap_or(customer);
+    let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+    let id_bytes = if is_number { digits.len().div_ceil(2) } else { customer.len() };
+    prefix_chars.saturating_add(((FIXED_BYTES + id_bytes) * 4).div_ceil(3) as u16)
+}
+
 /// The parts that an offer's content is charged for as it leaves. `link_chars` is the length of a short link; 0: there are none.
 pub fn parts_sent(channel: &str, content: &Value, offer: &Name, link_chars: u16, active: &Active) -> u32 {
-    if link_chars == 0 || !is_text_message(channel) {
-        return parts_paid(channel, content) as u32;
+    let Some(alphabet) = active.playbook.sms_alphabet(channel) else { return 1 };
+    if link_chars == 0 {
+        return count_parts(content, alphabet) as u32;
     }
     let ShortenedUrls { shared, personal } = ShortenedUrls::of(content, offer, active);
     let short_links = shared.into_iter().chain(personal).map(|url| (url, "x".repeat(link_chars.into())));
-    parts_paid(channel, &with_links(content, &short_links.collect())) as u32
+    count_parts(&with_links(content, &short_links.collect()), alphabet) as u32
 }

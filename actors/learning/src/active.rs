@@ -33,6 +33,8 @@ pub struct Active {
     pub holds: Arc<Holds>,
     /// Contacts kept for a customer at most: [`CONTACTS_MAX`], and fewer where somebody wants to see what happens then.
     pub contacts_max: usize,
+    /// The length of this node's short links before their token; 0: links are not shortened.
+    pub link_prefix_chars: u16,
 }
 
 /// Versions of journeys by id and version.
@@ -57,6 +59,7 @@ impl Active {
             former: Arc::default(),
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
+            link_prefix_chars: 0,
         }
     }
 
@@ -152,7 +155,13 @@ impl ActivePlaybook {
             None => next.climbed(),
         };
         let mut active = self.write();
-        *active = Active { holds: Arc::clone(&active.holds), ..next };
+        *active =
+            Active { holds: Arc::clone(&active.holds), link_prefix_chars: active.link_prefix_chars, ..next };
+    }
+
+    /// Sets [`Active::link_prefix_chars`], for later playbooks too. Call it before the first turn.
+    pub fn set_link_prefix_chars(&self, chars: u16) {
+        self.write().link_prefix_chars = chars;
     }
 
     /// Stops and releases sending, from the next turn on.

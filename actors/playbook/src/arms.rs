@@ -21,6 +21,7 @@ mod seed {
     pub const ANY: u64 = 7;
     pub const CONTRARY: u64 = 8;
     pub const PERIOD: u64 = 9;
+    pub const RUN_CONTROL: u64 = 10;
 }
 
 /// The customer's bucket under a salt, 0 to 9,999: `hash(salt, customer) mod 10000`.
@@ -44,6 +45,12 @@ pub fn held_out<'a>(holdouts: &'a [Holdout], customer: &str) -> Option<&'a Holdo
 #[inline]
 pub fn is_in(holdout: &Holdout, customer: &str) -> bool {
     bucket(&holdout.salt, customer) < u64::from(holdout.buckets)
+}
+
+/// Whether the customer is in a campaign run's own control group. It is the same in every round, and independent of other groups.
+#[inline]
+pub fn is_in_run_control(run: &str, control_buckets: u16, customer: &str) -> bool {
+    salted_hash(run, customer, seed::RUN_CONTROL) < u64::from(control_buckets)
 }
 
 /// An experiment and the customer's arm in it.

@@ -19,6 +19,7 @@ pub mod command_error;
 pub mod unreadable;
 pub mod limits;
 pub mod decision_request;
+pub mod origin;
 pub mod response;
 pub mod consent;
 pub mod held_customers;

@@ -4,6 +4,7 @@ use super::TagNumber;
 use crate::addresses::AddressSource;
 use crate::base::value::Name;
 use crate::http_channel::HttpChannel;
+use crate::protocols::Alphabet;
 use std::sync::Arc;
 
 /// How a channel is reached.
@@ -17,6 +18,8 @@ pub struct Channel {
     pub provider: Option<Name>,
     /// Where a customer's address is found; `None`: the gateway knows.
     pub to: Option<AddressSource>,
+    /// The alphabet of its text messages, which are billed by the part; `None`: it sends something else.
+    pub sms: Option<Alphabet>,
     /// `None`: the channel does not send.
     pub adapter: Option<Adapter>,
 }

@@ -3,7 +3,9 @@
 //! One message holds 160 GSM 03.38 characters, or 70 if any character is outside that alphabet. Longer texts are split into
 //! billable parts of 153 or 67, leaving space for the concatenation header.
 
+use crate::Playbook;
 use crate::base::value::Value;
+use crate::protocols::Alphabet;
 
 /// Letters and signs of the basic alphabet, in the order of their codes. The escape, code 27, is left out.
 pub const BASIC: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿\
@@ -46,6 +48,17 @@ pub enum Coding {
 }
 
 impl Coding {
+    /// How a text travels through an SMSC with this alphabet.
+    pub fn of(text: &str, alphabet: Alphabet) -> Self {
+        let highest = match alphabet {
+            Alphabet::Gsm => char::MAX,
+            Alphabet::Latin1 => '\u{ff}',
+            Alphabet::Ascii => '\u{7f}',
+        };
+        let fits = |letter| letter <= highest && (BASIC.contains(letter) || DOUBLE.contains(letter));
+        if text.chars().all(fits) { Coding::Gsm } else { Coding::Ucs2 }
+    }
+
     /// Cuts a text into its parts, of which there is at least one. No escape sequence or surrogate pair is cut in two.
     pub fn split(self, text: &str) -> impl Iterator<Item = &str> {
         let (alone_max, part_max) = if self == Coding::Ucs2 { (70, 67) } else { (160, 153) };
@@ -74,16 +87,29 @@ impl Coding {
     }
 }
 
-/// How many messages are paid for when a content leaves by a channel; one where it is no text message.
-pub fn parts_paid(channel: &str, content: &Value) -> usize {
-    match is_text_message(channel) {
-        true => TextMessageLength::of(&text_message(content, |text| text.to_owned())).parts,
-        false => 1,
+impl Playbook {
+    /// The alphabet of a channel's text messages; `None`: it sends something else.
+    pub fn sms_alphabet(&self, channel: &str) -> Option<Alphabet> {
+        match self.channels.get(channel) {
+            Some(declared) => declared.sms,
+            None => is_named_sms(channel).then_some(Alphabet::Gsm),
+        }
+    }
+
+    /// Whether the channel's messages are split into parts, each of which is billed.
+    pub fn is_sms(&self, channel: &str) -> bool {
+        self.sms_alphabet(channel).is_some()
     }
 }
 
-/// `sms`, and what is called after it, such as `sms-premium`.
-pub fn is_text_message(channel: &str) -> bool {
+/// The number of parts in which a content is sent as a text message.
+pub fn count_parts(content: &Value, alphabet: Alphabet) -> usize {
+    let text = text_message(content, str::to_owned);
+    Coding::of(&text, alphabet).split(&text).count()
+}
+
+/// Whether a name has the word `sms`, as in `sms-premium`. It is the default for kinds of channels that can carry anything.
+pub fn is_named_sms(channel: &str) -> bool {
     let mut words = channel.split(|letter: char| !letter.is_alphanumeric());
     words.any(|word| word.eq_ignore_ascii_case("sms"))
 }
@@ -135,12 +161,11 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_costs_its_parts_by_text_message_and_one_by_others() {
-        let long = Value::Text("a".repeat(161));
-        let map = |key: &str| Value::Map([(key.to_owned(), long.clone())].into());
-        assert_eq!(parts_paid("sms", &map("text")), 2);
-        assert_eq!(parts_paid("sms-premium", &map("title")), 2);
-        assert_eq!(parts_paid("email", &map("text")), 1);
+    fn parts_depend_on_the_alphabet_of_the_smsc() {
+        let map = |key: &str| Value::Map([(key.to_owned(), Value::Text("ä".repeat(161)))].into());
+        assert_eq!(count_parts(&map("text"), Alphabet::Gsm), 2);
+        assert_eq!(count_parts(&map("title"), Alphabet::Latin1), 2);
+        assert_eq!(count_parts(&map("text"), Alphabet::Ascii), 3);
     }
 
     proptest! {

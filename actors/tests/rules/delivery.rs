@@ -374,6 +374,7 @@ fn a_message_that_its_channel_refuses_goes_by_the_next() {
         purpose: "marketing".into(),
         about: "welcome".into(),
         content: Value::Text("hello".into()),
+        origin: None,
     };
     let push = sent_out(&ann.send(&message).expect("sent")).clone();
     let failed = report(&mut ann, &push, DispatchResult::Refused { why: "no such device".into() });
@@ -412,6 +413,7 @@ fn a_message_of_a_journey_is_a_contact_like_any_other() {
             purpose: purpose.into(),
             about: "welcome".into(),
             content: map(&[("text", Value::Text("hello".into()))]),
+            origin: None,
         };
         ann.send(&message)
     };
@@ -444,6 +446,7 @@ fn a_message_in_quiet_hours_leaves_when_they_end() {
         purpose: "marketing".into(),
         about: "welcome".into(),
         content: Value::Null,
+        origin: None,
     };
     assert!(ann.send(&message).expect("deferred").dispatches.is_empty());
     let outcome = fire_timer(&mut ann);

@@ -199,6 +199,7 @@ fn a_journeys_message_takes_its_slot_and_waits_until_it_is_released() {
         purpose: "service".into(),
         about: "welcome".into(),
         content: Value::Text("Hello".into()),
+        origin: None,
     };
     let sent = ann.send(&message).expect("it waits");
     assert!(sent.dispatches.is_empty() && sent.contacts[0].holds_slot());

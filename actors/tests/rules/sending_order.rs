@@ -28,6 +28,7 @@ fn message(text: &str, purpose: &str, channel: &str) -> MessageToSend {
         purpose: purpose.into(),
         about: "notice".into(),
         content: Value::Text(text.into()),
+        origin: None,
     }
 }
 

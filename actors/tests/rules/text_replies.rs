@@ -120,6 +120,7 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
         purpose: "service".into(),
         about: "notice".into(),
         content: Value::Text("hello".into()),
+        origin: None,
     };
     let outcome = ann.send(&message).expect("sent");
     let id = outcome.dispatches[0].contact_id.clone();

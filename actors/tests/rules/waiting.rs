@@ -67,6 +67,7 @@ fn what_rests_in_quiet_hours_is_listed_too() {
         purpose: "marketing".into(),
         about: "welcome".into(),
         content: Value::Null,
+        origin: None,
     };
     ann.wait(HOUR_MS);
     assert!(ann.send(&welcome).expect("it waits").dispatches.is_empty());

@@ -2,12 +2,14 @@
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::origin::MessageTotals;
 use crate::scan::{ScanPage, read_page};
 use crate::strict;
 use crate::time::Time;
 use crate::words::{RunEndWord, RunStateWord, Word};
 use engine::decision::reach::Reach;
 use playbook::Name;
+use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
 use playbook::channels::PREFERRED;
 use schemars::JsonSchema;
@@ -70,6 +72,10 @@ pub struct CampaignBody {
     pub budget: Option<u64>,
     /// Spend the budget on the customers with the highest priority. Each round then reads all customers twice.
     pub best_first: Option<bool>,
+    /// The share of the eligible customers to withhold as the run's own control group, at most 0.5; default: 0. They are the same in
+    /// every round. It can't be changed once customers have been evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub control_share: Option<f64>,
     /// Times of day at which it asks, in the playbook's zone, such as `09:00-18:00`; default: all day.
     pub hours: Option<Vec<String>>,
     /// Days on which these hours begin: mon, tue, wed, thu, fri, sat, sun; default: every day.
@@ -194,6 +200,19 @@ impl AskFields {
 }
 
 impl CampaignBody {
+    /// `control_share` in hash buckets.
+    pub fn control_buckets(&self) -> Result<Option<u16>, FieldError> {
+        match self.control_share {
+            Some(share) if share != 0.0 && !(0.0001..=0.5).contains(&share) => {
+                let detail = format!(
+                    "control_share is {share}; write 0.0001 to 0.5, such as 0.1 for 10 %, or 0 for no control group"
+                );
+                Err(FieldError::new("bad_campaign", detail))
+            }
+            share => Ok(share.map(|share| (share * BUCKETS as f64).round() as u16)),
+        }
+    }
+
     /// Whom it asks for what.
     pub fn ask(&self) -> Result<CampaignAsk, FieldError> {
         let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
@@ -327,6 +346,15 @@ pub struct CampaignAnswer {
     pub asked_per_minute: u64,
     /// Customer counts across all rounds.
     pub counts: CampaignCounts,
+    /// Its messages across all rounds, with their receipts, responses and cost. For a journey: those to the customers that it entered.
+    #[serde(default)]
+    pub messages: MessageTotals,
+    /// Whether it began before origins were recorded. `messages` lacks what it decided until then.
+    #[serde(default)]
+    pub legacy: bool,
+    /// The share of the eligible customers in its own control group.
+    #[serde(default)]
+    pub control_share: f64,
     /// Messages that wait for the channel's gateway, of whatever campaign, as far as this node knows.
     pub waiting: usize,
     /// Warnings; returned only when it is started.
@@ -343,7 +371,7 @@ pub struct CampaignCounts {
     pub not_looked_at: u64,
     /// Of the segment, and evaluated: the sum of the next six.
     pub asked: u64,
-    /// With a message on its way.
+    /// With a message handed to the channel. For receipts, see `messages.delivered`.
     pub delivered: u64,
     /// Entered into the run's journey.
     #[serde(default)]

@@ -150,6 +150,7 @@ impl DecisionQuestion {
             about: self.offers.map(OfferChoice::Offers),
             contact_key: None,
             run: None,
+            made_by: None,
         })
     }
 }

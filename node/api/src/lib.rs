@@ -72,6 +72,7 @@ pub mod alike;
 pub mod impression;
 pub mod experiment;
 pub mod report;
+pub mod origin;
 pub mod backtest;
 pub mod what_if;
 pub mod playbook;

@@ -68,9 +68,13 @@ pub struct ResultsAnswer {
     pub kpi: Option<Name>,
     /// The unit of costs and net values.
     pub currency: Option<Name>,
-    /// Whether it includes customers counted under the earlier exposure rule, whose comparisons may be biased.
+    /// Whether it includes customers counted under the earlier exposure rule, or messages that were credited by offer and
+    /// charged as one part. `told` says which.
     #[serde(default)]
     pub legacy: bool,
+    /// True if `against` is a universal holdout: the difference is then the effect of all marketing on these customers.
+    #[serde(default)]
+    pub covers_all_marketing: bool,
     /// The group that the others are compared with; null: there is none.
     pub against: Option<String>,
     /// The groups.
@@ -87,7 +91,7 @@ pub struct ResultsAnswer {
 pub struct GroupAnswer {
     /// The arm, the control group, or `optimised` (the offer led because it was best), `test` (it led through
     /// exploration), `listed` (another led, and it was accepted all the same), `follow_up` (it led only
-    /// because of earlier marketing).
+    /// because of earlier marketing). A campaign run's own control group is `campaign_control`.
     pub id: String,
     /// Customers who received a decision, shown something or not.
     pub customers: u64,
@@ -247,7 +251,7 @@ pub struct KpisQuery {
     pub from: Option<String>,
     /// The last day; default: today.
     pub to: Option<String>,
-    /// `day`, `offer`, `channel`, `segment` or `arm` (of experiments); default: `day`.
+    /// `day`, `offer`, `channel`, `origin`, `segment` or `arm` (of experiments); default: `day`.
     pub by: Option<String>,
 }
 
@@ -258,7 +262,7 @@ pub struct KpisAnswer {
     pub from: String,
     /// The last day.
     pub to: String,
-    /// `day`, `offer`, `channel`, `segment` or `arm`.
+    /// `day`, `offer`, `channel`, `origin`, `segment` or `arm`.
     pub by: Word,
     /// What happened up to here is counted; null: nothing yet.
     pub counted_until: Option<Time>,
@@ -310,7 +314,7 @@ pub struct DriftAnswer {
 /// What happened, by the day on which it did.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct KpiAnswer {
-    /// The day, the offer, the channel, the segment, or the arm as `EXPERIMENT/ARM`; `total`.
+    /// The day, the offer, the channel, the origin, the segment, or the arm as `EXPERIMENT/ARM`; `total`.
     pub id: String,
     /// Decisions.
     pub decisions: u64,
@@ -346,6 +350,15 @@ pub struct KpiAnswer {
     pub cost: Option<f64>,
     /// The same for each acceptance.
     pub cost_per_acceptance: Option<f64>,
+    /// The parts of the sent messages. Only an SMS has more than one.
+    #[serde(default)]
+    pub parts: u64,
+    /// The cost of these parts, which `cost` includes.
+    #[serde(default)]
+    pub message_cost: f64,
+    /// Whether some messages have no origin. They were charged as one part, and may be missing from `parts` and `message_cost`.
+    #[serde(default)]
+    pub legacy: bool,
     /// What the playbook's `outcomes` count. By offer and channel they are all in the row `none`: reports link outcomes to those.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, KpiOutcomeAnswer>,

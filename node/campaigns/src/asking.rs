@@ -18,7 +18,8 @@ use node_runtime::routing::{Priority, Router};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::text_message::parts_paid;
+use playbook::protocols::Alphabet;
+use playbook::text_message::{count_parts, is_named_sms};
 use std::sync::Arc;
 use storage::{CustomerKey, Page, Store, StoreError};
 
@@ -161,9 +162,10 @@ impl AskOutcome {
     fn of(decision: &Decision, charged: Option<u32>) -> Self {
         let charged = charged.map(u64::from);
         if let Some(item) = decision.items.first() {
-            return AskOutcome::Delivered(
-                charged.unwrap_or_else(|| parts_paid(&decision.channel, &item.content) as u64),
-            );
+            let by_name = || {
+                if is_named_sms(&decision.channel) { count_parts(&item.content, Alphabet::Gsm) } else { 1 }
+            };
+            return AskOutcome::Delivered(charged.unwrap_or_else(|| by_name() as u64));
         }
         let waits = |code: &&str| {
             *code == "quiet_hours" || *code == best_hour::CODE || retry_after_ms(code).is_some()

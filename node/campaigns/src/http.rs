@@ -11,6 +11,7 @@ use compiler::compile::{DAYS, span_minutes};
 use compiler::text::or_nearest;
 use engine::customer::Customer;
 use engine::customer::contact_history::Unit;
+use engine::decision::protection::is_service;
 use engine::decision::reach::{Reach, has_control_group};
 use engine::decision::script::outside_value;
 use engine::decision::segment::{is_hidden, is_in};
@@ -34,10 +35,12 @@ use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::scan::{self, Scan, compile_segment, read_segment, scan_page};
-use node_web::{Core, path_parameter};
+use node_web::{Core, origin_totals, path_parameter};
+use playbook::arms::BUCKETS;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, OfferChoice, RunTerms};
 use playbook::base::hold::Hold;
+use playbook::base::origin::campaign_key;
 use playbook::base::timestamp::DAY_MS;
 use playbook::channels::PREFERRED;
 use playbook::offer::Offer;
@@ -81,6 +84,12 @@ pub async fn begin(
             or_nearest(id, journeys.iter().map(|one| &*one.id))
         );
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail));
+    }
+    let journey = body.journey.as_ref().and_then(|id| journeys.get(id));
+    let purpose = journey.map(|journey| &journey.purpose).or(ask.question.purpose.as_ref());
+    if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && pace.control_buckets > Some(0)) {
+        let detail = format!("control_share: {purpose} messages reach every customer; omit it");
+        return Err(Problem::bad("bad_campaign", detail));
     }
     let has_control_group = has_control_group(&ask.question, &active.playbook, now);
     let question = RunQuestion {
@@ -372,6 +381,7 @@ fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError>
         every_months,
         best_first: body.best_first,
         budget: body.budget,
+        control_buckets: body.control_buckets()?,
         hours: body.hours.iter().flatten().map(hours).collect::<Result<_, _>>()?,
         days: body.days.iter().flatten().map(day).collect::<Result<_, _>>()?,
     })
@@ -379,9 +389,8 @@ fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError>
 
 fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> Vec<CampaignWarning> {
     let mut warnings = Vec::new();
-    if !has_control_group {
-        let text = "it has no control group, so its effect can't be measured; declare one under holdouts in \
-            the playbook";
+    if !has_control_group && run.pace.control_buckets.is_none() {
+        let text = "it has no control group, so its effect can't be measured; set control_share (--control)";
         warnings.push(CampaignWarning { code: "no_control_group".into(), text: text.to_owned() });
     }
     let gateway = playbook.adapter(&run.question.channel).and_then(|adapter| adapter.rate);
@@ -417,6 +426,8 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
     let held_by =
         run.hold(&core.node.holds(), &active.playbook).filter(|_| run.state != RunState::Ended).map(Hold::id);
     let (next_start, job) = (run.next_start(now, &active.playbook.tenant.zone), run.scan_id());
+    let messages = origin_totals::read(&*core.store, &campaign_key(&run.run)).await?;
+    let legacy = !run.has_origins && run.has_evaluated();
     let clock = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
     let day = |number: &u8| DAYS.iter().find(|(_, day)| day == number).map(|(name, _)| (*name).to_owned());
     let waiting = core.state::<Gateway>().health.statuses(&active.playbook, now);
@@ -476,6 +487,9 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
             parts: counts.parts,
             reasons: counts.reasons,
         },
+        messages,
+        legacy,
+        control_share: f64::from(run.pace.control_buckets.unwrap_or(0)) / BUCKETS as f64,
         waiting,
         warnings: Vec::new(),
     })

@@ -13,6 +13,7 @@ use node_api::job::ScanState;
 use node_web::scan::{Scan, Sums};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
 use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds, RunDeadline};
+use playbook::base::origin::{Origin, RunRound};
 use playbook::extras::OpenHours;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,8 @@ pub struct RunPace {
     pub best_first: Option<bool>,
     /// Messages that may be paid for, in parts of text messages.
     pub budget: Option<u64>,
+    /// The size of its own control group, in hash buckets.
+    pub control_buckets: Option<u16>,
     /// Local times of day in the tenant's zone, in minutes after midnight; empty: all day.
     pub hours: Vec<(u16, u16)>,
     /// Weekdays on which they begin, Monday = 0; empty: every day.
@@ -86,6 +89,7 @@ impl RunPace {
             every_months: repeat.every_months,
             best_first: self.best_first.or(before.best_first).filter(|is_on| *is_on),
             budget: self.budget.or(before.budget),
+            control_buckets: self.control_buckets.or(before.control_buckets).filter(|buckets| *buckets > 0),
             hours: if self.hours.is_empty() { before.hours.clone() } else { self.hours },
             days: if self.days.is_empty() { before.days.clone() } else { self.days },
         }
@@ -290,6 +294,9 @@ pub struct CampaignRun {
     /// Whether lists for people hide it.
     #[serde(default)]
     pub is_archived: bool,
+    /// False if it evaluated customers before origins were recorded.
+    #[serde(default)]
+    pub has_origins: bool,
 }
 
 /// What a run does next.
@@ -333,6 +340,7 @@ impl CampaignRun {
             revision: 0,
             title: None,
             is_archived: false,
+            has_origins: true,
         }
     }
 
@@ -353,6 +361,11 @@ impl CampaignRun {
             return Err(RunError::Over(self.run.clone()));
         }
         pace.check()?;
+        if pace.control_buckets != before.control_buckets && self.has_evaluated() {
+            return Err(RunError::Invalid(
+                "control_share can't change once customers have been evaluated; start another run",
+            ));
+        }
         let (has_new_start, has_new_budget) =
             (pace.starts_at != before.starts_at, pace.budget != before.budget);
         let fixed = [
@@ -437,6 +450,11 @@ impl CampaignRun {
             .filter(|next| self.state != RunState::Ended && self.pace.ends_at.is_none_or(|end| *next < end))
     }
 
+    /// Whether any round has begun.
+    pub fn has_evaluated(&self) -> bool {
+        self.has_begun() || self.counts.walked > 0
+    }
+
     fn has_begun(&self) -> bool {
         self.pass.is_some() || self.round_walked > 0
     }
@@ -448,6 +466,7 @@ impl CampaignRun {
 
     /// Begins the round's first pass.
     pub fn begin_round(&mut self) {
+        self.has_origins |= !self.has_evaluated();
         self.planned_at.get_or_insert(self.round_at);
         self.uncharged_parts.get_or_insert(self.counts.parts);
         self.moved_at = self.moved_at.max(self.round_at);
@@ -553,14 +572,20 @@ impl CampaignRun {
         let of_bucket =
             cutoff.map(|cutoff| (format!("run:{}:{}", self.run, self.round).into(), limit(cutoff.parts)));
         let budgets = of_run.into_iter().chain(of_bucket).collect();
-        let terms =
-            RunTerms { run: self.run.as_str().into(), link_chars: member.link_chars, budgets, parts_paid: 0 };
+        let terms = RunTerms {
+            run: self.run.as_str().into(),
+            link_chars: member.link_chars,
+            budgets,
+            parts_paid: 0,
+            control_buckets: self.pace.control_buckets.unwrap_or(0),
+        };
         DecisionRequest {
             purpose: Some(Name::clone(&self.question.purpose)),
             limit: 1,
             delivery: Delivery::Outbox,
             about: self.question.about.clone(),
             run: Some(Box::new(terms)),
+            made_by: Some(Box::new(Origin::Campaign(self.current_round()))),
             ..DecisionRequest::plain(Name::clone(&self.question.channel), Direction::Outbound)
         }
     }
@@ -572,7 +597,16 @@ impl CampaignRun {
 
     /// The command's contents, if it enters a journey.
     pub fn entry(&self) -> Option<RunEntry> {
-        Some(RunEntry { journey: self.question.journey.clone()?, since: self.round_at })
+        Some(RunEntry {
+            journey: self.question.journey.clone()?,
+            since: self.round_at,
+            run: Some(self.current_round()),
+            control_buckets: self.pace.control_buckets.unwrap_or(0),
+        })
+    }
+
+    fn current_round(&self) -> RunRound {
+        RunRound { run: self.run.as_str().into(), round: self.round }
     }
 }
 

@@ -24,7 +24,7 @@ use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
 use node_web::Core;
 use playbook::addresses::AddressKind;
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
-use playbook::text_message::text_message;
+use playbook::text_message::{count_parts, text_message};
 use playbook::{Adapter, Value};
 use std::cell::Cell;
 use std::sync::Arc;
@@ -52,8 +52,7 @@ impl ChannelKind for SmppChannel {
     }
 
     fn cost(&self, message: &OutboundMessage) -> usize {
-        let text = text_message(&message.content, str::to_owned);
-        text::coding(&text, self.smpp.account.alphabet).split(&text).count()
+        count_parts(&message.content, self.smpp.account.alphabet)
     }
 
     fn concurrency(&self, adapter: &Adapter) -> usize {

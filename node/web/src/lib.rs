@@ -28,6 +28,7 @@ mod taken_answer;
 mod trace_context;
 pub mod customer_rows;
 pub mod personal_rows;
+pub mod origin_totals;
 pub mod sample;
 mod openapi;
 pub mod access;

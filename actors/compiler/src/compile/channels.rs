@@ -15,7 +15,9 @@ use playbook::contact_rules::OffLimits;
 use playbook::feeds::{FACT_KINDS, Feed};
 use playbook::fields::REMEMBERED;
 use playbook::http_channel::HttpChannel;
+use playbook::protocols::Alphabet;
 use playbook::sources::BrokerAccess;
+use playbook::text_message::is_named_sms;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -104,6 +106,7 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
             look_up.error(written.kind.at, format!("{about} has a reserved name"), fix);
         }
         let reach = reach(kind, written, &about, look_up);
+        let sms = sms_alphabet(name, written, reach.as_ref(), look_up);
         let adapter = reach.map(|reach| adapter(kind, reach, written, &about, look_up));
         let provider = written.provider.as_ref().map(|text| Name::from(text.value.as_str()));
         let inbound_only = kind == Kind::Inbound;
@@ -116,10 +119,30 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
                 "remove to",
             );
         }
-        channels.insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, to, adapter });
+        channels
+            .insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, to, sms, adapter });
     }
     super::protocols::check(source, &channels, look_up);
     channels
+}
+
+fn sms_alphabet(
+    name: &str,
+    written: &Written,
+    reach: Option<&Destination>,
+    look_up: &mut LookUp<'_>,
+) -> Option<Alphabet> {
+    let flag = written.sms.as_ref();
+    let alphabet = match reach {
+        Some(Destination::Smpp(smpp)) => Some(smpp.account.alphabet),
+        Some(Destination::Smtp(_)) => None,
+        _ => flag.map_or_else(|| is_named_sms(name), |flag| flag.value).then_some(Alphabet::Gsm),
+    };
+    if let Some(flag) = flag.filter(|flag| flag.value != alphabet.is_some()) {
+        let what = format!("channel {name}: sms contradicts kind {}", written.kind.value);
+        look_up.error(flag.at, what, "remove sms");
+    }
+    alphabet
 }
 
 /// The adapter that sends billing events.

@@ -13,7 +13,7 @@ use playbook::fields::PRICE;
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
 use playbook::placeholder::{Piece, Placeholder, pieces};
-use playbook::text_message::{TextMessageLength, is_text_message, text_message, texts_of};
+use playbook::text_message::{TextMessageLength, text_message, texts_of};
 use playbook::{EventType, Tag, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +69,8 @@ pub fn advise_offer(written: &WrittenOffer, offer: &Offer, channels: &Channels, 
             };
             let is_sent =
                 |(name, channel): &(&Name, &Channel)| sends(name, channel) && is_for(name) && speaks(name);
-            let sent_by: Vec<&Name> = channels.iter().filter(is_sent).map(|(name, _)| name).collect();
+            let sent_by: Vec<&Channel> =
+                channels.iter().filter(is_sent).map(|(_, channel)| channel).collect();
             words.advise(content, &sent_by, &format!("{about}, content of {key}"), look_up);
         }
     }
@@ -89,8 +90,8 @@ pub fn advise_journey(
     for (written, step) in written.path.iter().zip(&journey.steps) {
         let (Action::Message(step), Some(message)) = (&step.action, &written.message) else { continue };
         let named = step.channel.iter().chain(preferred.order.iter().filter(|_| step.channel.is_none()));
-        let sent_by: Vec<&Name> =
-            named.filter(|name| channels.get(*name).is_some_and(|one| sends(name, one))).collect();
+        let sent_by: Vec<&Channel> =
+            named.filter_map(|name| channels.get(name).filter(|one| sends(name, one))).collect();
         let content = Located { value: step.content.clone(), at: message.content.at };
         let about = format!("journey {}, step {}", journey.id, written.id.value);
         words.advise(&content, &sent_by, &about, look_up);
@@ -128,7 +129,7 @@ struct KnownWords<'a> {
 
 impl KnownWords<'_> {
     /// Looks at a content that leaves by these channels.
-    fn advise(&self, content: &Located<Value>, sent_by: &[&Name], about: &str, look_up: &mut LookUp<'_>) {
+    fn advise(&self, content: &Located<Value>, sent_by: &[&Channel], about: &str, look_up: &mut LookUp<'_>) {
         if sent_by.is_empty() {
             return;
         }
@@ -146,7 +147,7 @@ impl KnownWords<'_> {
             let what = format!("{about}: it is not sent where {name} is not known");
             look_up.advise(content.at, what, format!("add a default: {{{{ {name} | 'words' }}}}"));
         }
-        if sent_by.iter().any(|name| is_text_message(name)) {
+        if sent_by.iter().any(|channel| channel.sms.is_some()) {
             self.advise_length(content, about, look_up);
         }
     }

@@ -22,7 +22,8 @@ pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<St
         let (to, to_alias) = address_source(node, &mut fields);
         let (delivery, http) = (fields.text("delivery"), super::http_channel::read(&mut fields));
         let (server, tlvs) = (server(&mut fields), fields.expressions("tlvs"));
-        Some((name.clone(), Channel { to, to_alias, delivery, http, server, tlvs, ..channel(fields)? }))
+        let sms = fields.flag("sms");
+        Some((name.clone(), Channel { to, to_alias, delivery, http, server, tlvs, sms, ..channel(fields)? }))
     };
     entries.iter().filter_map(named).collect()
 }
@@ -120,6 +121,7 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
         give_up_after,
         rate,
         cost: None,
+        sms: None,
         to: None,
         to_alias: None,
         delivery: None,

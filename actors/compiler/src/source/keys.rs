@@ -1083,8 +1083,10 @@ keys! {
         "retry_most": Text, title("duration") => "15m";
         /// A message that has not been sent by then is given up, 24h at most.
         "give_up_after": Text, title("duration") => "24h";
-        /// What a message costs, in the tenant's currency. Used by experiment budgets and reports.
+        /// What a message costs, in the tenant's currency; for SMS, each part. Used by experiment budgets and reports.
         "cost": Number;
+        /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
+        "sms": Flag;
         /// With `smpp` and `smtp`: the host of the SMSC or relay.
         "host": Text;
         /// Its port. Default: 2775 or, with TLS, 3550 for `smpp`; 587, 465 or 25 for `smtp`, by `tls`.

@@ -45,6 +45,10 @@ impl Customer {
         };
         match self.text_of_step(&contact.offer, step, &contact.purpose, turn) {
             Ok(content) => {
+                let charge = self.charge_for(contact, &content, turn);
+                if let Some(contact) = self.contacts.get_mut(contact_id) {
+                    contact.charge = Some(charge);
+                }
                 if let Some(message) = self.outbox.message_mut(contact_id) {
                     message.content = content;
                 }

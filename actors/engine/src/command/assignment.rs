@@ -5,6 +5,7 @@
 //! reference decision (`decision::reference`) can expose it. For attribution, see [`super::results`].
 
 use crate::command::facts;
+use crate::command::journey::entry::RunEntry;
 use crate::command::outcome::Turn;
 use crate::command::results::OFFERED;
 use crate::command::send_and_retry::PendingRequest;
@@ -12,15 +13,16 @@ use crate::customer::Customer;
 use crate::customer::fact::{Fact, FactFields};
 use crate::customer::journey::JourneyInstance;
 use crate::customer::results::{
-    AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, ReportKind, ReportOutcome, TEST,
+    AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, RUN_CONTROL, ReportKind, ReportOutcome, TEST,
 };
 use crate::decision::context::CaseFacts;
-use crate::decision::holdout::{Marketing, in_order};
+use crate::decision::holdout::{Marketing, in_order, withholding_run};
 use crate::decision::reference::{History, best_offer, eligible_offers};
 use crate::decision::voice::Voice;
 use crate::decision::{Arm, Decision, Moment};
-use playbook::arms::{BUCKETS, is_in};
+use playbook::arms::{BUCKETS, is_in, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::experiments::{Experiment, Holdout};
@@ -46,7 +48,11 @@ impl Customer {
         // A bounce or a complaint may be the treatment's doing, and the lookup is of the channel that answered.
         let moment = &Moment { address: None, ..moment.clone() };
         let first = decision.items.first().and_then(|item| playbook.offer(&item.offer));
-        counts.extend(self.expose_to_run(first, asked, moment, turn));
+        counts.extend(self.expose_to_run(asked.question, moment, turn));
+        if withholding_run(asked.question, self.id()).is_some() {
+            // It would count as treated in the offer's reports. The group is random, so leaving it out biases nothing.
+            return counts;
+        }
         // A control group takes no decision when a journey sends an offer: the journey's step was the exposure.
         let sender = first.and_then(|offer| self.journeys.offering(&offer.id));
         let is_by_journey = asked.question.request_id.is_none()
@@ -114,33 +120,59 @@ impl Customer {
     /// A round of a run exposes every eligible customer that it evaluates, also those whom a cap or a refusal spares.
     fn expose_to_run(
         &mut self,
-        first: Option<&Offer>,
-        asked: &PendingRequest<'_>,
+        question: &DecisionRequest,
         moment: &Moment,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let sent = first.map(|offer| Name::clone(&offer.id));
-        let Some((run, round)) = run_of(asked.question, self.id()) else {
-            if asked.give_up_at.is_some() {
-                // The request was deferred, and has lost its id.
-                let mut places = self.trials.results.places_mut();
-                let is_run = |id: &Name| playbook.calendar.iter().all(|entry| entry.id != *id);
-                let of_run = places.find(|place| {
-                    place.kind == ReportKind::Campaign && place.since == asked.since && is_run(&place.id)
-                });
-                of_run.into_iter().for_each(|place| place.offer.clone_from(&sent));
-            }
-            return Vec::new();
-        };
-        let eligible = self.in_first_channel(asked.question, playbook, &|request| {
+        // A request that is deferred or sent by another channel has lost its id, and was counted before.
+        let first_request = question.made_by.as_deref().filter(|_| question.request_id.is_some());
+        let Some(Origin::Campaign(of)) = first_request else { return Vec::new() };
+        let eligible = self.in_first_channel(question, playbook, &|request| {
             Some(eligible_offers(self, playbook, request, moment)).filter(|offers| !offers.is_empty())
         });
         let Some((channel, offers)) = eligible else { return Vec::new() };
         let marketing: Vec<_> =
             offers.iter().map(|offer| Marketing::offer(offer, playbook, turn.now)).collect();
-        let dealt = self.deal(ReportKind::Campaign, &run, &marketing, playbook);
-        self.come_to(&[AssignedGroup { offer: sent, round, ..dealt }], &channel, turn.now, turn)
+        let control_buckets = question.run.as_ref().map_or(0, |terms| terms.control_buckets);
+        let group = self.group_in_run(of, control_buckets, &marketing, playbook);
+        self.come_to(&[group], &channel, turn.now, turn)
+    }
+
+    /// Exposes the customer to a run that enters a journey.
+    pub(super) fn count_run_entry(
+        &mut self,
+        entry: &RunEntry,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        let playbook = &*turn.active.playbook;
+        let Some(of) = entry.run.as_ref().filter(|_| !playbook.results.outcomes.is_empty()) else {
+            return Vec::new();
+        };
+        let steps: Vec<_> = marketing_of(journey, playbook, turn.now).collect();
+        let group = self.group_in_run(of, entry.control_buckets, &steps, playbook);
+        self.come_to(&[group], &Name::default(), turn.now, turn)
+    }
+
+    /// The run's own control group is taken from those whom no holdout covers, so it differs from the treated by this run alone.
+    fn group_in_run(
+        &self,
+        of: &RunRound,
+        control_buckets: u16,
+        parts: &[Marketing<'_>],
+        playbook: &Playbook,
+    ) -> AssignedGroup {
+        let round = if of.round > 1 { of.round } else { 0 };
+        let side = AssignedGroup { round, ..self.deal(ReportKind::Campaign, &of.run, parts, playbook) };
+        let share = f64::from(control_buckets) / BUCKETS as f64;
+        if *side.group != *OPTIMISED {
+            side
+        } else if is_in_run_control(&of.run, control_buckets, self.id()) {
+            AssignedGroup { group: RUN_CONTROL.into(), chance: side.chance * share, ..side }
+        } else {
+            AssignedGroup { chance: side.chance * (1.0 - share), ..side }
+        }
     }
 
     /// Exposes the customer to the offer that is best regardless of its group, where a holdout covers that offer.
@@ -396,14 +428,6 @@ fn coming<'a>(
         gap_ms: playbook.results.within_ms_min(),
         segments,
     }
-}
-
-/// The run that asks, and its round: its requests are named `campaign:RUN:CUSTOMER`, later `campaign:RUN:ROUND:CUSTOMER`.
-fn run_of(request: &DecisionRequest, customer: &str) -> Option<(Name, u32)> {
-    let asked = request.request_id.as_deref()?.strip_prefix("campaign:")?;
-    let named = asked.strip_suffix(customer)?.strip_suffix(':')?;
-    let (run, round) = named.split_once(':').unwrap_or((named, ""));
-    (!run.is_empty()).then(|| (run.into(), round.parse().unwrap_or(0)))
 }
 
 fn share_of(holdout: &Holdout) -> f64 {

@@ -126,12 +126,13 @@ impl Customer {
         &mut self,
         asked: &PendingRequest<'_>,
         request: DecisionRequest,
-        decided: DecisionEffects,
+        mut decided: DecisionEffects,
         moment: Moment,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
+        let origin = self.attribute(&mut decided, &request, turn);
         // Before the decision changes the customer.
         let trial = incremental::trial(self, playbook, &request, &moment, &decided.decision);
         let counts = self.count_decision(&decided.decision, asked, &moment, turn);
@@ -155,6 +156,7 @@ impl Customer {
         let reserved =
             decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
         let mut told = facts::of_decision(&decision, &request);
+        told.body = facts::with_origin(told.body, Some(&origin));
         if let Some(trial) = &trial {
             self.trials.results.begin_trial(turn.now);
             told.body = told.body.with("trial", if trial.is_treated { "treated" } else { "untreated" });

@@ -186,6 +186,7 @@ impl Customer {
                     purpose: Name::clone(purpose),
                     about: Name::clone(about),
                     content: content.clone(),
+                    origin: self.contacts.get(failed_id)?.origin.clone(),
                 };
                 let step = self.outbox.draft(failed_id).and_then(|draft| draft.step.clone());
                 self.write_message(&message, step.as_ref(), turn).ok()

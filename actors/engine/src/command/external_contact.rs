@@ -5,13 +5,14 @@ use crate::command::Reply;
 use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::plausible_time;
-use crate::customer::contact_history::{Contact, ContactSubject, EXTERNAL, Reservation};
+use crate::customer::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
 use crate::customer::journey::JourneyInstance;
 use crate::customer::{Customer, contact_kept_ms};
 use crate::decision::clearance::caps_matched;
 use playbook::Playbook;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
+use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
@@ -46,6 +47,8 @@ impl Customer {
             return Outcome::refused("too_many_contacts", detail);
         }
         let mut contact = external(id.clone(), told, playbook);
+        contact.origin = Some(Origin::External);
+        contact.charge = Some(Charge::of(1, &contact.channel, playbook));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact.record(ResponseKind::Sent, told.at);
         self.contacts.add_at_its_time(contact.clone());

@@ -5,6 +5,7 @@
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::results::REACHED;
 use crate::customer::Customer;
+use crate::customer::contact_history::Charge;
 use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::decision::context::CaseFacts;
 use playbook::Playbook;
@@ -33,7 +34,9 @@ impl Customer {
             if let Some((experiment, arm)) = counted.and_then(arm_at) {
                 body = body.with("experiment", experiment).with("experiment_arm", arm);
             }
-            fact.body = with_money(body, playbook);
+            let sent = fact.personal.text("contact_id").filter(|_| proves_sent(&body));
+            let sent = sent.and_then(|id| self.contacts.get(id));
+            fact.body = with_money(body, sent.map(|contact| Charge::of_contact(contact, playbook)), playbook);
         }
     }
 
@@ -56,14 +59,20 @@ fn is_counted(fact: &Fact) -> bool {
     matches!(fact.kind, FactKind::Decision | FactKind::Contact | FactKind::Response | FactKind::Outcome)
 }
 
-/// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
-fn with_money(body: FactFields, playbook: &Playbook) -> FactFields {
-    let is_sent = match body.names(REACHED) {
+/// Whether the fact is the first to show that its message was sent.
+fn proves_sent(body: &FactFields) -> bool {
+    match body.names(REACHED) {
         Some(stages) => stages.iter().any(|stage| **stage == *"sent"),
         None => body.text("state").is_some_and(|state| **state == *"sent"),
-    };
-    let channel = body.text("channel").filter(|_| is_sent);
-    let of_message = channel.and_then(|channel| playbook.results.contact_costs.get(channel)).copied();
+    }
+}
+
+/// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
+fn with_money(body: FactFields, sent: Option<Charge>, playbook: &Playbook) -> FactFields {
+    let of_message = sent.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
+    let body = body
+        .with_some("parts", sent.map(|charge| f64::from(charge.parts)))
+        .with_some("message_cost", of_message);
     let is_yes = body.text("response").is_some_and(|said| **said == *"accepted") && body.flag("applied");
     let offer = body.text("offer").filter(|_| is_yes).and_then(|id| playbook.offer(id));
     let Some((offer, extras)) = offer.and_then(|offer| Some((offer, offer.extras.as_deref()?))) else {

@@ -14,6 +14,7 @@ use crate::customer::plans::LedgerEntry;
 use crate::decision::Decision;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
+use playbook::base::origin::Origin;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -26,6 +27,14 @@ impl Outcome {
         self.changed = true;
         self.facts.push(fact);
     }
+}
+
+/// Adds the fields of an origin to a fact's body.
+pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {
+    let run = origin.and_then(Origin::run);
+    body.with_some("origin", origin.map(Origin::to_string).as_ref())
+        .with_some("campaign", run.map(|of| &of.run))
+        .with_some("round", run.filter(|of| of.round > 0).map(|of| f64::from(of.round)))
 }
 
 pub(crate) fn of_decision(decision: &Decision, question: &DecisionRequest) -> Fact {
@@ -68,6 +77,7 @@ pub(crate) fn of_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact 
         .with("channel", &contact.channel)
         .with("purpose", &contact.purpose)
         .with("direction", contact.direction.word());
+    let body = with_origin(body, contact.origin.as_ref());
     let personal = FactFields::new()
         .with("contact_id", &contact.id)
         .with_some("decision_id", Some(&contact.decision_id))
@@ -103,6 +113,7 @@ pub(crate) fn of_response(
             "reason_code",
             response.reason.as_deref().filter(|_| response.by == ResponseBy::Agent).map(reason_code),
         );
+    let body = with_origin(body, contact.and_then(|contact| contact.origin.as_ref()));
     let decision_id = contact.map(|contact| &contact.decision_id).or(response.decision_id.as_ref());
     let personal = FactFields::new()
         .with_some("decision_id", decision_id)

@@ -8,6 +8,7 @@ use crate::customer::outbox::OutboundContent;
 use crate::decision::holds::CODE;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::hold::HoldMarks;
+use playbook::base::origin::Origin;
 use playbook::base::value::Name;
 
 impl Customer {
@@ -35,7 +36,13 @@ impl Customer {
                 );
             }
             Some(OutboundContent::Answer(question)) => {
-                let question = DecisionRequest { request_id: None, contact_key: None, run: None, ..question };
+                let question = DecisionRequest {
+                    request_id: None,
+                    contact_key: None,
+                    run: None,
+                    made_by: Some(Box::new(Origin::Resend)),
+                    ..question
+                };
                 if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
                     return Outcome::unchanged(Reply::Refused(refusal));
                 }
@@ -49,7 +56,8 @@ impl Customer {
             Some(OutboundContent::Message { content, purpose, about }) => {
                 let key = format!("again\n{contact_id}");
                 let channel = Some(Name::clone(&unsent.channel));
-                let message = MessageToSend { key, channel, purpose, about, content };
+                let message =
+                    MessageToSend { key, channel, purpose, about, content, origin: Some(Origin::Resend) };
                 let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
                 match self.write_message(&message, step.as_ref(), turn) {
                     Ok(sent) => sent,

@@ -9,7 +9,7 @@ use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::customer::Customer;
-use crate::customer::contact_history::{Contact, MESSAGE};
+use crate::customer::contact_history::{Charge, Contact, MESSAGE};
 use crate::customer::fact::{Fact, FactFields};
 use crate::customer::results::{CountedPlace, LISTED, ReportKind, ReportOutcome};
 use crate::decision::context::CaseFacts;
@@ -18,6 +18,7 @@ use crate::decision::{Basis, arbitration};
 use playbook::Formula;
 use playbook::base::day::Day;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -28,6 +29,8 @@ use playbook::offer::Offer;
 pub const OFFERED: &str = "offered";
 /// The field of a fact that lists the stages of a message (`sent`, `delivered`, `opened`) that this fact is the first to prove.
 pub const REACHED: &str = "reached";
+/// Its amount is the cost that arose after the outcome window: part of a report's cost, but not of its net value.
+pub const LATE_COST: &str = "cost:late";
 
 /// Larger amounts are input errors, and would dominate the sums of squares.
 const AMOUNT_MAX: f64 = 1e9;
@@ -39,6 +42,8 @@ struct Responded<'a> {
     id: &'a Name,
     offer: Option<&'a Offer>,
     contact: Option<&'a Contact>,
+    /// `None` for a contact that has none.
+    origin: Option<&'a Origin>,
     at: Timestamp,
 }
 
@@ -56,8 +61,15 @@ impl Customer {
         let mut fact = facts::of_response(response, id, contact, at, code);
         let message = contact.filter(|contact| contact.direction == Direction::Outbound);
         let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
+        let origin = match contact {
+            Some(contact) => contact.origin.clone(),
+            None => Some(self.origin_of(id, Origin::Inbound, playbook)),
+        };
         match contact {
-            None => fact = fact.in_channel(shown_in),
+            None => {
+                fact = fact.in_channel(shown_in);
+                fact.body = facts::with_origin(fact.body, origin.as_ref());
+            }
             Some(_) if message.is_some() => fact.body = fact.body.with(REACHED, stages.clone()),
             Some(_) => {}
         }
@@ -69,16 +81,16 @@ impl Customer {
         }
         let channel = contact.map_or(shown_in, |contact| &contact.channel);
         let offer = playbook.offer(id).filter(|_| contact.is_none_or(|contact| *contact.kind != *MESSAGE));
-        let about = Responded { id, offer, contact, at };
+        let about = Responded { id, offer, contact, origin: origin.as_ref(), at };
         let mut counts = Vec::new();
         if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
             let dealt = self.groups_of(offer, Some(LISTED), turn);
             counts = self.come_to(&dealt, channel, at, turn);
         }
         for stage in &stages {
-            let cost = playbook.results.contact_costs.get(channel).filter(|_| **stage == *"sent");
-            let happening =
-                ReportOutcome { worth: cost.map_or(0.0, |cost| -cost), ..ReportOutcome::of(stage) };
+            let sent = message.filter(|_| **stage == *"sent");
+            let cost = sent.map_or(0.0, |message| Charge::of_contact(message, playbook).cost);
+            let happening = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::of(stage) };
             counts.extend(self.credit_response(about, happening, turn));
         }
         if is_counted {
@@ -116,9 +128,10 @@ impl Customer {
         };
         let holdouts: Vec<&Name> =
             marketing.into_iter().flat_map(Marketing::holdouts).map(|one| &one.id).collect();
-        let journey = match about.offer {
-            Some(_) => self.journeys.offering(about.id).map(|way| Name::clone(&way.journey)),
-            None => marketing.map(|_| Name::clone(about.id)),
+        let journey = match (about.origin, about.offer) {
+            (Some(origin), _) => origin.step().map(|(journey, _)| Name::clone(journey)),
+            (None, Some(_)) => self.journeys.offering(about.id).map(|way| Name::clone(&way.journey)),
+            (None, None) => marketing.map(|_| Name::clone(about.id)),
         };
         let use_case = journey.as_ref().and_then(|id| playbook.results.use_case_of_journey.get(id));
         let mut reports: Vec<_> =
@@ -127,6 +140,7 @@ impl Customer {
         reports.extend(use_case.map(|id| (ReportKind::UseCase, id)));
         let window_ms = playbook.results.response_window_ms();
         let presented_at = about.contact.map_or(about.at, |contact| contact.reserved_at);
+        let run = about.origin.and_then(Origin::run);
         let is_meant = |place: &&mut CountedPlace| match place.kind {
             // All that a customer does is its arm's. A holdout and a test of texts are about some offers alone.
             ReportKind::Experiment if playbook.holdouts.iter().any(|one| one.id == place.id) => {
@@ -138,17 +152,30 @@ impl Customer {
                 place.observes(about.at, window_ms)
                     && tested.is_none_or(|one| one.arms.iter().any(|arm| arm.content.contains_key(about.id)))
             }
+            ReportKind::Campaign if run.is_some_and(|of| of.run == place.id) => false,
             ReportKind::Campaign if place.offer.is_some() => {
-                place.offer.as_ref() == Some(about.id) && place.observes(presented_at, i64::MAX)
+                about.origin.is_none()
+                    && place.offer.as_ref() == Some(about.id)
+                    && place.observes(presented_at, i64::MAX)
             }
             kind => reports.contains(&(kind, &place.id)),
         };
-        let credit = |place: &mut CountedPlace| {
+        let mut counts = Vec::new();
+        let mut credit = |place: &mut CountedPlace| {
             // Costs are set against the gains of the same window.
-            let is_late = about.at.since_ms(place.since) > window_ms;
-            place.credit(if is_late { ReportOutcome { worth: 0.0, ..happening } } else { happening })
+            if happening.worth == 0.0 || about.at.since_ms(place.since) <= window_ms {
+                return counts.push(place.credit(happening));
+            }
+            counts.push(place.credit(ReportOutcome { worth: 0.0, ..happening }));
+            let late = LATE_COST.into();
+            counts.push(
+                place.credit(ReportOutcome { amount: Some(-happening.worth), ..ReportOutcome::of(&late) }),
+            );
         };
-        let mut counts: Vec<_> = self.trials.results.places_mut().filter(is_meant).map(credit).collect();
+        if let Some(place) = run.and_then(|of| self.trials.results.place_in_run(of)) {
+            credit(place);
+        }
+        self.trials.results.places_mut().filter(is_meant).for_each(credit);
         counts.extend(self.trials.results.credit_programme(&holdouts, days(about.at, turn), happening));
         counts
     }

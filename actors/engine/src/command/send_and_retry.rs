@@ -32,6 +32,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::HoldMarks;
 use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
@@ -87,6 +88,8 @@ pub struct MessageToSend {
     pub about: Name,
     /// What the channel shows.
     pub content: Value,
+    /// `None` in place of a contact that has none.
+    pub origin: Option<Origin>,
 }
 
 impl Customer {
@@ -261,6 +264,8 @@ impl Customer {
             purpose: Name::clone(&message.purpose),
         };
         let mut contact = Contact::reserve(reservation, about);
+        contact.origin.clone_from(&message.origin);
+        contact.charge = Some(self.charge_for(&contact, &message.content, turn));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact
     }

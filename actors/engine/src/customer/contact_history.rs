@@ -15,6 +15,7 @@ use learning::Outcomes;
 pub use older::ContactEntry;
 use playbook::base::decision_request::Direction;
 use playbook::base::msgpack;
+use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -55,8 +56,23 @@ pub struct Contact {
     #[serde(default)]
     pub units: Vec<Unit>,
     /// The response window, if the playbook set one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub answer_within_ms: Option<i64>,
+    /// `None`: it was made before origins were recorded.
+    #[serde(default)]
+    pub origin: Option<Origin>,
+    /// `None`: it is inbound, or has no origin.
+    #[serde(default)]
+    pub charge: Option<Charge>,
+}
+
+/// What a message costs once it is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Charge {
+    /// The parts of an SMS; 1 for any other message.
+    pub parts: u32,
+    /// For all parts, in the tenant's currency.
+    pub cost: f64,
 }
 
 /// Bit set of a contact's receipts.
@@ -219,6 +235,8 @@ impl Contact {
             provider: reservation.provider,
             units: reservation.units,
             answer_within_ms: reservation.answer_within_ms,
+            origin: None,
+            charge: None,
         }
     }
 
@@ -438,6 +456,8 @@ mod tests {
             provider: None,
             units: vec![],
             answer_within_ms: None,
+            origin: None,
+            charge: None,
         }
     }
 

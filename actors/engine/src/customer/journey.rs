@@ -3,6 +3,7 @@
 //! A step's effects and the new position are saved in one turn, so no step is repeated or skipped. For transitions, see
 //! [`crate::command::journey`].
 
+use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::{Journey, TagNumber};
@@ -67,8 +68,11 @@ pub struct JourneyInstance {
     #[serde(default)]
     pub asks_at: Option<Timestamp>,
     /// Fields of the triggering events that the journey's messages reference.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub event: Vec<(Name, Value)>,
+    /// The campaign run that entered the customer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entered_by: Option<RunRound>,
 }
 
 /// An instance that has ended.
@@ -121,6 +125,16 @@ impl JourneyInstance {
             trail: Vec::new(),
             asks_at: None,
             event: Vec::new(),
+            entered_by: None,
+        }
+    }
+
+    /// The origin of what the current step sends or offers.
+    pub fn origin(&self) -> Origin {
+        Origin::Journey {
+            journey: Name::clone(&self.journey),
+            step: Name::clone(&self.step),
+            entered_by: self.entered_by.clone(),
         }
     }
 

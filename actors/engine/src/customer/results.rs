@@ -15,6 +15,7 @@ use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
 use crate::customer::trials::Trials;
 use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
+use playbook::base::origin::RunRound;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -36,6 +37,8 @@ pub const TEST: &str = "test";
 pub const LISTED: &str = "listed";
 /// The group of an offer that led only because of earlier marketing, which a control group never gets.
 pub const FOLLOW_UP: &str = "follow_up";
+/// A campaign run's own control group.
+pub const RUN_CONTROL: &str = "campaign_control";
 /// The groups that have no counterpart in a control group.
 pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
 
@@ -86,8 +89,6 @@ pub struct AssignedGroup {
     pub group: Name,
     /// The assignment probability; 0 if unknown.
     pub chance: f64,
-    /// The offer that a campaign run selected. Only its outcomes are attributed to the run.
-    pub offer: Option<Name>,
     /// The round of a recurring run; 0 for the first one, and for everything else.
     pub round: u32,
 }
@@ -95,7 +96,7 @@ pub struct AssignedGroup {
 impl AssignedGroup {
     /// A group outside any campaign run.
     pub fn new(kind: ReportKind, id: &Name, group: Name, chance: f64) -> Self {
-        AssignedGroup { kind, id: Name::clone(id), group, chance, offer: None, round: 0 }
+        AssignedGroup { kind, id: Name::clone(id), group, chance, round: 0 }
     }
 }
 
@@ -209,6 +210,13 @@ impl Results {
             let first = (0..self.places.len()).min_by_key(|ix| rank(&self.places[*ix]));
             first.map(|ix| self.places.remove(ix));
         }
+    }
+
+    /// The customer's place in this round of a run, or in the nearest round that it still remembers.
+    pub(crate) fn place_in_run(&mut self, of: &RunRound) -> Option<&mut CountedPlace> {
+        let rounds =
+            self.places.iter_mut().filter(|place| place.kind == ReportKind::Campaign && place.id == of.run);
+        rounds.min_by_key(|place| place.round.max(1).abs_diff(of.round))
     }
 
     /// The places outside the programme.

@@ -83,6 +83,7 @@ pub(crate) fn is_asked(case: &Case<'_>) -> bool {
         && !request.purpose.as_deref().is_some_and(is_service)
         && case.facts.basis == Basis::Full
         && case.holdout.is_none()
+        && case.withholding_run.is_none()
         && case.pins.is_empty()
         && case.dealt.is_none_or(|dealt| dealt.arm.list.is_empty())
 }

@@ -326,7 +326,9 @@ fn words(case: &Case<'_>, offer: &Offer, reason: ExclusionReason) -> (Option<Str
         ExclusionReason::Holdout => said(
             "not in a control group".to_owned(),
             case.holdout_of(offer)
-                .map_or_else(String::new, |holdout| format!("in control group {}", holdout.id)),
+                .map(|holdout| format!("in control group {}", holdout.id))
+                .or_else(|| case.withholding_run.map(|run| format!("in the control group of campaign {run}")))
+                .unwrap_or_default(),
         ),
         ExclusionReason::Blocked(until) => case.block_of(offer).map_or((None, None), |block| {
             said(

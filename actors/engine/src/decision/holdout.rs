@@ -5,7 +5,8 @@
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::decision::clearance::Objection;
 use crate::decision::protection::is_service;
-use playbook::arms::{BUCKETS, is_in};
+use playbook::arms::{BUCKETS, is_in, is_in_run_control};
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::experiments::Holdout;
@@ -103,6 +104,12 @@ impl<'a> Marketing<'a> {
 pub fn in_order(playbook: &Playbook) -> impl Iterator<Item = &Holdout> {
     let universal = playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none());
     universal.chain(playbook.holdouts.iter().filter(|holdout| holdout.matches.is_some()))
+}
+
+/// The campaign run that makes this request, if the customer is in its own control group.
+pub(crate) fn withholding_run<'a>(request: &'a DecisionRequest, customer: &str) -> Option<&'a Name> {
+    let terms = request.run.as_ref()?;
+    is_in_run_control(&terms.run, terms.control_buckets, customer).then_some(&terms.run)
 }
 
 /// Keeps a contact from a customer in a control group.

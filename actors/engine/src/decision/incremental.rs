@@ -8,7 +8,7 @@
 use crate::customer::Customer;
 use crate::decision::arbitration::ScoredOffer;
 use crate::decision::central::{Steering, silence_of};
-use crate::decision::holdout::Marketing;
+use crate::decision::holdout::{Marketing, withholding_run};
 use crate::decision::kernel::Kernel;
 use crate::decision::log::LoggedDecision;
 use crate::decision::offer_checks::Case;
@@ -120,6 +120,10 @@ pub(crate) fn trial(
     decision: &Decision,
 ) -> Option<Trial> {
     let window_ms = playbook.objective.window_ms().filter(|_| request.delivery != Delivery::Later)?;
+    if withholding_run(request, customer.id()).is_some() {
+        // Other campaigns may still treat the customer in this period.
+        return None;
+    }
     let period = |at| arms::period(customer.id(), window_ms, at);
     if customer.trials.results.last_trial_at().is_some_and(|at| period(at) >= period(moment.now)) {
         return None;

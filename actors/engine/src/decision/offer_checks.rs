@@ -10,7 +10,7 @@ use crate::decision::arbitration::includes;
 use crate::decision::blocklists::{AddressCheck, AddressObstacle};
 use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use, is_capped};
 use crate::decision::context::CaseFacts;
-use crate::decision::holdout::Marketing;
+use crate::decision::holdout::{Marketing, withholding_run};
 use crate::decision::holds::marks_of_offer;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
@@ -48,6 +48,8 @@ pub struct Case<'a> {
     pub sending: SendingSpan,
     /// The customer's control group for everything but service.
     pub holdout: Option<&'a Holdout>,
+    /// The requesting campaign run, if the customer is in its own control group.
+    pub withholding_run: Option<&'a Name>,
     /// Whether the customer is in any control group.
     is_in_control: bool,
     /// The experiment the customer takes part in; nobody in a control group does.
@@ -119,10 +121,12 @@ impl<'a> Case<'a> {
             None => cap_use(cap, &customer.contacts, slot),
         };
         let caps = binding.iter().map(|cap| (*cap, use_of(cap))).collect();
+        let withholding_run = withholding_run(request, customer.id());
+        // A run's control group gets nothing, so it is not deferred, which would charge the budget.
         let quiet = playbook
             .quiet_hours
             .iter()
-            .filter(|_| outbound)
+            .filter(|_| outbound && withholding_run.is_none())
             .filter_map(|hours| Some((hours, quiet_until(hours, now, &zone)?)))
             .collect();
         let known = CaseFacts { basis: Basis::Full, ..facts };
@@ -149,6 +153,7 @@ impl<'a> Case<'a> {
             address: moment.address.clone().filter(|_| outbound).or_else(lacks_address),
             facts,
             sending,
+            withholding_run,
             holdout,
             dealt: takes_part(&playbook.holdouts, &playbook.experiments, customer.id(), |experiment| {
                 open_experiment::is_open(experiment, &facts, &moment.left)
@@ -189,7 +194,7 @@ impl<'a> Case<'a> {
     /// The same case, if the customer were in no control group and no arm.
     #[must_use]
     pub(crate) fn unassigned(self) -> Self {
-        Case { holdout: None, is_in_control: false, dealt: None, ..self }
+        Case { holdout: None, withholding_run: None, is_in_control: false, dealt: None, ..self }
     }
 
     /// The same case, if these purposes were consented to.
@@ -452,12 +457,12 @@ impl<'a> Case<'a> {
 
     /// Whether the customer is in some control group.
     pub fn is_in_control(&self) -> bool {
-        self.is_in_control
+        self.is_in_control || self.withholding_run.is_some()
     }
 
     /// Whether a control group of the customer's holds the offer back.
     pub fn held_out(&self, offer: &Offer) -> bool {
-        self.holdout_of(offer).is_some()
+        self.holdout_of(offer).is_some() || self.withholding_run.is_some() && !is_service(&offer.purpose)
     }
 
     /// The control group that holds the offer back. Reads of the offer its purpose, and what the rules of control groups read

@@ -12,6 +12,8 @@ use playbook::experiments::Experiment;
 /// The name prefix of a stopped experiment, which is passed and logged with the totals. Their names contain `@`, so none
 /// collides.
 const STOPPED: &str = "stopped experiment ";
+/// The name prefix of an experiment's budget.
+const BUDGET: &str = "budget of experiment ";
 
 /// Stopped experiments, as decision inputs.
 pub fn stopped(holds: &Holds) -> impl Iterator<Item = UnitsLeft> {
@@ -41,6 +43,11 @@ pub fn taken_by_contact(experiment: &Experiment, channel: &Name) -> Vec<TakenUni
     contacts(experiment).map(taken).into_iter().chain(money).collect()
 }
 
+/// Whether the unit is of an experiment's budget.
+pub fn is_budget(unit: &Unit) -> bool {
+    unit.cap.starts_with(BUDGET)
+}
+
 /// The total of an experiment's contacts, and how many there may be.
 fn contacts(experiment: &Experiment) -> Option<(Name, u32)> {
     Some((format!("experiment {}", experiment.id).into(), experiment.contacts_max?))
@@ -48,5 +55,5 @@ fn contacts(experiment: &Experiment) -> Option<(Name, u32)> {
 
 /// The total of an experiment's money, and its parts.
 fn money(experiment: &Experiment) -> Option<(Name, u32)> {
-    Some((format!("budget of experiment {}", experiment.id).into(), experiment.budget.as_ref()?.parts))
+    Some((format!("{BUDGET}{}", experiment.id).into(), experiment.budget.as_ref()?.parts))
 }

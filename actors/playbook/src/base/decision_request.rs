@@ -1,6 +1,7 @@
 //! Decision requests.
 
 use crate::base::limits::{INBOUND_RESPONSE_WINDOW_MS, ITEMS_MAX, OUTBOUND_RESPONSE_WINDOW_MS};
+use crate::base::origin::{Origin, RunRound};
 use crate::base::value::{Name, Value};
 use crate::base::value_map::ValueMap;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
@@ -36,6 +37,9 @@ pub struct DecisionRequest {
     /// The campaign run that makes the request. It stays with what is deferred or waits in the outbox.
     #[serde(default)]
     pub run: Option<Box<RunTerms>>,
+    /// What makes the request; `None`: a caller of the API. Read it with [`DecisionRequest::origin`].
+    #[serde(default)]
+    pub made_by: Option<Box<Origin>>,
 }
 
 /// What a campaign run adds to its decision requests.
@@ -48,15 +52,19 @@ pub struct RunTerms {
     pub budgets: Vec<(Name, u32)>,
     /// The parts that were charged for it so far.
     pub parts_paid: u32,
+    /// The size of the run's own control group, in hash buckets.
+    #[serde(default)]
+    pub control_buckets: u16,
 }
 
 /// Rows are positional. Unset fields at the end are left out, so a request without them is encoded as the releases did.
 impl Serialize for DecisionRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let has_run = self.run.is_some();
+        let has_origin = self.made_by.is_some();
+        let has_run = has_origin || self.run.is_some();
         let has_key = has_run || self.contact_key.is_some();
         let has_about = has_key || self.about.is_some();
-        let count = 9 + usize::from(has_about) + usize::from(has_key) + usize::from(has_run);
+        let count = 9 + [has_about, has_key, has_run, has_origin].into_iter().filter(|has| *has).count();
         let mut fields = serializer.serialize_struct("DecisionRequest", count)?;
         fields.serialize_field("channel", &self.channel)?;
         fields.serialize_field("placement", &self.placement)?;
@@ -75,6 +83,9 @@ impl Serialize for DecisionRequest {
         }
         if has_run {
             fields.serialize_field("run", &self.run)?;
+        }
+        if has_origin {
+            fields.serialize_field("made_by", &self.made_by)?;
         }
         fields.end()
     }
@@ -105,6 +116,17 @@ impl DecisionRequest {
             about: None,
             contact_key: None,
             run: None,
+            made_by: None,
+        }
+    }
+
+    /// Its origin, before an offer is selected.
+    pub fn origin(&self) -> Origin {
+        match (&self.made_by, &self.run, self.direction) {
+            (Some(origin), ..) => Origin::clone(origin),
+            (None, Some(terms), _) => Origin::Campaign(RunRound { run: Name::clone(&terms.run), round: 0 }),
+            (None, None, Direction::Outbound) => Origin::Request,
+            (None, None, Direction::Inbound) => Origin::Inbound,
         }
     }
 }
@@ -181,7 +203,8 @@ mod tests {
         assert_eq!((written(&plain)[0], written(&chosen)[0]), (0x99, 0x9a));
         let keyed = DecisionRequest { contact_key: Some(u64::MAX), ..plain.clone() };
         let of_run = DecisionRequest { run: Some(Box::default()), ..plain.clone() };
-        for question in [plain, chosen, keyed, of_run] {
+        let resent = DecisionRequest { made_by: Some(Box::new(Origin::Resend)), ..plain.clone() };
+        for question in [plain, chosen, keyed, of_run, resent] {
             let read: DecisionRequest = rmp_serde::from_slice(&written(&question)).expect("readable");
             assert_eq!(read, question);
         }

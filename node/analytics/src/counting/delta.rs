@@ -8,6 +8,7 @@ use crate::results::counts::{Activity, CountedBody};
 use crate::results::rows::{GroupsByDay, Total, groups_partition};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
+use node_api::origin::MessageTotals;
 use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::msgpack;
@@ -36,6 +37,9 @@ pub struct Delta {
     pub(super) groups: BTreeMap<String, GroupsByDay>,
     /// By day.
     pub(super) days: BTreeMap<String, Activity>,
+    /// By the key of the origin.
+    #[serde(default)]
+    pub(super) origins: BTreeMap<String, MessageTotals>,
     /// By hours since 1970.
     pub(super) sample: BTreeMap<i64, HourCounts>,
     pub(super) has_gap: bool,
@@ -64,11 +68,17 @@ impl Delta {
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);
             }
+            let totals = fact.body.totals(&fact.kind);
+            if totals != MessageTotals::default() {
+                fact.body.origin_keys().for_each(|key| self.origins.entry(key).or_default().absorb(&totals));
+            }
             for entry in fact.body.counts.iter().filter(|entry| !entry.day.is_empty()) {
                 let days = self.groups.entry(groups_partition(&entry.kind, &entry.id)).or_default();
                 let channels =
                     days.entry(entry.day.clone()).or_default().entry(entry.group.clone()).or_default();
-                channels.entry(entry.channel.clone()).or_default().add(entry);
+                let counts = channels.entry(entry.channel.clone()).or_default();
+                counts.add(entry);
+                counts.lacks_origins |= totals.sent > 0 && fact.body.origin.is_none();
             }
         }
     }
@@ -76,6 +86,7 @@ impl Delta {
     pub(super) fn merge(&mut self, other: &Delta) {
         self.groups.add_all(&other.groups);
         self.days.add_all(&other.days);
+        self.origins.add_all(&other.origins);
         self.sample.add_all(&other.sample);
         self.outcomes.merge(&other.outcomes);
         self.has_gap |= other.has_gap;

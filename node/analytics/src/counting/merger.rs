@@ -12,6 +12,7 @@ use crate::results::rows::{ACTIVITY_KEY, Total, activity_partition};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeCounts;
 use node_runtime::store::kv::{Document, Revision};
+use node_web::origin_totals;
 use playbook::Timestamp;
 use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
@@ -171,6 +172,9 @@ impl Merger {
         let days =
             delta.days.iter().map(|(day, sums)| (activity_partition(day), ACTIVITY_KEY.to_owned(), sums));
         round.add(days.collect()).await?;
+        let origins =
+            delta.origins.iter().map(|(key, sums)| (origin_totals::PARTITION.to_owned(), key.clone(), sums));
+        round.add(origins.collect()).await?;
         let hours =
             delta.sample.iter().map(|(hour, sums)| (sample::HOURS.to_owned(), sample::hour_key(*hour), sums));
         Round { expires_at_ms: now.ms() + sample::KEPT_MS, ..round }.add(hours.collect()).await?;

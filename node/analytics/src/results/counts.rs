@@ -3,7 +3,9 @@
 //! Facts of different logs are added in any order, so a retraction may precede what it retracts. Group counts therefore wrap
 //! below zero until a reader [settles](GroupCounts::settle) them.
 
+use node_api::origin::MessageTotals;
 use playbook::Name;
+use playbook::base::origin::campaign_key;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -32,6 +34,11 @@ pub struct CountedBody {
     experiment: Option<Name>,
     experiment_arm: Option<Name>,
     cost: Option<f64>,
+    message_cost: f64,
+    parts: f64,
+    /// `None` for a contact that was made before origins were recorded.
+    pub origin: Option<Name>,
+    campaign: Option<Name>,
     partner: Option<Name>,
     partner_pays: Option<f64>,
     /// The stages of a message that the fact is the first to prove; `None`: its state alone says how far it came.
@@ -46,6 +53,64 @@ impl CountedBody {
         kind == "consent" && self.state.as_deref() == Some("withdrawn")
     }
 
+    /// The keys of the lifetime totals that it adds to: its origin's, and that of the run that entered its journey.
+    pub fn origin_keys(&self) -> impl Iterator<Item = String> {
+        let own = self.origin.as_deref().map(str::to_owned);
+        let of_run = self.campaign.as_deref().map(campaign_key).filter(|key| Some(key) != own.as_ref());
+        own.into_iter().chain(of_run)
+    }
+
+    /// What a fact of this kind adds to those totals.
+    pub fn totals(&self, kind: &str) -> MessageTotals {
+        let ActivityCounts {
+            offered,
+            sent,
+            delivered,
+            opened,
+            clicked,
+            accepted,
+            rejected,
+            parts,
+            message_cost,
+            cost,
+            ..
+        } = self.activity(kind);
+        MessageTotals {
+            offered,
+            sent,
+            delivered,
+            opened,
+            clicked,
+            accepted,
+            rejected,
+            parts,
+            message_cost,
+            cost,
+        }
+    }
+
+    fn activity(&self, kind: &str) -> ActivityCounts {
+        let mut one = ActivityCounts::default();
+        match kind {
+            "decision" => (one.decisions, one.offered) = (1, u64::from(!self.offers.is_empty())),
+            "response" | "contact" => {
+                let said = self.response.as_deref().or(self.state.as_deref());
+                let is = |word: &str| u64::from(said == Some(word) && self.applied != Some(false));
+                let reached =
+                    |stage: &str| Some(u64::from(self.reached.as_ref()?.iter().any(|one| **one == *stage)));
+                one.sent = reached("sent").unwrap_or_else(|| is("sent"));
+                one.sent_with_origin = if self.origin.is_some() { one.sent } else { 0 };
+                (one.delivered, one.opened) =
+                    (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
+                (one.clicked, one.accepted, one.rejected) = (is("clicked"), is("accepted"), is("rejected"));
+                (one.parts, one.message_cost) = (self.parts as u64, self.message_cost);
+                one.cost = self.cost.unwrap_or(0.0);
+            }
+            _ => {}
+        }
+        one
+    }
+
     /// What the fact is counted for beside everything: `offer:data-xl`, `segment:young`.
     fn parts(&self, offer: Option<&Name>) -> Vec<String> {
         let named = |by: &str, id: &Name| format!("{by}:{id}");
@@ -54,7 +119,8 @@ impl CountedBody {
         let offer = offer.map(|id| named("offer", id));
         let channel = self.channel.as_ref().map(|id| named("channel", id));
         let segments = self.segments.iter().map(|id| named("segment", id));
-        offer.into_iter().chain(channel).chain(arm).chain(segments).collect()
+        let origin = self.origin.as_ref().map(|key| named("origin", key));
+        offer.into_iter().chain(channel).chain(origin).chain(arm).chain(segments).collect()
     }
 }
 
@@ -133,6 +199,9 @@ pub struct GroupCounts {
     /// The same counts for each segment.
     #[serde(rename = "s", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub segments: BTreeMap<String, GroupCounts>,
+    /// Whether its messages, if it has any, include some without an origin. That holds for rows that lack the field.
+    #[serde(rename = "l", default = "always")]
+    pub lacks_origins: bool,
 }
 
 /// What came of customers, of one kind.
@@ -153,6 +222,10 @@ pub struct ResultCount {
     /// What all gain in the tenant's currency; costs are negative.
     #[serde(rename = "w", default, skip_serializing_if = "is_nothing")]
     pub worth: f64,
+}
+
+fn always() -> bool {
+    true
 }
 
 fn is_nothing(sum: &f64) -> bool {
@@ -217,6 +290,11 @@ impl GroupCounts {
         self.current < self.customers
     }
 
+    /// Whether it has messages that were credited by offer and charged as one part.
+    pub fn has_legacy_messages(&self) -> bool {
+        self.lacks_origins && self.tallies.contains_key("sent")
+    }
+
     /// What has happened of one kind.
     pub fn tally(&self, what: &str) -> ResultCount {
         self.tallies.get(what).copied().unwrap_or_default()
@@ -227,6 +305,7 @@ impl GroupCounts {
             if sign < 0 { count.wrapping_sub(other) } else { count.wrapping_add(other) }
         };
         let sign = f64::from(sign);
+        self.lacks_origins = self.has_legacy_messages() || other.has_legacy_messages();
         self.customers = plus(self.customers, other.customers);
         self.current = plus(self.current, other.current);
         self.inverse_chances += sign * other.inverse_chances;
@@ -328,6 +407,15 @@ pub struct ActivityCounts {
     /// What the messages and the accepted offers cost.
     #[serde(rename = "c", default, skip_serializing_if = "is_nothing")]
     pub cost: f64,
+    /// What the messages alone cost.
+    #[serde(rename = "k", default, skip_serializing_if = "is_nothing")]
+    pub message_cost: f64,
+    /// The parts of the sent messages.
+    #[serde(rename = "p", default)]
+    pub parts: u64,
+    /// Less than `sent` if some were counted before origins and parts were.
+    #[serde(rename = "g", default)]
+    pub sent_with_origin: u64,
 }
 
 impl ActivityCounts {
@@ -343,10 +431,15 @@ impl ActivityCounts {
         self.rejected += other.rejected;
         self.opt_outs += other.opt_outs;
         self.cost += other.cost;
+        self.message_cost += other.message_cost;
+        self.parts += other.parts;
+        self.sent_with_origin += other.sent_with_origin;
     }
 
     /// What is left without a part of it.
     pub fn without(&self, part: &ActivityCounts) -> ActivityCounts {
+        // What rounding leaves is no cost.
+        let rest = |all: f64, part: f64| Some(all - part).filter(|left| *left > all * 1e-9).unwrap_or(0.0);
         ActivityCounts {
             decisions: self.decisions.saturating_sub(part.decisions),
             offered: self.offered.saturating_sub(part.offered),
@@ -357,8 +450,10 @@ impl ActivityCounts {
             accepted: self.accepted.saturating_sub(part.accepted),
             rejected: self.rejected.saturating_sub(part.rejected),
             opt_outs: self.opt_outs.saturating_sub(part.opt_outs),
-            // What rounding leaves is no cost.
-            cost: Some(self.cost - part.cost).filter(|left| *left > self.cost * 1e-9).unwrap_or(0.0),
+            cost: rest(self.cost, part.cost),
+            message_cost: rest(self.message_cost, part.message_cost),
+            parts: self.parts.saturating_sub(part.parts),
+            sent_with_origin: self.sent_with_origin.saturating_sub(part.sent_with_origin),
         }
     }
 }
@@ -376,11 +471,9 @@ fn absorb_outcomes(all: &mut Outcomes, other: &Outcomes) {
 impl Activity {
     /// Adds a fact of this kind. Whether it said anything.
     pub fn add(&mut self, kind: &str, body: &CountedBody) -> bool {
-        let mut one = ActivityCounts { cost: body.cost.unwrap_or(0.0), ..ActivityCounts::default() };
+        let one = body.activity(kind);
         let offer = match kind {
             "decision" => {
-                one.decisions = 1;
-                one.offered = u64::from(!body.offers.is_empty());
                 // Silence outranks the lesser offers of most lists; it keeps a decision away only when it outranks all.
                 for reason in
                     body.withheld.iter().filter(|reason| one.offered == 0 || ***reason != *"silence")
@@ -402,14 +495,6 @@ impl Activity {
             }
             "response" | "contact" => {
                 let is_applied = body.applied != Some(false);
-                let said = body.response.as_deref().or(body.state.as_deref()).filter(|_| is_applied);
-                let is = |word: &str| u64::from(said == Some(word));
-                let reached =
-                    |stage: &str| Some(u64::from(body.reached.as_ref()?.iter().any(|one| **one == *stage)));
-                one.sent = reached("sent").unwrap_or_else(|| is("sent"));
-                (one.delivered, one.opened) =
-                    (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
-                (one.clicked, one.accepted, one.rejected) = (is("clicked"), is("accepted"), is("rejected"));
                 if is_applied {
                     self.add_feedback(body);
                 }

@@ -24,7 +24,8 @@ pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> 
     }
     let mut found = Vec::new();
     for (part, now) in &new.parts {
-        let Some((by, id)) = part.split_once(':') else { continue };
+        // A campaign's responses trail its messages, so its weekly rates always move.
+        let Some((by, id)) = part.split_once(':').filter(|(by, _)| *by != "origin") else { continue };
         let before = old.parts.get(part).copied().unwrap_or_default();
         for (rate, count) in RATES {
             let share = |counts: ActivityCounts| {

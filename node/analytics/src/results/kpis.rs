@@ -20,11 +20,14 @@ pub enum KpisBy {
     Segment,
     /// Arms of experiments.
     Arm,
+    /// Campaign runs, journey steps and the kinds of requests.
+    Origin,
 }
 
 impl KpisBy {
     /// All ways.
-    pub const ALL: [KpisBy; 5] = [KpisBy::Day, KpisBy::Offer, KpisBy::Channel, KpisBy::Segment, KpisBy::Arm];
+    pub const ALL: [KpisBy; 6] =
+        [KpisBy::Day, KpisBy::Offer, KpisBy::Channel, KpisBy::Segment, KpisBy::Arm, KpisBy::Origin];
 
     /// The word of the API.
     pub fn word(self) -> &'static str {
@@ -34,6 +37,7 @@ impl KpisBy {
             KpisBy::Channel => "channel",
             KpisBy::Segment => "segment",
             KpisBy::Arm => "arm",
+            KpisBy::Origin => "origin",
         }
     }
 }
@@ -140,6 +144,9 @@ fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opti
         outcomes: outcomes.iter().map(|(id, count)| (id.clone(), outcome(id, count))).collect(),
         cost,
         cost_per_acceptance: cost.filter(|_| accepted > 0).map(|cost| cost / accepted as f64),
+        parts: counts.parts,
+        message_cost: counts.message_cost,
+        legacy: counts.sent_with_origin < sent,
     }
 }
 

@@ -78,6 +78,18 @@ pub async fn report_of(
     let answers = reported.compare(&groups, against.as_deref());
     let legacy = groups.values().any(GroupCounts::is_legacy);
     let mut told = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
+    let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
+    told.extend(has_legacy_messages.then(|| LEGACY_MESSAGES.to_owned()));
+    let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
+    let covers_all_marketing =
+        holdouts.any(|holdout| holdout.matches.is_none() && against.as_deref() == Some(&*holdout.id));
+    if covers_all_marketing && kind != ReportKind::Experiment {
+        notes.push(format!(
+        "These figures cover all marketing to these customers, because the universal control group gets none. To measure this \
+         {} alone, give it a control group of its own.",
+        kind.word().replace('_', " ")
+    ));
+    }
     told.extend(sentences(&answers, against.as_deref()));
     told.extend(notes);
     if groups.contains_key(FOLLOW_UP) && against.is_none() {
@@ -107,7 +119,8 @@ pub async fn report_of(
         stopped: None,
         kpi: playbook.map(|playbook| playbook.kpi.clone()),
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
-        legacy,
+        legacy: legacy || has_legacy_messages,
+        covers_all_marketing,
         segments: reported.compare_segments(&groups, against.as_deref()),
         against,
         groups: answers,
@@ -117,6 +130,8 @@ pub async fn report_of(
 
 const LEGACY: &str = "Some customers were counted under the earlier exposure rule, which observed control groups for longer: \
                       the verdicts may be wrong. legacy=false leaves them out.";
+const LEGACY_MESSAGES: &str = "Some messages were counted before origins were recorded: they were credited to every campaign with \
+                               their offer, and an SMS was charged as one part.";
 const NEEDS_OWN_HOLDOUT: &str =
     "It leads after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
 

@@ -5,8 +5,8 @@
 
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::GroupsByDay;
-use engine::command::results::OFFERED;
-use engine::customer::results::{OPTIMISED, ReportKind, UNCOMPARED};
+use engine::command::results::{LATE_COST, OFFERED};
+use engine::customer::results::{OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED};
 use node_api::report::{
     EstimateAnswer, GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ShareAnswer,
 };
@@ -128,8 +128,8 @@ impl Reported<'_> {
         order
     }
 
-    /// The group that the others are compared with, when nobody names one: the first arm; of several control groups the one made for
-    /// these offers, else the largest.
+    /// The group that the others are compared with, when nobody names one: the first arm; of several control groups a run's own, else the
+    /// one made for these offers, else the largest.
     pub fn control(&self, groups: &Groups) -> Option<String> {
         if let Some(experiment) = self.experiment() {
             return experiment.arms.first().map(|arm| arm.id.to_string());
@@ -140,7 +140,9 @@ impl Reported<'_> {
             holdout.is_some_and(|holdout| holdout.matches.is_some())
         };
         let controls = groups.iter().filter(|(id, _)| !is_shown(id));
-        controls.max_by_key(|(id, counts)| (is_own(id), counts.customers)).map(|(id, _)| id.clone())
+        controls
+            .max_by_key(|(id, counts)| (*id == RUN_CONTROL, is_own(id), counts.customers))
+            .map(|(id, _)| id.clone())
     }
 
     /// The experiment, if the report is about one that the playbook has.
@@ -199,7 +201,7 @@ impl Reported<'_> {
         };
         let sizes = pair.other.and_then(|other| group_sizes::check(size(own).0, size(other).0));
         let [sent, delivered, opened] = ["sent", "delivered", "opened"].map(|stage| own.tally(stage).events);
-        let (accepted, cost) = (own.tally("accepted").customers, cost_of(own));
+        let (accepted, cost) = (own.tally("accepted").customers, cost_of(own) + own.tally(LATE_COST).sum);
         let mut answer = GroupAnswer {
             id: id.to_owned(),
             customers: own.customers,
@@ -223,6 +225,7 @@ impl Reported<'_> {
                     answer.values.insert(what.to_owned(), own.tally(name).sum);
                     continue;
                 }
+                "cost" => continue,
                 "outcome" => (&mut answer.outcomes, pair),
                 "goal" => (&mut answer.goals, if self.can_control_reach_goals() { pair } else { alone }),
                 // How many messages an arm sends is its treatment, not a result.

@@ -5,6 +5,7 @@
 use crate::counting::progress::{ANY_AGE, decode, for_each_row};
 use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
 use crate::results::report::Span;
+use node_api::origin::MessageTotals;
 use std::collections::BTreeMap;
 use storage::{RowRange, Store, StoreError};
 
@@ -22,6 +23,12 @@ pub(crate) trait Total: Default {
 }
 
 impl Total for GroupCounts {
+    fn add_all(&mut self, other: &Self) {
+        self.absorb(other);
+    }
+}
+
+impl Total for MessageTotals {
     fn add_all(&mut self, other: &Self) {
         self.absorb(other);
     }

@@ -25,6 +25,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::identity::{IdentityReply, IdentityStep};
+use playbook::base::origin::{Origin, RunRound};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Timestamp, Value};
@@ -192,9 +193,9 @@ impl Tenant {
 
     /// A round of the run `weekly` evaluates the customer. Returns the contact that it sends.
     pub fn run(&mut self, person: &mut Person, round: u32) -> Option<String> {
-        let round = if round == 1 { String::new() } else { format!("{round}:") };
         let request = DecisionRequest {
-            request_id: Some(format!("campaign:weekly:{round}{}", person.id.as_str())),
+            request_id: Some(format!("campaign:weekly:{round}:{}", person.id.as_str())),
+            made_by: Some(Box::new(Origin::Campaign(RunRound { run: "weekly".into(), round }))),
             delivery: Delivery::OutboxNow,
             limit: 1,
             ..DecisionRequest::plain("sms", Direction::Outbound)

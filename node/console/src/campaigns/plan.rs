@@ -243,6 +243,7 @@ pub fn body_of(run: &CampaignAnswer) -> CampaignBody {
         hours: list(&run.hours),
         days: list(&run.days),
         after: None,
+        control_share: Some(run.control_share).filter(|share| *share > 0.0),
     }
 }
 

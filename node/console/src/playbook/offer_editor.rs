@@ -27,7 +27,7 @@ use node_web::page_session::PAGES;
 use playbook::Playbook;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::Holdout;
-use playbook::text_message::{BASIC, DOUBLE, is_text_message};
+use playbook::text_message::{BASIC, DOUBLE};
 use serde_json::{Value as Json, json};
 
 const RULES: [[&str; 2]; 3] = [["rules", "eligible"], ["rules", "applicable"], ["rules", "suitable"]];
@@ -161,7 +161,7 @@ impl<'a> Editor<'a> {
             variants.iter().map(|at| Input::new(&item, &["variants", at, "title"], Kind::Text)).collect();
         let texts = places(playbook, &item)
             .into_iter()
-            .map(|place| (place.clone(), text_inputs(&item, &variants, &place)))
+            .map(|place| (place.clone(), text_inputs(playbook, &item, &variants, &place)))
             .collect();
         let mut basics = basics(playbook, &item);
         let mut others = inputs::of_item(playbook, "offers", &item);
@@ -403,7 +403,7 @@ impl<'a> Editor<'a> {
             div #f-channels {
                 @if let Some(error) = form.error("channels") { (ui::notice(Tone::Bad, error)) }
                 @for (place, inputs) in &self.texts {
-                    div.channel-texts data-sms[is_text_message(place)] {
+                    div.channel-texts data-sms[self.playbook.is_sms(place)] {
                         @if is_channel(place) {
                             label.choice {
                                 input type="checkbox" name="channels" value=(place)
@@ -502,16 +502,16 @@ fn places(playbook: &Playbook, item: &Json) -> Vec<String> {
         owners.filter_map(|owner| owner["content"].as_object()).flat_map(|it| it.keys().map(String::as_str));
     let mut places = Vec::from_iter(declared.chain(usual).chain(named).chain(written));
     places.sort_by_key(|place| {
-        (!is_channel(place), !is_text_message(place), playbook.adapter(place).is_none(), *place)
+        (!is_channel(place), !playbook.is_sms(place), playbook.adapter(place).is_none(), *place)
     });
     places.dedup();
     places.into_iter().map(str::to_owned).collect()
 }
 
 /// The texts of one channel, language by language: those that exist, or else the usual ones.
-fn text_inputs(item: &Json, variants: &[String], place: &str) -> Vec<Input> {
+fn text_inputs(playbook: &Playbook, item: &Json, variants: &[String], place: &str) -> Vec<Input> {
     let usual: &[&str] = match place {
-        _ if is_text_message(place) => &["text"],
+        _ if playbook.is_sms(place) => &["text"],
         "email" => &["subject", "body"],
         "push" => &["title", "text"],
         "desk" => &["script"],

@@ -61,10 +61,13 @@ impl MessageLinks {
 
     /// The characters of a short link to this customer, as a text message counts them; 0: links stay as they are.
     pub fn link_chars(&self, customer: &CustomerId) -> u16 {
+        engine::links::link_chars(self.prefix_chars(), customer.as_str())
+    }
+
+    /// The same without the token.
+    pub fn prefix_chars(&self) -> u16 {
         let Some(base) = &self.base else { return 0 };
-        let link =
-            SignedLink { customer: customer.clone(), contact: 0, purpose: LinkPurpose::Click { to: 0 } };
-        let length = TextMessageLength::of(&format!("{base}{PATH}{}", link.sign(&[]))).characters;
+        let length = TextMessageLength::of(&format!("{base}{PATH}")).characters;
         u16::try_from(length).unwrap_or(u16::MAX)
     }
 

@@ -160,7 +160,12 @@ impl DryRun {
             std::mem::take(&mut self.asked.set).into_iter().partition(|(_, value)| *value == Value::Null);
         let unset = unset.into_iter().map(|(tag, _)| tag).collect();
         self.apply(Command::PatchTags(TagPatch { source: "preview".into(), as_of: None, set, unset }))?;
-        let entry = RunEntry { journey: Name::clone(&self.journey.id), since: self.now };
+        let entry = RunEntry {
+            journey: Name::clone(&self.journey.id),
+            since: self.now,
+            run: None,
+            control_buckets: 0,
+        };
         let entry = Command::EnterJourney(Box::new(entry));
         self.apply(self.journey.entry.on.as_ref().map_or_else(|| entry.clone(), |kind| self.event(kind)))?;
         if self.answer.steps.is_empty() {
@@ -338,6 +343,7 @@ impl DryRun {
             purpose: Name::clone(&step.purpose),
             about: Name::clone(&self.journey.id),
             content: step.content.clone(),
+            origin: None,
         };
         let refused = self.customer.clone().send_message(&message, turn(&self.active, self.now, &[])).err();
         let unsent = self.customer.outbox.unsent().iter().find(|unsent| unsent.at == self.now);

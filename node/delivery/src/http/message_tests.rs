@@ -37,7 +37,7 @@ use playbook::base::timestamp::HOUR_MS;
 use playbook::channels::BILLING;
 use playbook::contents::ANY_CHANNEL;
 use playbook::offer::{Offer, OfferKind};
-use playbook::text_message::{TextMessageLength, is_text_message, text_message};
+use playbook::text_message::{TextMessageLength, text_message};
 use playbook::{Name, Playbook, Timestamp, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -99,7 +99,7 @@ pub async fn preview(
             content: value::to_json(&content),
             missing,
             is_sent: playbook.adapter(channel).is_some(),
-            characters: is_text_message(channel).then(characters),
+            characters: playbook.is_sms(channel).then(characters),
             parts,
             cost: playbook.results.contact_costs.get(channel).map(|cost| cost * f64::from(parts)),
         });
@@ -248,7 +248,7 @@ fn channels_of(playbook: &Playbook, offer: &Offer) -> Vec<Name> {
         );
     }
     let mut channels = Vec::from_iter(channels);
-    channels.sort_by_key(|channel| (!is_text_message(channel), playbook.adapter(channel).is_none()));
+    channels.sort_by_key(|channel| (!playbook.is_sms(channel), playbook.adapter(channel).is_none()));
     channels
 }
 

@@ -22,7 +22,7 @@ pub struct EncodedText {
 /// Encodes a text in the SMSC's alphabet if both that and the network's cover it, else in UTF-16. `reference` identifies the
 /// parts of one concatenated message. Returns `None` above 255 parts.
 pub fn encode(text: &str, alphabet: Alphabet, reference: u8) -> Option<EncodedText> {
-    let coding = coding(text, alphabet);
+    let coding = Coding::of(text, alphabet);
     let count = u8::try_from(coding.split(text).count()).ok()?;
     let part = |(part, number): (&str, u8)| {
         let mut bytes = if count > 1 { vec![5, 0, 3, reference, count, number] } else { Vec::new() };
@@ -38,17 +38,6 @@ pub fn encode(text: &str, alphabet: Alphabet, reference: u8) -> Option<EncodedTe
         data_coding: if coding == Coding::Ucs2 { UCS2 } else { 0 },
         parts: coding.split(text).zip(1..=count).map(part).collect(),
     })
-}
-
-/// How a text travels through an SMSC with this alphabet.
-pub fn coding(text: &str, alphabet: Alphabet) -> Coding {
-    let highest = match alphabet {
-        Alphabet::Gsm => char::MAX,
-        Alphabet::Latin1 => '\u{ff}',
-        Alphabet::Ascii => '\u{7f}',
-    };
-    let fits = |letter| letter <= highest && (BASIC.contains(letter) || DOUBLE.contains(letter));
-    if text.chars().all(fits) { Coding::Gsm } else { Coding::Ucs2 }
 }
 
 /// Reads any bytes as text. What has no meaning becomes a replacement character.

@@ -460,9 +460,10 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
                 "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
                 "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
-                "audience": null, "journey": null, "title": "Spring"
+                "audience": null, "journey": null, "title": "Spring", "control_share": 0.0
             }),
             &[
+                "control_share",
                 "title",
                 "segment",
                 "purpose",

@@ -6,10 +6,13 @@
 
 use crate::command::Reply;
 use crate::command::event::AppliedEvent;
+use crate::command::facts;
 use crate::command::journey::steps::JourneyFacts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::{INSTANCES_MAX, JourneyInstance, MissedJourney};
+use playbook::arms::is_in_run_control;
+use playbook::base::origin::RunRound;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::journeys::Reentry;
@@ -27,6 +30,10 @@ pub struct RunEntry {
     pub journey: Name,
     /// When the round began. An entry since then is the round's own, so a repeated command has no effect.
     pub since: Timestamp,
+    /// `None` in a preview.
+    pub run: Option<RunRound>,
+    /// The size of the run's own control group, in hash buckets.
+    pub control_buckets: u16,
 }
 
 impl Customer {
@@ -56,15 +63,27 @@ impl Customer {
         if journey.is_archived || !journey.lets_in(self.id()) {
             return reply(Some("not_rolled_out"));
         }
-        if !self.may_enter(journey, key.as_ref(), turn) {
-            return reply(Some("entered_before"));
+        let is_control = |of: &RunRound| is_in_run_control(&of.run, entry.control_buckets, self.id());
+        let obstacle = if !self.may_enter(journey, key.as_ref(), turn) {
+            Some("entered_before")
+        } else if self.journeys.under_way.len() >= INSTANCES_MAX {
+            Some("too_many_journeys")
+        } else {
+            entry.run.as_ref().is_some_and(is_control).then_some("holdout")
+        };
+        let mut outcome = reply(obstacle);
+        // Whatever the obstacle: an earlier round can only have entered treated customers.
+        if let Some(exposure) = facts::of_assignment(self.count_run_entry(entry, journey, turn), turn.now) {
+            outcome.emit(exposure);
         }
-        if self.journeys.under_way.len() >= INSTANCES_MAX {
-            return reply(Some("too_many_journeys"));
+        if obstacle.is_none() {
+            let instance = JourneyInstance {
+                entered_by: entry.run.clone(),
+                ..JourneyInstance::new(journey, key, turn.now)
+            };
+            self.begin(instance, journey, turn, &mut outcome);
+            self.advance_journeys(turn, &mut outcome);
         }
-        let mut outcome = reply(None);
-        self.begin(JourneyInstance::new(journey, key, turn.now), journey, turn, &mut outcome);
-        self.advance_journeys(turn, &mut outcome);
         outcome
     }
 

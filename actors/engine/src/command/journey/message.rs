@@ -87,6 +87,7 @@ impl Customer {
             purpose: Name::clone(&step.purpose),
             content,
             about: Name::clone(&instance.journey),
+            origin: Some(instance.origin()),
         };
         match self.write_message(&message, Some(&writer), turn) {
             Ok(sent) => {

@@ -10,6 +10,7 @@ use crate::customer::Customer;
 use crate::decision::holds::marks_of_offer;
 use crate::decision::{Arm, DecisionEffects};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::origin::Origin;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
@@ -35,9 +36,10 @@ impl Customer {
             // The steps are those of the customer's version; whether they send is up to the playbook in force.
             let in_force = turn.active.playbook.journeys.get(&instance.journey);
             let sends = in_force.is_some_and(|journey| journey.lets_in(self.id()));
+            let origin = instance.origin();
             let next = match step.map(|step| &step.action) {
                 Some(Action::Offer(_)) if !sends => NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS)),
-                Some(Action::Offer(step)) => self.reach(step, turn, outcome),
+                Some(Action::Offer(step)) => self.reach(step, origin, turn, outcome),
                 _ => NextAttempt::Never,
             };
             outcome.changed = true;
@@ -53,7 +55,13 @@ impl Customer {
     }
 
     /// Makes an outbound decision, and keeps it if it selects this offer.
-    fn reach(&mut self, step: &OfferStep, turn: Turn<'_>, outcome: &mut Outcome) -> NextAttempt {
+    fn reach(
+        &mut self,
+        step: &OfferStep,
+        origin: Origin,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> NextAttempt {
         let playbook = &turn.active.playbook;
         let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
             return NextAttempt::Never;
@@ -62,6 +70,7 @@ impl Customer {
             purpose: Some(Name::clone(&offer.purpose)),
             limit: 1,
             delivery: Delivery::OutboxNow,
+            made_by: Some(Box::new(origin)),
             ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound)
         };
         let later = NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS));

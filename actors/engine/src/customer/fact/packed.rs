@@ -10,11 +10,11 @@ use playbook::base::unreadable::Unreadable;
 
 /// Field names and values that take one byte. Their positions are stored: only append.
 #[rustfmt::skip]
-const WORDS: [&str; 34] = [
+const WORDS: [&str; 38] = [
     "offer", "propensity", "shown_probability", "price", "decision", "channel", "direction", "playbook", "arm", "basis",
     "offers", "withheld", "decision_id", "inbound", "outbound", "optimised", "test", "control", "full", "context_only",
     "not_eligible", "placement", "purpose", "experiment", "experiment_arm", "withheld_offer", "request_id", "contact_id",
-    "contact", "state", "reserved", "kind", "marketing", "counts",
+    "contact", "state", "reserved", "kind", "marketing", "counts", "origin", "campaign", "round", "request",
 ];
 
 const TEXT: u8 = 0;

@@ -21,7 +21,7 @@ pub(crate) struct CountedPlace {
     pub group: Name,
     #[serde(rename = "c")]
     channel: Name,
-    /// The offer that a run presented.
+    /// The offer that a run presented before contacts had origins.
     #[serde(rename = "o", default, skip_serializing_if = "Option::is_none")]
     pub offer: Option<Name>,
     /// The tenant's date of the exposure: 20260131.
@@ -84,7 +84,7 @@ impl CountedPlace {
             id: Name::clone(&dealt.id),
             group: Name::clone(&dealt.group),
             channel: Name::clone(coming.channel),
-            offer: dealt.offer.clone(),
+            offer: None,
             day: Day::of(coming.at, coming.zone).number(),
             since: coming.at,
             stretch_ms: 0,

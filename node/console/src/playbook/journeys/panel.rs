@@ -9,7 +9,6 @@ use crate::playbook::inputs::{self, Input, Kind, place_name};
 use crate::rules::RuleField;
 use crate::visit::Visit;
 use maud::{Markup, html};
-use playbook::text_message::is_text_message;
 use playbook::{Playbook, Rule, Tag, TagKind};
 use serde_json::{Value as Json, json};
 
@@ -404,7 +403,7 @@ impl<'a> Panel<'a> {
             @for field in basics {
                 @let is_text = matches!(&field.control, Control::Input(input) if input.name.contains(".content"));
                 @let is_body = matches!(&field.control, Control::Input(Input { kind: Kind::Lines, .. }));
-                div.texts[is_text] data-sms[is_text && (by == "preferred" || is_text_message(by))] {
+                div.texts[is_text] data-sms[is_text && (by == "preferred" || self.playbook.is_sms(by))] {
                     (field.show(self.visit, form))
                     @if is_text && is_body {
                         select.js-only data-placeholders aria-label="Insert placeholder" {

@@ -132,6 +132,16 @@ mod tests {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
 
         #[test]
+    fn a_turn_predicts_the_length_of_a_link() {
+        for id in ["a", "ann", "+", "7", "+4915112345678", "491511234567", "jürgen@example.org"] {
+            let customer = CustomerId::new(id).expect("an id");
+            let predicted = engine::links::link_chars(1, customer.as_str());
+            let link = SignedLink { customer, contact: 7, purpose: LinkPurpose::Click { to: 1 } };
+            assert_eq!(usize::from(predicted), 1 + link.sign(b"key").len(), "{id}");
+        }
+    }
+
+    #[test]
         fn a_link_says_what_it_said_and_no_other_is_believed(
             id in r"\+?[0-9]{1,15}|[a-z@.é ]{1,20}",
             contact: u64,

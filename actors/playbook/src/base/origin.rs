@@ -1,0 +1,90 @@
+//! What caused a decision or a contact. Receipts, responses and costs are credited to it, and to nothing else.
+
+use crate::base::value::Name;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The variant names are short because every stored contact has one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Origin {
+    #[serde(rename = "c")]
+    Campaign(RunRound),
+    #[serde(rename = "j")]
+    Journey {
+        journey: Name,
+        step: Name,
+        /// The campaign run that entered the customer into the journey.
+        entered_by: Option<RunRound>,
+    },
+    /// An outbound request that selected an offer with a `trigger`.
+    #[serde(rename = "t")]
+    Trigger,
+    /// Any other outbound request.
+    #[serde(rename = "r")]
+    Request,
+    /// A request made because the customer came to us.
+    #[serde(rename = "i")]
+    Inbound,
+    /// A contact that another tool reported.
+    #[serde(rename = "x")]
+    External,
+    /// An operator's resend. It is outside the budget and the schedule of the original's campaign.
+    #[serde(rename = "s")]
+    Resend,
+}
+
+/// One round of a campaign run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunRound {
+    pub run: Name,
+    /// From 1; 0 for a request that was deferred before rounds were recorded.
+    pub round: u32,
+}
+
+impl Origin {
+    /// The name in the API.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Origin::Campaign(_) => "campaign",
+            Origin::Journey { .. } => "journey",
+            Origin::Trigger => "trigger",
+            Origin::Request => "request",
+            Origin::Inbound => "inbound",
+            Origin::External => "external",
+            Origin::Resend => "resend",
+        }
+    }
+
+    /// The campaign run behind it, directly or through a journey.
+    pub fn run(&self) -> Option<&RunRound> {
+        match self {
+            Origin::Campaign(run) => Some(run),
+            Origin::Journey { entered_by, .. } => entered_by.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// The journey and its step.
+    pub fn step(&self) -> Option<(&Name, &Name)> {
+        match self {
+            Origin::Journey { journey, step, .. } => Some((journey, step)),
+            _ => None,
+        }
+    }
+}
+
+/// The key in facts and reports: `campaign:RUN`, `journey:ID/STEP`, or the kind.
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Origin::Campaign(of) => f.write_str(&campaign_key(&of.run)),
+            Origin::Journey { journey, step, .. } => write!(f, "journey:{journey}/{step}"),
+            other => f.write_str(other.kind()),
+        }
+    }
+}
+
+/// The key of all rounds of a run.
+pub fn campaign_key(run: &str) -> String {
+    format!("campaign:{run}")
+}

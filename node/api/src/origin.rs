@@ -1,0 +1,86 @@
+//! What caused a message, and the totals of one cause.
+
+use crate::report::ShareAnswer;
+use crate::words::Word;
+use playbook::Name;
+use playbook::base::origin::Origin;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// What caused a message.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct OriginAnswer {
+    /// `campaign`, `journey`, `trigger`, `request`, `inbound`, `external` or `resend`.
+    pub kind: Word,
+    /// The campaign run that sent it, or that entered the customer into its journey.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub campaign: Option<Name>,
+    /// The round of that run, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub round: Option<u32>,
+    /// The journey.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub journey: Option<Name>,
+    /// The step of that journey.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<Name>,
+}
+
+impl From<&Origin> for OriginAnswer {
+    fn from(origin: &Origin) -> Self {
+        let (journey, step) = origin.step().unzip();
+        OriginAnswer {
+            kind: origin.kind().into(),
+            campaign: origin.run().map(|of| Name::clone(&of.run)),
+            round: origin.run().map(|of| of.round).filter(|round| *round > 0),
+            journey: journey.cloned(),
+            step: step.cloned(),
+        }
+    }
+}
+
+/// What became of the messages of one origin, since it began. Counted from facts, a few seconds after they happen.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct MessageTotals {
+    /// Decisions with an offer.
+    pub offered: u64,
+    /// Messages that a gateway has taken.
+    pub sent: u64,
+    /// Messages with a delivery receipt, or a response that proves delivery.
+    pub delivered: u64,
+    /// Messages seen, clicked or answered.
+    pub opened: u64,
+    /// Messages clicked.
+    pub clicked: u64,
+    /// Offers accepted.
+    pub accepted: u64,
+    /// Offers rejected.
+    pub rejected: u64,
+    /// The parts of the sent messages. Only an SMS has more than one.
+    pub parts: u64,
+    /// The cost of these parts, in the tenant's currency.
+    pub message_cost: f64,
+    /// The cost of the parts and of the accepted offers.
+    pub cost: f64,
+}
+
+impl MessageTotals {
+    /// Acceptances per offer presented; `None`: there was neither.
+    pub fn acceptance_rate(&self) -> Option<ShareAnswer> {
+        ShareAnswer::of(self.accepted, self.offered.max(self.accepted))
+    }
+
+    pub fn absorb(&mut self, other: &MessageTotals) {
+        self.offered += other.offered;
+        self.sent += other.sent;
+        self.delivered += other.delivered;
+        self.opened += other.opened;
+        self.clicked += other.clicked;
+        self.accepted += other.accepted;
+        self.rejected += other.rejected;
+        self.parts += other.parts;
+        self.message_cost += other.message_cost;
+        self.cost += other.cost;
+    }
+}

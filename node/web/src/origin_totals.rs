@@ -1,0 +1,19 @@
+//! The lifetime totals of each origin, one row each. `node_analytics` adds them up from facts; any feature may read them.
+
+use node_api::origin::MessageTotals;
+use playbook::base::msgpack;
+use storage::{RowRange, Store, StoreError};
+
+/// Its keys are those of [`playbook::base::origin::Origin`].
+pub const PARTITION: &str = "reports/origins";
+
+/// The totals of an origin, by its key. They are zero until something is counted.
+pub async fn read(store: &dyn Store, key: &str) -> Result<MessageTotals, StoreError> {
+    // Like the rows of reports, it is readable until it is purged.
+    const ANY_AGE: i64 = 0;
+    let Some(row) = store.rows(RowRange::one(PARTITION, key), ANY_AGE).await?.pop() else {
+        return Ok(MessageTotals::default());
+    };
+    msgpack::from_slice(&row.value)
+        .map_err(|error| StoreError::Corrupt(format!("the totals of {key} can't be read: {error}")))
+}
