@@ -6,7 +6,7 @@ use crate::lawful::needs_consent;
 use crate::{Playbook, TagNumber};
 use phonelib::PhoneNumber;
 
-/// The built-in blocklist: hard bounces, complaints, and STOP from addresses that belong to no customer.
+/// The built-in blocklist: hard bounces, complaints, and STOP replies.
 pub const SUPPRESSION: &str = "suppression";
 /// Bytes of an address at most: the longest e-mail address.
 pub const ADDRESS_BYTES_MAX: usize = 254;

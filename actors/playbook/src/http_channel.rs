@@ -110,6 +110,8 @@ pub enum IdSource {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are keys of the playbook")]
 pub struct ReceiptMapping {
+    /// The path of a list. The other paths are relative to its items.
+    pub each: Option<Name>,
     pub customer: Option<Name>,
     pub contact_id: Option<Name>,
     pub address: Option<Name>,
@@ -125,6 +127,8 @@ pub struct ReceiptMapping {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are keys of the playbook")]
 pub struct ReplyMapping {
+    /// The path of a list. The other paths are relative to its items.
+    pub each: Option<Name>,
     pub address: Name,
     pub text: Name,
     pub id: Option<Name>,

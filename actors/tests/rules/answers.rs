@@ -64,6 +64,7 @@ fn sent(ann: &mut Subject, channel: &str) -> OutboundMessage {
 
 fn writes(ann: &mut Subject, id: &str, text: &str) -> TextOutcome {
     let text = TextReply {
+        address: None,
         reply_id: id.into(),
         channel: "sms".into(),
         text: text.into(),

@@ -318,6 +318,7 @@ impl World<'_> {
 
     fn text(&mut self, channel: &str, text: &str, dies: bool) -> Result<Reply, TestCaseError> {
         let text = TextReply {
+            address: None,
             reply_id: format!("t{}", self.count),
             channel: channel.into(),
             text: text.into(),

@@ -49,6 +49,7 @@ fn writes(ann: &mut Subject, text: TextReply) -> Result<TextOutcome, CommandErro
 
 fn text(id: &str, text: &str) -> TextReply {
     TextReply {
+        address: None,
         reply_id: id.into(),
         channel: "sms".into(),
         text: text.into(),

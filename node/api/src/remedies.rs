@@ -265,6 +265,10 @@ pub const OPERATION: Remedies = &[
     ),
     ("unknown_load", "Import the file again: another load of the list has begun since."),
     ("unknown_address", "Name the customer in the path. No recent message was sent to this address."),
+    (
+        "undecodable_text",
+        "Configure the gateway to send UTF-8, or the SMPP data coding in the field `coding`.",
+    ),
     ("no_mapping", "Add `receipts` or `replies` to this channel of `kind: http`."),
     ("unknown_pool", "Name a pool that `rapport voucher list` shows."),
     ("pool_full", "Declare another pool, and have the order name it."),

@@ -55,6 +55,7 @@ impl ReplyReport {
         Ok(TextReply {
             reply_id: self.reply_id,
             channel: self.channel,
+            address: None,
             text: self.text,
             at: self.at.map(|at| at.0),
             contact_id: self.contact_id,
@@ -104,8 +105,18 @@ pub struct WithdrawnConsent {
 
 impl From<TextOutcome> for ReplyAnswer {
     fn from(heard: TextOutcome) -> Self {
-        let TextOutcome { means, applied, contact_id, withdrawn, kept, code, detail, given_back, matched } =
-            heard;
+        let TextOutcome {
+            means,
+            applied,
+            contact_id,
+            withdrawn,
+            kept,
+            code,
+            detail,
+            given_back,
+            matched,
+            ..
+        } = heard;
         let matched = (means == Meaning::Stop).then_some(matched);
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);

@@ -1,35 +1,45 @@
 //! Receipts and replies in a gateway's own format: the routes that read them through a channel's mapping, and the entry points for
 //! kinds of channel that receive them themselves.
 
+mod payload;
+
 use crate::decisions::record_response;
 use crate::receipts::about_address;
-use crate::replies::{customer_at, from_address, required_address};
+use crate::replies::{customer_at, from_address, report_undecodable, required_address};
+use crate::sms_text;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use node_api::limits::shortened;
+use futures_util::{StreamExt, stream};
+use node_api::limits::{check_optional_id, shortened};
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
-use node_api::text_reply::{ReplyAnswer, ReplyReport};
+use node_api::text_reply::{ReplyAnswer, ReplyReport, TEXT_BYTES_MAX};
 use node_api::value::text_at;
 use node_delivery::gateway_ids;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::error::Problem;
+use node_web::personal_rows::digest;
 use node_web::{Core, HeadRequest, path_parameter, request};
+use payload::Payload;
 use playbook::base::customer_id::CustomerId;
-use playbook::http_channel::HttpChannel;
+use playbook::http_channel::{HttpChannel, ReceiptMapping, ReplyMapping};
+use playbook::replies::Meaning;
 use playbook::{Destination, Name};
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 path_parameter!(ChannelPath, "id", "the channel's id");
 
 /// The size of a callback's body at most.
-pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
-/// A receipt may overtake the response that gives its message an id. The pauses before the lookups of that id.
-const LOOKUP_PAUSES_MS: [u64; 4] = [0, 50, 250, 1_000];
+pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
+/// The items of one callback that are applied concurrently.
+const ITEMS_AT_ONCE: usize = 16;
+/// A receipt may overtake the response that gives its message an id. When that id is looked up, from the callback's arrival.
+const LOOKUPS_AT_MS: [u64; 4] = [0, 50, 300, 1_300];
 /// Disambiguates replies received in the same millisecond.
 static REPLY_COUNT: AtomicU64 = AtomicU64::new(0);
 
@@ -57,9 +67,15 @@ pub async fn receipt(
     Box::pin(about_address(core, caller, customer, &report, response)).await
 }
 
-/// Records a reply from an address. It is durable when this returns.
-pub async fn reply(core: &Core, report: ReplyReport) -> Result<ReplyAnswer, Problem> {
+/// Records a reply from an address. It is durable when this returns. A long text is truncated, and a garbled one without a keyword
+/// is refused.
+pub async fn reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
+    report.text.truncate(report.text.floor_char_boundary(TEXT_BYTES_MAX));
+    if sms_text::is_garbled(&report.text) && playbook.replies.meaning(&report.text, None) == Meaning::Unknown
+    {
+        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "undecodable_text", report_undecodable()));
+    }
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
     let (_, heard) = from_address(core, &playbook, &address, None, text).await?;
     Ok(ReplyAnswer { matched: Some(heard.matched), ..heard.into() })
@@ -75,22 +91,37 @@ pub(crate) async fn mapped_receipt(
 ) -> Result<HttpResponse, Problem> {
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.receipts.as_ref().ok_or_else(|| no_mapping(&callback.channel, "receipts"))?;
-    let status = callback.required(&mapping.status)?;
+    let items = callback.payload.items(mapping.each.as_deref())?;
+    let applying = stream::iter(&items).map(|item| apply_receipt(&core, &caller, &callback, mapping, item));
+    let mut results: Vec<_> = applying.buffer_unordered(ITEMS_AT_ONCE).collect().await;
+    // A list can include other senders' messages, and would be repeated for them in vain.
+    let is_unknown = |problem: &Problem| problem.status() == StatusCode::UNPROCESSABLE_ENTITY;
+    results.retain(|result| items.len() == 1 || !result.as_ref().is_err_and(is_unknown));
+    acknowledge(results, &mapping.response)
+}
+
+async fn apply_receipt(
+    core: &Core,
+    caller: &Caller,
+    callback: &Callback,
+    mapping: &ReceiptMapping,
+    item: &Json,
+) -> Result<(), Problem> {
+    let status = callback.required(item, &mapping.status)?;
     let word = mapping.statuses.get(&*status).and_then(|word| serde_json::from_value((*word).into()).ok());
-    let Some(word) = word else { return Ok(acknowledge(&mapping.response)) };
-    let field = |name: &Option<Name>| name.as_ref().map(|name| callback.required(name)).transpose();
+    let Some(word) = word else { return Ok(()) };
+    let field = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
     let customer = field(&mapping.customer)?.map(|id| {
         CustomerId::new(&id).ok_or_else(|| Problem::bad("bad_customer_id", "the customer's id is not valid"))
     });
     let (mut customer, mut contact_id) = (customer.transpose()?, field(&mapping.contact_id)?);
     let address = field(&mapping.address)?;
     if let Some(id) = field(&mapping.message_id)? {
-        (customer, contact_id) = Some(find_message(&core, &callback.channel, &id).await?).unzip();
+        (customer, contact_id) = Some(find_message(core, callback, &id).await?).unzip();
     }
     let channel = Some(Name::clone(&callback.channel));
     let report = ResponseReport { contact_id, address, channel, ..ResponseReport::of(word) };
-    receipt(&core, &caller, customer, report).await?;
-    Ok(acknowledge(&mapping.response))
+    receipt(core, caller, customer, report).await.map(drop)
 }
 
 /// `GET` and `POST /v1/channels/{id}/replies`
@@ -103,24 +134,48 @@ pub(crate) async fn mapped_reply(
 ) -> Result<HttpResponse, Problem> {
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.replies.as_ref().ok_or_else(|| no_mapping(&callback.channel, "replies"))?;
-    // A STOP without its id still counts.
-    let id = mapping.id.as_ref().and_then(|name| text_at(&callback.fields, name)).filter(|id| !id.is_empty());
-    let reply_id = id.unwrap_or_else(|| {
-        let number = REPLY_COUNT.fetch_add(1, Ordering::Relaxed);
-        format!("{}-{:x}-{number:x}", core.options.node_id, (core.clock)().ms())
+    let mut by_sender = BTreeMap::<_, Vec<&Json>>::new();
+    for item in callback.payload.items(mapping.each.as_deref())? {
+        by_sender.entry(text_at(item, &mapping.address)).or_default().push(item);
+    }
+    // One sender's texts keep their order: START after STOP is not the same as before it.
+    let applying = stream::iter(by_sender.into_values()).map(|items| {
+        stream::iter(items).then(|item| apply_reply(&core, &callback, mapping, item)).collect::<Vec<_>>()
     });
-    let (address, text) = (Some(callback.required(&mapping.address)?), callback.required(&mapping.text)?);
+    acknowledge(applying.buffer_unordered(ITEMS_AT_ONCE).concat().await, &mapping.response)
+}
+
+async fn apply_reply(
+    core: &Core,
+    callback: &Callback,
+    mapping: &ReplyMapping,
+    item: &Json,
+) -> Result<(), Problem> {
+    // A STOP counts even if its id is missing or invalid.
+    let reply_id = match mapping.id.as_ref().and_then(|name| text_at(item, name)).filter(|id| !id.is_empty())
+    {
+        Some(id) if check_optional_id("id", Some(&id)).is_ok() => id,
+        Some(id) => digest(&id),
+        None => {
+            let number = REPLY_COUNT.fetch_add(1, Ordering::Relaxed);
+            format!("{}-{:x}-{number:x}", core.options.node_id, (core.clock)().ms())
+        }
+    };
+    let address = Some(callback.required(item, &mapping.address)?);
+    let text = callback.required(item, &mapping.text)?;
+    let bytes = callback.payload.bytes(item, &mapping.text, &text);
+    let playbook = core.node.require_playbook()?.playbook;
+    let text = sms_text::decode_forwarded(bytes, payload::data_coding(item), &playbook.replies);
     let channel = Name::clone(&callback.channel);
-    reply(&core, ReplyReport { reply_id, address, channel, text, ..ReplyReport::default() }).await?;
-    Ok(acknowledge(&mapping.response))
+    reply(core, ReplyReport { reply_id, address, channel, text, ..ReplyReport::default() }).await.map(drop)
 }
 
 /// A gateway's call.
 struct Callback {
     channel: Name,
     http: Arc<HttpChannel>,
-    /// Those of the query, and of the form or JSON object in the body.
-    fields: Json,
+    payload: Payload,
+    received_at: Instant,
 }
 
 impl Callback {
@@ -144,19 +199,12 @@ impl Callback {
             return Err(no_mapping(&channel, "callbacks"));
         };
         let body = request::read_body(request, core, payload, BODY_BYTES_MAX).await?;
-        let (mut fields, form): (serde_json::Map<String, Json>, &[u8]) = match body.trim_ascii_start() {
-            json @ [b'{' | b'[', ..] => (request::parse_object(json)?, &[]),
-            form => (serde_json::Map::new(), form),
-        };
-        let pairs =
-            form_urlencoded::parse(request.query_string().as_bytes()).chain(form_urlencoded::parse(form));
-        fields.extend(pairs.map(|(name, value)| (name.into_owned(), value.into_owned().into())));
-        fields.remove("access_token");
-        Ok(Callback { channel, http, fields: fields.into() })
+        let payload = Payload::parse(request.query_string(), &body)?;
+        Ok(Callback { channel, http, payload, received_at: Instant::now() })
     }
 
-    fn required(&self, name: &str) -> Result<String, Problem> {
-        text_at(&self.fields, name).ok_or_else(|| {
+    fn required(&self, item: &Json, name: &str) -> Result<String, Problem> {
+        text_at(item, name).ok_or_else(|| {
             let detail =
                 format!("{name} is missing; send it, or correct the mapping of channel {}", self.channel);
             Problem::bad("bad_request", detail)
@@ -164,10 +212,10 @@ impl Callback {
     }
 }
 
-async fn find_message(core: &Core, channel: &str, id: &str) -> Result<(CustomerId, String), Problem> {
-    for pause_ms in LOOKUP_PAUSES_MS {
-        sleep(Duration::from_millis(pause_ms)).await;
-        if let Some(found) = gateway_ids::find(core, channel, id).await? {
+async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<(CustomerId, String), Problem> {
+    for after_ms in LOOKUPS_AT_MS {
+        sleep_until(callback.received_at + Duration::from_millis(after_ms)).await;
+        if let Some(found) = gateway_ids::find(core, &callback.channel, id).await? {
             return Ok((found.customer, found.contact_id));
         }
     }
@@ -182,9 +230,13 @@ fn no_mapping(channel: &str, what: &str) -> Problem {
     )
 }
 
-fn acknowledge(body: &str) -> HttpResponse {
-    HttpResponse::Ok()
+/// Acknowledges a callback only if all its items were applied. An error that makes the gateway retry takes precedence.
+fn acknowledge(results: Vec<Result<(), Problem>>, body: &str) -> Result<HttpResponse, Problem> {
+    if let Some(problem) = results.into_iter().filter_map(Result::err).max_by_key(Problem::status) {
+        return Err(problem);
+    }
+    Ok(HttpResponse::Ok()
         .content_type("text/plain")
         .insert_header(("cache-control", "no-store"))
-        .body(body.to_owned())
+        .body(body.to_owned()))
 }

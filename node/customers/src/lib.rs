@@ -6,6 +6,7 @@ pub mod decisions;
 mod receipts;
 pub mod callbacks;
 pub mod replies;
+pub mod sms_text;
 mod fallback;
 pub mod looks;
 pub mod customers;

@@ -1,8 +1,9 @@
-//! Metrics of decisions.
+//! Metrics of decisions, replies and erasure requests.
 
 use metrics::{counter, describe_counter};
 
 const FALLBACKS: &str = "node_fallbacks_total";
+const UNDECODABLE: &str = "node_replies_undecodable_total";
 
 /// Describes these metrics to the recorder.
 pub(crate) fn describe() {
@@ -10,9 +11,17 @@ pub(crate) fn describe() {
         FALLBACKS,
         "decision requests with `fallback: true` that timed out and received a fallback response"
     );
+    describe_counter!(
+        UNDECODABLE,
+        "customers' replies that could not be decoded, and may have been opt-outs"
+    );
 }
 
 /// A question was answered without the customer's turn.
 pub(crate) fn count_fallback() {
     counter!(FALLBACKS).increment(1);
+}
+
+pub(crate) fn count_undecodable_reply() {
+    counter!(UNDECODABLE).increment(1);
 }

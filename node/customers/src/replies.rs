@@ -1,7 +1,8 @@
 //! Texts that customers write back, by customer or by address.
 //!
-//! A STOP from an address that belongs to no customer puts it on the built-in blocklist: it may be in somebody's tag.
+//! A STOP also puts its address on the built-in blocklist, because any number of customers may have that address in a tag.
 
+use crate::{metrics, sms_text};
 use actix_web::web;
 use actors::serving::address_book::AddressBook;
 use engine::command::text_reply::{TextOutcome, TextReply};
@@ -44,7 +45,9 @@ pub async fn post_for_customer(
         (address, Some(_)) if has_addresses && !load_view(&core, &customer).await?.1.is_known => {
             from_address(&core, &playbook, &address, Some(customer), text).await?
         }
-        _ => apply_reply(&core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?,
+        _ => apply_reply(&core, &playbook, &customer, text)
+            .await
+            .map(|(origin, heard)| (Some(origin), heard))?,
     };
     Ok(answer(origin, &ReplyAnswer::from(heard)))
 }
@@ -98,44 +101,68 @@ pub(crate) async fn from_address(
     named: Option<CustomerId>,
     text: TextReply,
 ) -> Result<(Option<Origin>, TextOutcome), Problem> {
-    let (addresses, customer) = (Addresses::of(core), customer_at(core, address, playbook).await?);
+    let customer = customer_at(core, address, playbook).await?;
     let means = playbook.replies.meaning(&text.text, text.language.as_deref());
-    let changed_list = match means {
-        Meaning::Stop if customer.is_none() => {
-            addresses.suppress(&core.router, address, Cause::Stopped).await?
-        }
-        Meaning::Start => addresses.lift_stop(&core.router, address).await?,
-        _ => false,
-    };
     let stranger = || CustomerId::new(address).filter(|_| means == Meaning::Stop);
-    let (origin, mut heard) = match customer.or(named).or_else(stranger) {
-        Some(customer) => {
-            apply_reply(core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?
-        }
-        None => (
-            None,
-            TextOutcome {
-                detail: Some("no customer has this address".into()),
-                ..TextOutcome::nothing(means, false)
-            },
-        ),
-    };
-    heard.applied |= changed_list;
-    Ok((origin, heard))
+    let text = TextReply { address: Some(address.to_owned()), ..text };
+    if let Some(customer) = customer.or(named).or_else(stranger) {
+        return apply_reply(core, playbook, &customer, text)
+            .await
+            .map(|(origin, heard)| (Some(origin), heard));
+    }
+    let detail = Some("no customer has this address".into());
+    let mut heard = TextOutcome { address: text.address, detail, ..TextOutcome::nothing(means, false) };
+    update_suppression(core, playbook, &mut heard).await?;
+    Ok((None, heard))
 }
 
 async fn apply_reply(
     core: &Core,
+    playbook: &Playbook,
     customer: &CustomerId,
     text: TextReply,
 ) -> Result<(Origin, TextOutcome), Problem> {
+    let is_garbled = sms_text::is_garbled(&text.text);
     let answer = core.router.call(customer, Command::ReceiveText(Box::new(text)), Priority::Event).await?;
     let origin = (&answer).into();
-    match answer.reply {
-        Reply::TextReceived(heard) => Ok((origin, heard)),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+    let mut heard = match answer.reply {
+        Reply::TextReceived(heard) => heard,
+        Reply::Refused(refusal) => return Err(refusal.into()),
+        _ => return Err(reply::unexpected_reply()),
+    };
+    if is_garbled && heard.means == Meaning::Unknown {
+        heard.detail = Some(report_undecodable());
     }
+    update_suppression(core, playbook, &mut heard).await?;
+    Ok((origin, heard))
+}
+
+/// Lists the address of a STOP, and releases that of a START. After an error the gateway repeats the reply.
+async fn update_suppression(
+    core: &Core,
+    playbook: &Playbook,
+    heard: &mut TextOutcome,
+) -> Result<(), Problem> {
+    let Some(address) = &heard.address else { return Ok(()) };
+    let (addresses, is_repeated) = (Addresses::of(core), heard.code.is_some());
+    heard.applied |= match heard.means {
+        Meaning::Stop
+            if is_repeated && addresses.look_up(address, playbook).await?.listing.stopped_at.is_some() =>
+        {
+            false
+        }
+        Meaning::Stop => addresses.suppress(&core.router, address, Cause::Stopped).await?,
+        Meaning::Start => addresses.lift_stop(&core.router, address).await?,
+        _ => false,
+    };
+    Ok(())
+}
+
+/// Counts and logs a reply that may be an opt-out in an unknown encoding. Returns the explanation for the gateway.
+pub(crate) fn report_undecodable() -> String {
+    metrics::count_undecodable_reply();
+    tracing::warn!("a reply could not be decoded, and may be an opt-out; check the gateway's encoding");
+    "the text could not be decoded; configure the gateway to send UTF-8".to_owned()
 }
 
 fn answer(origin: Option<Origin>, body: &ReplyAnswer) -> JsonResponse<ReplyAnswer> {

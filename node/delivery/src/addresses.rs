@@ -50,7 +50,7 @@ pub enum Cause {
     Bounced,
     /// A spam complaint: no marketing is.
     Complained,
-    /// A STOP from an address that belongs to no customer. START lifts it.
+    /// A STOP: no marketing is. START lifts it.
     Stopped,
 }
 
@@ -115,8 +115,8 @@ impl Addresses {
         let (key, known) = self.suppression_of(address).await?;
         let stays = |known: &AddressEntry| match cause {
             Cause::Bounced => known.value == cause.word(),
-            Cause::Complained => ![REMOVED, Cause::Stopped.word()].contains(&&*known.value),
-            Cause::Stopped => known.value != REMOVED,
+            // Each STOP renews the entry, whose version is its time.
+            Cause::Complained | Cause::Stopped => ![REMOVED, Cause::Stopped.word()].contains(&&*known.value),
         };
         if known.as_ref().is_some_and(stays) {
             return Ok(false);
@@ -258,6 +258,12 @@ impl Addresses {
         let suppressed = status(&entries, SUPPRESSION, &state(SUPPRESSION));
         let mut listing =
             Listing { has_bounced: suppressed == Some(Cause::Bounced.word()), ..Listing::default() };
+        if suppressed == Some(Cause::Stopped.word()) {
+            let stops = entries
+                .iter()
+                .filter(|entry| entry.name != RECIPIENT && entry.value == Cause::Stopped.word());
+            listing.stopped_at = stops.map(|entry| playbook::Timestamp::from_ms(entry.version / 1_000)).max();
+        }
         listing.lists.extend(suppressed.map(|_| SUPPRESSION.into()));
         for list in &playbook.blocklists {
             let state = state(&list.id);

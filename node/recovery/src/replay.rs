@@ -46,6 +46,9 @@ struct Consent {
     zone_shift_ms: f64,
     #[serde(default)]
     merged: Vec<String>,
+    /// These two quote the text and the id of a STOP, so they can exceed the API's limits.
+    basis: Option<String>,
+    source: Option<String>,
 }
 
 /// The `data` of a voucher.
@@ -128,11 +131,16 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
 }
 
 async fn consent(core: &Core, customer: &CustomerId, mut fact: FactAnswer) -> Result<Applied, Problem> {
-    let Consent { zone_shift_ms, merged } = data(&fact)?;
-    let fields = ["purpose", "channel", "state", "basis", "source", "text_version", "expires_at"];
+    let Consent { zone_shift_ms, merged, basis, source } = data(&fact)?;
+    let fields = ["purpose", "channel", "state", "text_version", "expires_at"];
     fact.data.retain(|name, _| fields.contains(&name.as_str()));
     let body = ConsentBody { at: Some(fact.time), ..data(&fact)? };
-    let record = ConsentRecord { zone_shift_ms: zone_shift_ms as i32, ..body.into_record(fact.time.0)? };
+    let record = ConsentRecord {
+        zone_shift_ms: zone_shift_ms as i32,
+        basis,
+        source,
+        ..body.into_record(fact.time.0)?
+    };
     let mut noted = record_consents(core, customer, vec![record.clone()], Priority::Event).await?.noted;
     for id in merged.iter().filter(|_| record.state.is_opt_out()) {
         noted += record_consents(core, &customer_id(id)?, vec![record.clone()], Priority::Event).await?.noted;

@@ -47,8 +47,15 @@ pub fn compile(address: Name, written: &Written, about: &str, look_up: &mut Look
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
         channel.replies = keys.replies.as_ref().and_then(|fields| {
+            let fields = &compiler.over_list(fields);
             let (address, text, id) = (get(fields, "address")?, get(fields, "text")?, get(fields, "id"));
-            Some(ReplyMapping { address, text, id, response: get(fields, "response").unwrap_or_default() })
+            Some(ReplyMapping {
+                each: get(fields, "each"),
+                address,
+                text,
+                id,
+                response: get(fields, "response").unwrap_or_default(),
+            })
         });
     }
     channel
@@ -199,7 +206,33 @@ impl Compiler<'_, '_> {
         }
     }
 
+    /// Warns of a mapping that picks an item of a list by its position. If all its paths lead into the first item of one list, returns
+    /// the mapping for every item.
+    fn over_list(&mut self, written: &TextMap) -> TextMap {
+        let mut mapping = written.clone();
+        let mut paths: Vec<&mut Text> =
+            mapping.value.iter_mut().filter(|(key, _)| *key != "response").map(|(_, path)| path).collect();
+        let first_item =
+            paths.iter().find_map(|path| Some(format!("{}.0.", path.value.rsplit_once(".0.")?.0)));
+        let Some(prefix) = first_item.filter(|_| !written.value.contains_key("each")) else { return mapping };
+        let list = prefix.replace(".0.", ".").trim_end_matches('.').to_owned();
+        let what = format!("{}: the mapping names only the first item of {list}", self.about);
+        self.look_up.warning(
+            written.at,
+            what,
+            format!("add each: {list}, and make the paths relative to an item"),
+        );
+        if paths.iter().all(|path| path.value.starts_with(&prefix)) {
+            for path in &mut paths {
+                path.value.replace_range(..prefix.len(), "");
+            }
+            mapping.value.insert("each".to_owned(), Text { value: list, at: written.at });
+        }
+        mapping
+    }
+
     fn receipts(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReceiptMapping> {
+        let fields = &self.over_list(fields);
         let [customer, contact_id, address, message_id] =
             ["customer", "contact_id", "address", "message_id"].map(|key| get(fields, key));
         if message_id.is_none() && address.is_none() && (customer.is_none() || contact_id.is_none()) {
@@ -216,6 +249,15 @@ impl Compiler<'_, '_> {
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();
         let (status, response) = (get(fields, "status")?, get(fields, "response").unwrap_or_default());
-        Some(ReceiptMapping { customer, contact_id, address, message_id, status, statuses, response })
+        Some(ReceiptMapping {
+            each: get(fields, "each"),
+            customer,
+            contact_id,
+            address,
+            message_id,
+            status,
+            statuses,
+            response,
+        })
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
     let found_before = fields.found_count();
     let mut receipts = fields.inner("receipts");
     let statuses = receipts.as_mut().map(|inner| inner.expressions("statuses")).unwrap_or_default();
-    let receipt_keys = ["customer", "contact_id", "address", "message_id", "status", "response"];
+    let receipt_keys = ["each", "customer", "contact_id", "address", "message_id", "status", "response"];
     let keys = HttpKeys {
         method: fields.text("method"),
         headers: fields.expressions("headers"),
@@ -35,7 +35,7 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         message_id: texts(fields.inner("message_id"), &["field", "after"]),
         receipts: texts(receipts, &receipt_keys),
         statuses,
-        replies: texts(fields.inner("replies"), &["address", "text", "id", "response"]),
+        replies: texts(fields.inner("replies"), &["each", "address", "text", "id", "response"]),
     };
     (fields.found_count() > found_before).then_some(keys)
 }

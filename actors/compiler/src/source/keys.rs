@@ -1147,6 +1147,8 @@ keys! {
     }
 
     HTTP_RECEIPTS {
+        /// The path of a list of receipts. The other fields are then those of its items.
+        "each": Text;
         /// The field with the gateway's status.
         "status": Text, required;
         /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced` or `complained`. Other statuses are acknowledged and ignored.
@@ -1164,6 +1166,8 @@ keys! {
     }
 
     HTTP_REPLIES {
+        /// The path of a list of replies. The other fields are then those of its items.
+        "each": Text;
         /// The field with the sender's address.
         "address": Text, required;
         /// The field with the text.

@@ -9,6 +9,7 @@ use crate::customer::addresses::UsedAddress;
 use crate::customer::contact_history::Contact;
 use crate::decision::blocklists::{AddressCheck, Listing};
 use crate::decision::clearance::Objection;
+use playbook::addresses::SUPPRESSION;
 use playbook::base::value::Name;
 use std::cell::RefCell;
 
@@ -64,9 +65,21 @@ impl Customer {
         turn.active.playbook.address_source(channel)?;
         Some(match (self.address(channel, &turn.active.playbook, turn.now), turn.addresses) {
             (None, _) => AddressCheck::Missing,
-            (Some(address), Some(lookups)) => lookups.get(address.normalized),
+            (Some(address), Some(lookups)) => {
+                self.apply_resubscription(lookups.get(address.normalized), channel)
+            }
             (Some(_), None) => AddressCheck::Found(Listing::default()),
         })
+    }
+
+    /// A STOP from an address no longer blocks the customer who wrote it and has consented again since.
+    fn apply_resubscription(&self, mut check: AddressCheck, channel: &str) -> AddressCheck {
+        if let AddressCheck::Found(listing) = &mut check
+            && listing.stopped_at.take().is_some_and(|at| self.consents.has_resubscribed(channel, at))
+        {
+            listing.lists.retain(|list| **list != *SUPPRESSION);
+        }
+        check
     }
 
     /// What keeps a contact from its address now.

@@ -2,6 +2,8 @@
 //!
 //! The playbook defines the keywords ([`playbook::replies`]).
 
+mod opt_out;
+
 use crate::command::Reply;
 use crate::command::answer_time::REPEATED;
 use crate::command::event::{Event, EventOutcome};
@@ -10,10 +12,8 @@ use crate::command::repeats;
 use crate::command::respond::Response;
 use crate::command::tags::plausible_time;
 use crate::customer::Customer;
-use crate::customer::consent::REPLY_SOURCE;
 use crate::customer::contact_history::Contact;
 use crate::customer::dedupe::{IdHash, UsedFor};
-use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::response::ResponseKind;
@@ -21,7 +21,6 @@ use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::base::word::Word;
-use playbook::lawful::needs_consent;
 use playbook::replies::Meaning;
 use playbook::{Playbook, TagValue};
 
@@ -51,12 +50,18 @@ impl Customer {
         let used_for = self.recent.used_for(hash, written);
         let is_repeated = match (used_for, means) {
             (UsedFor::Same, _) => true,
-            (UsedFor::Unknown, Meaning::Stop) => self.has_stopped_by(text),
+            (UsedFor::Unknown, Meaning::Stop) => self.stopped_at(text).is_some(),
             (UsedFor::Unknown, _) => true,
             (UsedFor::Other, _) => false,
         };
+        let named = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
+        let contact = named.clone().or_else(|| self.answered(text, means, at));
+        let address = self.sender_address(text, contact.as_ref(), turn);
         if is_known && is_repeated {
+            // The first call may have failed after its turn, before it listed the address.
+            let stands = self.stopped_at(text).is_some_and(|at| !self.consents.has_start_after(at));
             let heard = TextOutcome {
+                address: address.filter(|_| means == Meaning::Stop && stands),
                 code: Some(REPEATED),
                 detail: Some("received before".to_owned()),
                 ..TextOutcome::nothing(means, matched)
@@ -67,11 +72,9 @@ impl Customer {
         if is_known && means != Meaning::Stop {
             return repeats::id_taken("reply_id", &text.reply_id);
         }
-        let named = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
         if let Some(id) = text.contact_id.as_ref().filter(|_| named.is_none() && means != Meaning::Stop) {
             return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
         }
-        let contact = named.clone().or_else(|| self.answered(text, means, at));
         // A refusal counts for everything that it may have meant.
         let others = match (&named, &contact) {
             (None, Some(contact)) => self.others_meant(text, means, at, contact),
@@ -86,13 +89,23 @@ impl Customer {
         let mut heard = TextOutcome { contact_id, detail, ..TextOutcome::nothing(means, matched) };
         match means {
             Meaning::Stop => {
+                let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
+                // A reply to a short code can answer a text that another channel sent under a name.
+                heard.contact_id =
+                    heard.contact_id.take().or_else(|| self.last_contact_on(&channels, text, at));
                 let purpose = contact.as_ref().map(|contact| &contact.purpose);
-                for other in others.iter().filter(|other| Some(&other.purpose) != purpose) {
-                    self.stop(text, Some(other), at, turn, &mut heard, &mut outcome);
+                let others = others.iter().filter(|other| Some(&other.purpose) != purpose).map(Some);
+                let own = others.chain([contact.as_ref()]).map(|contact| (&text.channel, contact));
+                for scope in channels.iter().map(|channel| (channel, None)).chain(own) {
+                    self.stop(text, scope, at, turn, &mut heard, &mut outcome);
                 }
-                self.stop(text, contact.as_ref(), at, turn, &mut heard, &mut outcome);
+                heard.address = address.filter(|_| !self.consents.has_start_after(at));
             }
-            Meaning::Start => self.start(text, at, turn, &mut heard, &mut outcome),
+            Meaning::Start => {
+                let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
+                self.start(text, &channels, at, turn, &mut heard, &mut outcome);
+                heard.address = address.filter(|_| !self.consents.has_stop_after(at));
+            }
             Meaning::Yes => self.answer_offer(
                 ResponseKind::Accepted,
                 contact.as_ref(),
@@ -117,13 +130,6 @@ impl Customer {
         heard.kept = self.keep(text, means, contact.as_ref(), at, turn, &mut outcome);
         outcome.reply = Reply::TextReceived(heard);
         outcome
-    }
-
-    /// Whether a text with this id has withdrawn a consent: the record names it.
-    fn has_stopped_by(&self, text: &TextReply) -> bool {
-        let source = format!("{REPLY_SOURCE}{}", text.reply_id);
-        let withdrawn = |record: &&ConsentRecord| record.state == ConsentState::Withdrawn;
-        self.consents.history().iter().filter(withdrawn).any(|record| record.source.as_ref() == Some(&source))
     }
 
     /// The last contact of the channel that a text may answer. YES and NO answer an offer. What a gateway has not answered for yet
@@ -175,83 +181,6 @@ impl Customer {
     fn presented_at(&self, contact: &Contact) -> Option<Timestamp> {
         let handed_at = || (!self.outbox.holds_back(&contact.id)).then_some(contact.reserved_at);
         contact.sent_at.or_else(handed_at)
-    }
-
-    /// Withdraws the consent for what the message was for, by its channel. The record says what was written.
-    fn stop(
-        &mut self,
-        text: &TextReply,
-        contact: Option<&Contact>,
-        at: Timestamp,
-        turn: Turn<'_>,
-        heard: &mut TextOutcome,
-        outcome: &mut Outcome,
-    ) {
-        let of_contact = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
-        let (playbook, channel) = (&turn.active.playbook, &text.channel);
-        // Where the message needed no consent, or nobody knows which one was meant, STOP ends all that the channel may bring.
-        let purpose = of_contact.cloned().unwrap_or_else(|| MARKETING.into());
-        let is_meant = |other: &&Name| {
-            of_contact.is_none()
-                && **other != purpose
-                && self.consents.permits(other, channel, &playbook.default_bases, turn.now)
-        };
-        let about = contact.map_or_else(String::new, |contact| format!(" in reply to {}", contact.id));
-        let record = |purpose: &Name| ConsentRecord {
-            purpose: Name::clone(purpose),
-            channel: Name::clone(channel),
-            state: ConsentState::Withdrawn,
-            basis: Some(format!("wrote {:?} by {channel}{about}", text.text)),
-            source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
-            text_version: None,
-            at,
-            expires_at: None,
-            zone_shift_ms: 0,
-        };
-        let purposes = playbook.vocabulary.of_messages.iter().filter(is_meant).chain([&purpose]);
-        let noted = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
-        heard.applied |= noted.changed;
-        heard.withdrawn = Some((purpose, Name::clone(channel)));
-        outcome.absorb(noted);
-    }
-
-    /// Restores each consent that a STOP on this channel withdrew. Grants none that did not exist before.
-    fn start(
-        &mut self,
-        text: &TextReply,
-        at: Timestamp,
-        turn: Turn<'_>,
-        heard: &mut TextOutcome,
-        outcome: &mut Outcome,
-    ) {
-        let taken = self.consents.taken_by_stop(&text.channel, &turn.active.playbook.default_bases, at);
-        let grant = |before: &ConsentRecord| ConsentRecord {
-            purpose: Name::clone(&before.purpose),
-            channel: Name::clone(&text.channel),
-            state: ConsentState::Granted,
-            basis: Some(format!("wrote {:?} by {}", text.text, text.channel)),
-            source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
-            text_version: before.text_version.clone(),
-            at,
-            expires_at: before.expires_at,
-            zone_shift_ms: 0,
-        };
-        let grants: Vec<ConsentRecord> = taken.into_iter().map(grant).collect();
-        if grants.is_empty() {
-            heard.detail =
-                Some("START has nothing to restore: no STOP on this channel withdrew a consent".into());
-            return;
-        }
-        let noted = self.on_consents(&grants, turn);
-        match &noted.reply {
-            Reply::Refused(refusal) => heard.detail = Some(refusal.detail.clone()),
-            _ => {
-                heard.applied = noted.changed;
-                let given_back = grants.into_iter().map(|grant| (grant.purpose, grant.channel));
-                heard.given_back = Some(given_back.collect());
-            }
-        }
-        outcome.absorb(noted);
     }
 
     fn answer_offer(
@@ -331,6 +260,8 @@ pub struct TextReply {
     pub reply_id: String,
     /// By which channel it came.
     pub channel: Name,
+    /// The normalised address that it came from; `None`: the customer's on that channel.
+    pub address: Option<String>,
     /// As it was written.
     pub text: String,
     /// When; the time of arrival when the gateway gave none.
@@ -365,6 +296,8 @@ pub struct TextOutcome {
     pub given_back: Option<Vec<(Name, Name)>>,
     /// Whether the customer was known before ([`Customer::is_known`]).
     pub matched: bool,
+    /// The address that this STOP suppresses or this START releases; `None`: it is unknown, or a later text has superseded this one.
+    pub address: Option<String>,
 }
 
 impl TextOutcome {
@@ -373,6 +306,7 @@ impl TextOutcome {
         TextOutcome {
             means,
             matched,
+            address: None,
             applied: false,
             contact_id: None,
             withdrawn: None,

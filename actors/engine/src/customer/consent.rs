@@ -132,6 +132,26 @@ impl Consents {
         taken
     }
 
+    /// Whether the customer wrote STOP after this time.
+    pub fn has_stop_after(&self, at: Timestamp) -> bool {
+        self.records.iter().any(|one| is_stop(one) && one.at > at)
+    }
+
+    /// Whether a START restored a consent after this time.
+    pub fn has_start_after(&self, at: Timestamp) -> bool {
+        self.records.iter().any(|one| one.state == ConsentState::Granted && is_reply(one) && one.at > at)
+    }
+
+    /// Whether a consent that a STOP withdrew on this channel was granted again after `since`. Only such a grant is known to be
+    /// new: an undated one never overrides the customer's own STOP.
+    pub fn has_resubscribed(&self, channel: &str, since: Timestamp) -> bool {
+        let mut stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
+        stops.any(|stop| {
+            self.about(&stop.purpose, channel)
+                .any(|one| one.state == ConsentState::Granted && one.at > since.max(stop.at))
+        })
+    }
+
     /// The time of the latest grant that an opt-out has to end although it is dated after `now`: its sender's clock ran ahead.
     pub fn grant_ahead_of(&self, opt_out: &ConsentRecord, now: Timestamp) -> Option<Timestamp> {
         let ahead = self.records.iter().filter(|one| one.state == ConsentState::Granted && one.at > now);
@@ -207,8 +227,11 @@ fn covers(said_of: &str, channel: &str) -> bool {
 pub const REPLY_SOURCE: &str = "reply ";
 
 fn is_stop(record: &ConsentRecord) -> bool {
-    let is_reply = record.source.as_deref().is_some_and(|source| source.starts_with(REPLY_SOURCE));
-    record.state == ConsentState::Withdrawn && is_reply
+    record.state == ConsentState::Withdrawn && is_reply(record)
+}
+
+fn is_reply(record: &ConsentRecord) -> bool {
+    record.source.as_deref().is_some_and(|source| source.starts_with(REPLY_SOURCE))
 }
 
 /// Sort key: time, then restrictiveness. A grant that expires sooner is more restrictive.

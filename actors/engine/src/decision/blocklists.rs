@@ -4,7 +4,7 @@
 
 use playbook::Playbook;
 use playbook::addresses::SUPPRESSION;
-use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use serde::{Deserialize, Serialize};
@@ -38,6 +38,9 @@ pub struct Listing {
     pub has_bounced: bool,
     /// The lists that are older than their `max_age`.
     pub stale: Vec<Name>,
+    /// When the latest STOP was received, if that is why it is on the built-in list. The turn resolves it, so it is not logged.
+    #[serde(skip)]
+    pub stopped_at: Option<Timestamp>,
 }
 
 /// Why a message does not go to an address.

@@ -1,9 +1,9 @@
 //! Built-in opt-out and opt-in phrases, which apply under every playbook.
 //!
 //! `Stop. Danke`, `please stop texting me` and `STOPALL` opt out; `don't stop`, `stop by your shop?` and `cancel my order` do
-//! not. One sentence must consist of a stop word with only politeness and what is to stop. Ambiguous words (`cancel`, `end`) must
-//! stand alone. A likely opt-out counts, since consent can be given again. Auto-replies are ignored, and nothing here accepts an
-//! offer.
+//! not. One sentence must consist of a stop word with only politeness and what is to stop, or of STOP and a name. Ambiguous words
+//! (`cancel`, `end`) must stand alone. A likely opt-out counts, since consent can be given again. Auto-replies are ignored, and
+//! nothing here accepts an offer.
 
 use std::collections::HashSet;
 use std::sync::LazyLock;
@@ -45,6 +45,16 @@ const BESIDE: &str = "yes ok okay ja si oui i im want wanna would like to need w
     publicidade ik wil mij van lijst alle berichten reclame chce z listy wszystkie wiadomosci reklam mnie меня мене от від рассылки \
     розсилки смс хочу";
 
+/// Stop words, besides `stop` and the playbook's, that may be followed by a name: `STOP SHOP`.
+const STOP_BEFORE_NAME: &str = "stopall unsubscribe optout abmelden arret стоп στοπ";
+
+/// Words after STOP that are no name: a visit, a negation, or a service that the customer wants to end.
+const NOT_A_NAME: &str =
+    "by at in over not nicht roaming contract vertrag order payment payments line sim plan";
+
+/// The longest name of a brand, a list or the customer, in words.
+const NAME_WORDS_MAX: usize = 2;
+
 /// Have messages start again.
 const START: &str = "start unstop";
 
@@ -81,7 +91,10 @@ pub fn asks_to_stop(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
     let is_polite = |word: &String| WORDS.polite.contains(word.as_str());
     let mut others = sentences.iter().flatten().filter(|word| !is_polite(word)).peekable();
     let stands_alone = others.peek().is_some() && others.all(|word| is_stop_alone(word));
-    stands_alone || sentences.iter().any(|words| is_all_stop(words, &says_stop))
+    stands_alone
+        || sentences
+            .iter()
+            .any(|words| is_all_stop(words, &says_stop) || is_stop_with_name(words, &is_declared))
 }
 
 /// Whether a text asks for messages again, and says nothing else.
@@ -117,6 +130,17 @@ fn is_all_stop(words: &[String], says_stop: &impl Fn(&str) -> bool) -> bool {
     stops
 }
 
+/// Whether a sentence is STOP followed by a sender, a keyword or a signature.
+fn is_stop_with_name(words: &[String], is_declared: &impl Fn(&str) -> bool) -> bool {
+    let mut words = words.iter().map(String::as_str).filter(|word| !WORDS.polite.contains(*word));
+    let is_in = |list: &str, word: &str| list.split(' ').any(|listed| listed == word);
+    let begins_with_stop = words.next().is_some_and(|word| {
+        is_drawn_out_stop(word) || is_in(STOP_BEFORE_NAME, word) || is_declared(word) && !is_stop_alone(word)
+    });
+    let name: Vec<&str> = words.filter(|word| !WORDS.beside.contains(*word)).collect();
+    begins_with_stop && name.len() <= NAME_WORDS_MAX && !name.iter().any(|word| is_in(NOT_A_NAME, word))
+}
+
 fn is_stop(phrase: &str) -> bool {
     WORDS.stop.contains(phrase)
         || phrase.starts_with("unsub")
@@ -139,9 +163,12 @@ fn is_drawn_out_stop(word: &str) -> bool {
 fn sentences(text: &str) -> Vec<Vec<String>> {
     let own = text.lines().filter(|line| !line.trim_start().starts_with('>'));
     let ends = |letter: char| {
-        matches!(letter, '.' | '!' | '?' | ',' | ';' | ':' | '/' | '(' | ')' | '…' | '،' | '؟')
+        matches!(
+            letter,
+            '.' | '!' | '?' | ',' | ';' | ':' | '/' | '(' | ')' | '…' | '–' | '—' | '。' | '،' | '؟'
+        )
     };
-    let parts = own.flat_map(|line| line.split(ends));
+    let parts = own.flat_map(|line| line.split(ends)).flat_map(|part| part.split(" - "));
     let words = |part: &str| -> Vec<String> {
         let folded = super::folded(part);
         folded
@@ -173,6 +200,12 @@ mod tests {
             "STOPALL",
             "STOP ALL",
             "stop 12345",
+            "STOP SHOP",
+            "please stop Telco Deals",
+            "Стоп Магазин",
+            "Stop - Ann",
+            "Ann Miller – unsubscribe",
+            "Stop - I have asked you twice before",
             "CANCEL",
             "Cancel, please",
             "END",

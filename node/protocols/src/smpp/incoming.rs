@@ -10,8 +10,8 @@ use super::text::{self, Segment};
 use crate::metrics::count_smpp;
 use node_api::response::{ResponseReport, ResponseWord};
 use node_api::text_reply::{ReplyReport, TEXT_BYTES_MAX};
-use node_customers::callbacks;
 use node_customers::replies::customer_at;
+use node_customers::{callbacks, sms_text};
 use node_delivery::gateway_ids;
 use node_runtime::random::random;
 use node_web::Core;
@@ -92,6 +92,9 @@ impl Incoming {
                 }
                 Err(problem) => {
                     warn!(code = problem.code(), "dropped a receipt or a text that an SMSC delivered");
+                    if problem.code() == "undecodable_text" {
+                        respond(pdu::REJECTED);
+                    }
                 }
                 Ok(()) => {}
             }
@@ -140,7 +143,7 @@ impl Incoming {
             (message.source_type == pdu::INTERNATIONAL).then(|| format!("+{}", message.source));
         let address = international.and_then(|number| AddressKind::Phone.normalize(&number, None));
         let address = address.unwrap_or_else(|| playbook.normalize_address(&message.source).0);
-        let decode = |bytes: &[u8]| text::decode(bytes, message.data_coding, self.account.alphabet);
+        let decode = |bytes: &[u8]| sms_text::decode(bytes, message.data_coding, self.account.alphabet);
         let (data, segment) = text::user_data(message);
         let Some(Segment { reference, count, number }) = segment else {
             let id = random::<12>().map_err(|why| Problem::ours("internal", why))?;
@@ -174,7 +177,7 @@ impl Incoming {
         Ok(deletions.commit().await?)
     }
 
-    /// STOP and START count on every channel that the text may answer, and anything else on one.
+    /// YES and NO go to the first channel with an offer to answer. STOP and START cover all channels to the address by themselves.
     async fn reply(
         &self,
         playbook: &Playbook,
@@ -194,8 +197,7 @@ impl Incoming {
                 ..ReplyReport::default()
             };
             let answer = callbacks::reply(&self.core, report).await?;
-            if means == Meaning::Unknown || answer.applied && !matches!(means, Meaning::Stop | Meaning::Start)
-            {
+            if answer.applied || !matches!(means, Meaning::Yes | Meaning::No) {
                 break;
             }
         }

@@ -23,6 +23,8 @@ pub const QUEUE_FULL: u32 = 0x14;
 pub const THROTTLED: u32 = 0x58;
 /// Asks the SMSC to deliver a message again later.
 pub const TRY_LATER: u32 = 0x64;
+/// Tells the SMSC that a message can never be processed.
+pub const REJECTED: u32 = 0x65;
 /// Statuses that are about one text or its recipient, so that another attempt would get them too.
 pub const PERMANENT: [u32; 6] = [0x01, 0x0B, 0x50, 0x51, 0x65, 0x66];
 

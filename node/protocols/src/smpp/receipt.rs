@@ -35,14 +35,16 @@ impl Receipt {
     /// `None`: the message is a customer's text.
     pub fn read(message: &Deliver, base: ReceiptIds) -> Option<Receipt> {
         let exact_id = message.tlv(RECEIPTED_MESSAGE_ID).map(|mut id| c_string(&mut id));
-        if message.esm_class & MESSAGE_TYPE == 0 && exact_id.is_none() {
-            return None;
-        }
         // Without its zeros, the text is ASCII whichever coding it has or claims.
         let bytes = message.data.iter().filter(|byte| **byte != 0);
         let text: String = bytes.map(|byte| char::from(byte.to_ascii_lowercase())).collect();
         let fields = format!(" {}", text.split("text:").next().unwrap_or_default());
         let field = |name: &str| fields.split_once(name)?.1.split_whitespace().next();
+        // Some SMSCs add an id to customers' texts, so only the message type or a state marks a receipt.
+        let has_state = message.tlv(MESSAGE_STATE).is_some() || field(" stat:").is_some();
+        if message.esm_class & MESSAGE_TYPE == 0 && !(exact_id.is_some() && has_state) {
+            return None;
+        }
         let by_number = |state: bytes::Bytes| STATES.iter().find(|(number, ..)| *state == [*number]);
         let by_word =
             || STATES.iter().find(|(_, start, _)| field(" stat:").is_some_and(|it| it.starts_with(start)));

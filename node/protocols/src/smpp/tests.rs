@@ -3,6 +3,7 @@ use super::pdu::{self, Deliver, Pdu};
 use super::receipt::{DELIVERED, Receipt, canonical_id};
 use super::text::{self, Segment};
 use bytes::{Bytes, BytesMut};
+use node_customers::sms_text::decode;
 use playbook::Timestamp;
 use playbook::protocols::{Alphabet, ReceiptIds};
 use playbook::text_message::TextMessageLength;
@@ -34,6 +35,17 @@ fn receipts_may_lack_fields_and_their_quoted_text_is_not_read() {
         Receipt::read(&Deliver { esm_class: 0, ..receipt("id:1 stat:DELIVRD") }, ReceiptIds::Auto),
         None
     );
+}
+
+#[test]
+fn a_message_id_alone_does_not_make_a_stop_a_receipt() {
+    let (id, state) = ((0x001E, Bytes::from("af\0")), (0x0427, Bytes::from("\x02")));
+    let is_receipt = |text, tlvs| {
+        Receipt::read(&Deliver { esm_class: 0, tlvs, ..receipt(text) }, ReceiptIds::Auto).is_some()
+    };
+    assert!(!is_receipt("STOP", vec![id.clone()]));
+    assert!(is_receipt("stat:ENROUTE", vec![id.clone()]));
+    assert!(is_receipt("", vec![id, state]));
 }
 
 #[test]
@@ -123,7 +135,7 @@ proptest! {
                 let (data, segment) = text::user_data(&message);
                 number += 1;
                 prop_assert_eq!(segment, (count > 1).then_some(Segment { reference: 9, count: count as u8, number }));
-                read += &text::decode(&data, message.data_coding, alphabet);
+                read += &decode(&data, message.data_coding, alphabet);
             }
         }
         prop_assert_eq!(read, written);
@@ -138,7 +150,7 @@ proptest! {
             let _ = Receipt::read(&message, ReceiptIds::Auto);
             let (data, segment) = text::user_data(&message);
             prop_assert!(segment.is_none_or(|it| (1..=it.count).contains(&it.number)));
-            prop_assert!(text::decode(&data, data_coding, Alphabet::Gsm).chars().count() <= data.len());
+            prop_assert!(decode(&data, data_coding, Alphabet::Gsm).chars().count() <= data.len());
         }
     }
 

@@ -2,13 +2,10 @@
 
 use super::pdu::{Deliver, HAS_HEADER};
 use bytes::Bytes;
+use node_customers::sms_text::{DOUBLE_CODES, ESCAPE, UCS2};
 use playbook::protocols::Alphabet;
 use playbook::text_message::{BASIC, Coding, DOUBLE};
 
-const ESCAPE: u8 = 0x1B;
-/// The codes of [`DOUBLE`], each of which follows an escape.
-const DOUBLE_CODES: [u8; 10] = [0x14, 0x28, 0x29, 0x2F, 0x3C, 0x3D, 0x3E, 0x40, 0x65, 0x0A];
-const UCS2: u8 = 8;
 /// The optional parameters with the reference, the count and the number of a part.
 const SEGMENT_TLVS: [u16; 3] = [0x020C, 0x020E, 0x020F];
 
@@ -38,38 +35,6 @@ pub fn encode(text: &str, alphabet: Alphabet, reference: u8) -> Option<EncodedTe
         data_coding: if coding == Coding::Ucs2 { UCS2 } else { 0 },
         parts: coding.split(text).zip(1..=count).map(part).collect(),
     })
-}
-
-/// Reads any bytes as text. What has no meaning becomes a replacement character.
-pub fn decode(bytes: &[u8], data_coding: u8, alphabet: Alphabet) -> String {
-    let is_default = matches!(data_coding, 0 | 0x10..=0x13 | 0xF0..=0xF3);
-    match data_coding {
-        UCS2 | 0x18..=0x1B => {
-            let units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| u16::from_be_bytes(*pair)).collect();
-            String::from_utf16_lossy(&units)
-        }
-        2 | 4 => String::from_utf8_lossy(bytes).into_owned(),
-        _ if is_default && alphabet == Alphabet::Gsm => {
-            let mut codes = bytes.iter().copied();
-            let letters = std::iter::from_fn(|| {
-                let basic = |code: u8| BASIC.chars().nth(usize::from(code - u8::from(code > ESCAPE)));
-                let letter = match codes.next()? {
-                    ESCAPE => {
-                        let code = codes.next()?;
-                        DOUBLE
-                            .chars()
-                            .zip(DOUBLE_CODES)
-                            .find(|(_, known)| *known == code)
-                            .map(|found| found.0)
-                    }
-                    code => basic(code),
-                };
-                Some(letter.unwrap_or(char::REPLACEMENT_CHARACTER))
-            });
-            letters.collect()
-        }
-        _ => bytes.iter().copied().map(char::from).collect(),
-    }
 }
 
 /// The place of a part in a longer text.

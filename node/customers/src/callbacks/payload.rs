@@ -1,0 +1,84 @@
+//! The fields of a gateway's callback: its query, and the form or JSON in its body.
+
+use node_api::strict;
+use node_api::value::text_at;
+use node_web::error::Problem;
+use percent_encoding::percent_decode;
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+/// Receipts or replies in one callback, at most.
+const ITEMS_MAX: usize = 5_000;
+
+pub(super) struct Payload {
+    /// An object, or a list if the body is one.
+    fields: Json,
+    /// The values of the query and the form, which need not be UTF-8.
+    raw: BTreeMap<String, Vec<u8>>,
+}
+
+impl Payload {
+    pub fn parse(query: &str, body: &[u8]) -> Result<Payload, Problem> {
+        let (mut fields, form): (Json, &[u8]) = match body.trim_ascii_start() {
+            json @ [b'{' | b'[', ..] => (strict::read(json)?, &[]),
+            form => (serde_json::Map::new().into(), form),
+        };
+        let mut raw: BTreeMap<_, _> = pairs(query.as_bytes()).chain(pairs(form)).collect();
+        raw.remove("access_token");
+        if let Json::Object(fields) = &mut fields {
+            fields.extend(
+                raw.iter().map(|(name, value)| (name.clone(), String::from_utf8_lossy(value).into())),
+            );
+        }
+        Ok(Payload { fields, raw })
+    }
+
+    /// The receipts or replies at the path `each`, through all lists on the way.
+    pub fn items(&self, each: Option<&str>) -> Result<Vec<&Json>, Problem> {
+        let mut items: Vec<&Json> = elements(&self.fields).iter().collect();
+        // Positions are ignored, so that no item is dropped.
+        let is_name = |step: &&str| !step.bytes().all(|byte| byte.is_ascii_digit());
+        for step in each.unwrap_or_default().split('.').filter(is_name) {
+            let found: Vec<&Json> = items.iter().copied().filter_map(|item| item.get(step)).collect();
+            if found.is_empty() && !items.is_empty() {
+                let detail = format!("{step} is missing; send it, or correct each in the channel's mapping");
+                return Err(Problem::bad("bad_request", detail));
+            }
+            items = found.into_iter().flat_map(elements).collect();
+        }
+        if items.len() > ITEMS_MAX {
+            let detail = format!("the callback has {} items; send at most {ITEMS_MAX}", items.len());
+            return Err(Problem::bad("bad_request", detail));
+        }
+        Ok(items)
+    }
+
+    /// The bytes of a field as they were sent, given its value as text.
+    pub fn bytes<'a>(&'a self, item: &Json, name: &str, text: &'a str) -> &'a [u8] {
+        let is_whole_payload = std::ptr::eq(item, &self.fields);
+        self.raw.get(name).filter(|_| is_whole_payload).map_or(text.as_bytes(), Vec::as_slice)
+    }
+}
+
+/// An item's SMPP `data_coding`, in decimal or as one raw byte.
+pub(super) fn data_coding(item: &Json) -> Option<u8> {
+    let written = text_at(item, "coding").or_else(|| text_at(item, "data_coding"))?;
+    written.parse().ok().or_else(|| written.bytes().next().filter(|_| written.len() == 1))
+}
+
+fn elements(json: &Json) -> &[Json] {
+    json.as_array().map_or(std::slice::from_ref(json), Vec::as_slice)
+}
+
+fn pairs(form: &[u8]) -> impl Iterator<Item = (String, Vec<u8>)> {
+    form.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()).map(|pair| {
+        let mut sides = pair.splitn(2, |byte| *byte == b'=').map(unescape);
+        let name = sides.next().unwrap_or_default();
+        (String::from_utf8_lossy(&name).into_owned(), sides.next().unwrap_or_default())
+    })
+}
+
+fn unescape(escaped: &[u8]) -> Vec<u8> {
+    let spaced: Vec<u8> = escaped.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
+    percent_decode(&spaced).collect()
+}
