@@ -150,6 +150,7 @@ tests:
       - {series: 'node_certificate_days_left{job="rapport"}', values: '20x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '-1x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x200'}
+      - {series: 'node_erasure_requests_overdue{job="rapport"}', values: '1x200'}
     promql_expr_test:
       - expr: count by (alertname, severity, instance, channel, source, feed, list) (ALERTS{alertstate="firing"})
         eval_time: 200m
@@ -168,6 +169,7 @@ tests:
           - {labels: '{alertname="RapportEventsUnusable",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportFeedBehind",feed="warehouse",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportConsumerBehind",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportErasureOverdue",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportHttpCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportErasureUnfinished",severity="ticket"}', value: 1}

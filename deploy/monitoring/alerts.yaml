@@ -140,6 +140,16 @@ groups:
             blocklist`.
           runbook_url: docs/how-to/opt-outs-and-blocklists.md#keep-a-list-up-to-date
 
+      - alert: RapportErasureOverdue
+        expr: max by (namespace) (node_erasure_requests_overdue{job="rapport"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Erasure requests are overdue"
+          description: >-
+            Requests have been open for longer than erasure_due_days. An administrator finds them in the console, under Customers.
+          runbook_url: docs/how-to/erase-a-customer.md#erasure-requests
+
       - alert: RapportSourceStopped
         expr: min by (namespace, source) (node_source_up{job="rapport"}) == 0
         for: 10m

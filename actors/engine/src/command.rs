@@ -55,7 +55,7 @@ use crate::command::dispatch_report::DispatchReport;
 use crate::command::event::{Event, EventOutcome};
 use crate::command::export::Export;
 use crate::command::external_contact::ExternalContact;
-use crate::command::journal::JournalRecord;
+use crate::command::journal::{ErasureRequestChange, JournalRecord};
 use crate::command::journey::change_version::JourneyMove;
 use crate::command::journey::entry::RunEntry;
 use crate::command::orders::{OrderReceipt, OrderReport};
@@ -137,6 +137,8 @@ pub enum Command {
     Timer(Timestamp),
     /// Write a fact that belongs to no customer. For the record's own [entry](JournalRecord::entry).
     Journal(Box<JournalRecord>),
+    /// Write the fact of a request for erasure.
+    LogErasureRequest(Box<ErasureRequestChange>),
     /// Enter a journey, for a campaign run.
     EnterJourney(Box<RunEntry>),
     /// Record that an attempt is about to leave, under `delivery: at_most_once`. Answered by [`Reply::Dispatched`].
@@ -164,7 +166,7 @@ impl Command {
             // By the override's own name; its second putting or removal finds it done.
             Command::PutOverride(_) | Command::RemoveOverride(_) => true,
             // Its fact may be applied twice.
-            Command::Journal(_) => true,
+            Command::Journal(_) | Command::LogErasureRequest(_) => true,
             // By its own id.
             Command::ReceiveText(_) => true,
             // By its source and its id there.
@@ -393,6 +395,7 @@ impl Customer {
             }
             Command::Identity(step) => self.on_identity(step, turn),
             Command::Timer(_) => self.on_timer(turn),
+            Command::LogErasureRequest(change) => change.write(turn),
             Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
             Command::ClaimAttempt(claim) => self.on_claim(claim),
             Command::Relay(_) => unreachable!("the shard queues it before a customer is read"),

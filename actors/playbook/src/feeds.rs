@@ -6,7 +6,7 @@ use super::Destination;
 use crate::base::value::Name;
 
 /// The kinds of facts that a feed may choose: the words of `engine::customer::fact::FactKind`, which stands above this folder.
-pub const FACT_KINDS: [&str; 14] = [
+pub const FACT_KINDS: [&str; 15] = [
     "decision",
     "contact",
     "response",
@@ -21,6 +21,7 @@ pub const FACT_KINDS: [&str; 14] = [
     "revocation",
     "blocklist",
     "voucher",
+    "erasure_request",
 ];
 
 /// The kinds that exist for recovery alone. They name no customer, and are recorded only while a feed lists them.
@@ -54,8 +55,12 @@ pub struct Feed {
 
 impl Feed {
     /// The kinds that it gets; empty: all. A Parquet feed always gets erasures, or its warehouse would keep erased customers.
+    /// A journal, which lists consents and erasures, always gets erasure requests.
     pub fn kinds(&self) -> Vec<Name> {
         let erasure = self.parquet_every_ms.filter(|_| !self.types.is_empty()).map(|_| "erasure".into());
-        self.types.iter().cloned().chain(erasure).collect()
+        let is_journal =
+            ["consent", "erasure"].iter().all(|kind| is_listed(std::slice::from_ref(self), kind));
+        let requests = is_journal.then(|| "erasure_request".into());
+        self.types.iter().cloned().chain(erasure).chain(requests).collect()
     }
 }

@@ -185,7 +185,7 @@ pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
         Command::Erase => turns!("erase"),
         Command::Identity(_) => turns!("identity"),
         Command::Timer(_) => turns!("wake"),
-        Command::Journal(_) => turns!("journal"),
+        Command::Journal(_) | Command::LogErasureRequest(_) => turns!("journal"),
         Command::ClaimAttempt(_) => turns!("claim_attempt"),
         Command::Relay(_) => turns!("relay"),
     }

@@ -44,12 +44,15 @@ pub struct ErasureRequestsAnswer {
 /// A customer's request to be erased.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ErasureRequest {
-    /// The customer's id.
+    /// The customer's id. A caller who may not see customers gets the id that it sent.
     pub customer: String,
     /// When it was recorded.
     pub at: Time,
     /// Who recorded it.
     pub by: String,
+    /// Whether it has been open for longer than the node option `erasure_due_days`.
+    #[serde(default)]
+    pub overdue: bool,
 }
 
 impl LinkAnswer {

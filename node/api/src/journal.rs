@@ -25,6 +25,9 @@ pub struct JournalAnswer {
     pub consents: u64,
     /// Customers erased.
     pub erased: u64,
+    /// Erasure requests, and withdrawals of them, written.
+    #[serde(default)]
+    pub erasure_requests: u64,
     /// Tokens revoked.
     pub revoked: u64,
     /// Blocklist entries written.

@@ -1,26 +1,44 @@
 //! Requests for erasure, which an agent records and an administrator carries out. Each is a shared row that is erased with its customer.
 
 use crate::identity::ids_of;
+use crate::metrics;
 use crate::search::is_customer;
 use actix_web::web;
+use engine::command::Command;
+use engine::command::journal::ErasureRequestChange;
+use engine::command::view::CustomerView;
 use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::time::Time;
+use node_runtime::jobs::{self, Job};
+use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
-use node_web::customer::load_view;
+use node_web::access::rights::Right;
+use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, shared, with_prefix};
 use node_web::reply::{self, ApiResult};
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use serde_json::{Value as Json, json};
-use storage::Row;
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::{Row, StoreError};
+use tracing::warn;
 
 const PARTITION: &str = "erasure-requests";
 /// Requests in one answer. Further ones appear as these are closed.
 const LISTED_MAX: usize = 1_000;
+/// Requests that are read to find the oldest: some 20 MB.
+const READ_MAX: usize = 100_000;
+/// The `source` of the withdrawals that a request causes.
+const SOURCE: &str = "erasure request";
+const CHECK_EVERY: Duration = Duration::from_secs(600);
 
 /// `POST /v1/customers/{id}/erasure-request`. A repeated request keeps the first one's time, from which legal deadlines count.
-pub async fn add(
+pub(crate) async fn add(
     core: web::Data<Core>,
     caller: Caller,
     named: CustomerId,
@@ -29,39 +47,108 @@ pub async fn add(
     if !is_customer(&view) {
         return Err(Problem::missing("unknown_customer", "no customer has this id"));
     }
+    stop_marketing(&core, &view).await?;
     let ids = ids_of(&named, &view);
     if shared(&core, &ids, PARTITION).await?.is_empty() {
-        let (customer, at) = (view.customer.as_str().to_owned(), Time((core.clock)()));
-        let (key, mut writes) = (digest(&customer), RowWrites::new(&core, 0));
-        let value = encode(&ErasureRequest { customer, at, by: caller.name().to_owned() });
-        writes.put_shared(std::slice::from_ref(&view.customer), PARTITION, &key, value);
-        writes.commit().await?;
+        record(&core, &view.customer, &opening(&core, &caller, view.customer.as_str(), 0)).await?;
     }
-    Ok(reply::json(&answer(&shared(&core, &ids, PARTITION).await?)?))
+    let mut requests = read(&core, &shared(&core, &ids, PARTITION).await?)?;
+    for request in requests.iter_mut().filter(|_| !caller.may(Right::SeeCustomer)) {
+        named.as_str().clone_into(&mut request.customer);
+    }
+    Ok(reply::json(&ErasureRequestsAnswer { requests }))
 }
 
 /// `GET /v1/customers/{id}/erasure-request`
-pub async fn show(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
-    Ok(reply::json(&answer(&rows_of(&core, &customer).await?)?))
+pub(crate) async fn show(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
+    Ok(reply::json(&ErasureRequestsAnswer { requests: read(&core, &rows_of(&core, &customer).await?)? }))
 }
 
-/// `DELETE /v1/customers/{id}/erasure-request`
-pub async fn remove(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
-    for row in rows_of(&core, &customer).await? {
-        let (open, mut writes) = (decode::<ErasureRequest>(&row)?, RowWrites::new(&core, row.version));
-        writes.put_shared(CustomerId::new(&open.customer).as_slice(), PARTITION, &row.key, Vec::new());
-        writes.commit().await?;
+/// `DELETE /v1/customers/{id}/erasure-request`. It restores no consent.
+pub(crate) async fn remove(
+    core: web::Data<Core>,
+    caller: Caller,
+    named: CustomerId,
+) -> ApiResult<ErasureRequestsAnswer> {
+    for row in rows_of(&core, &named).await? {
+        let change = opening(&core, &caller, &decode::<ErasureRequest>(&row)?.customer, row.version);
+        record(&core, &named, &ErasureRequestChange { open: false, ..change }).await?;
     }
     Ok(reply::json(&ErasureRequestsAnswer::default()))
 }
 
 /// `GET /v1/erasure-requests`
-pub async fn list(core: web::Data<Core>) -> ApiResult<ErasureRequestsAnswer> {
-    Ok(reply::json(&answer(&with_prefix(&core, PARTITION, "", LISTED_MAX).await?)?))
+pub(crate) async fn list(core: web::Data<Core>) -> ApiResult<ErasureRequestsAnswer> {
+    let mut requests = read_all(&core).await?;
+    requests.truncate(LISTED_MAX);
+    Ok(reply::json(&ErasureRequestsAnswer { requests }))
 }
 
-pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    Ok(json!(answer(&shared(core, ids, PARTITION).await?)?.requests))
+pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
+    Ok(json!(read(core, &shared(core, ids, PARTITION).await?)?))
+}
+
+/// Reports overdue requests from one node. The job runs on all, so that a former owner resets its gauge.
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let reported = Cell::new(0);
+    core.on_every_node(Job::periodic("erasure_requests", CHECK_EVERY), async move |core, _| {
+        let is_owner = jobs::is_owner(PARTITION, core.node.ownership());
+        let requests = if is_owner { read_all(core).await? } else { Vec::new() };
+        let count = requests.iter().filter(|request| request.overdue).count();
+        metrics::set_overdue_erasures(count);
+        if reported.replace(count) < count {
+            warn!(
+                count,
+                "erasure requests are overdue; see Customers in the console, or GET /v1/erasure-requests"
+            );
+        }
+        Ok(())
+    });
+}
+
+/// Stores a change, also from the journal. Changes may be repeated, in any order.
+pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Problem> {
+    let version = change.version.parse::<i64>().ok().filter(|version| *version > 0);
+    let (version, customer) = version
+        .zip(CustomerId::new(&change.customer))
+        .ok_or_else(|| Problem::bad("bad_request", "it lacks a valid version or customer"))?;
+    let request = ErasureRequest {
+        customer: change.customer.to_string(),
+        at: Time(Timestamp::from_ms(version / 1_000)),
+        by: change.by.to_string(),
+        overdue: false,
+    };
+    let mut writes = RowWrites::new(core, 0);
+    writes.version = version;
+    let value = if change.open { encode(&request) } else { Vec::new() };
+    writes.put_shared(&[customer], PARTITION, &digest(&request.customer), value);
+    Ok(writes.commit().await?)
+}
+
+/// Withdraws every purpose of messages, unless an earlier request has, and nothing was granted since.
+async fn stop_marketing(core: &Core, view: &CustomerView) -> Result<(), Problem> {
+    let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
+    let mut withdrawals = Vec::new();
+    for purpose in &playbook.vocabulary.of_messages {
+        let withdrawal = ConsentRecord::withdrawal(purpose, ANY_CHANNEL, SOURCE, now);
+        let history = view.consent_history.iter().rev();
+        let mut since_last_grant = history.take_while(|record| record.state != ConsentState::Granted);
+        if !since_last_grant.any(|record| ConsentRecord { at: now, ..record.clone() } == withdrawal) {
+            withdrawals.push(withdrawal);
+        }
+    }
+    record_consents(core, &view.customer, withdrawals, Priority::Care).await.map(drop)
+}
+
+fn opening(core: &Core, caller: &Caller, customer: &str, known_version: i64) -> ErasureRequestChange {
+    let version = RowWrites::new(core, known_version).version.to_string().into();
+    ErasureRequestChange { open: true, version, customer: customer.into(), by: caller.name().into() }
+}
+
+/// Writes the fact first: a caller who repeats a failed call may find nothing left to change.
+async fn record(core: &Core, named: &CustomerId, change: &ErasureRequestChange) -> Result<(), Problem> {
+    core.router.call(named, Command::LogErasureRequest(Box::new(change.clone())), Priority::Care).await?;
+    apply(core, change).await
 }
 
 async fn rows_of(core: &Core, named: &CustomerId) -> Result<Vec<Row>, Problem> {
@@ -69,8 +156,17 @@ async fn rows_of(core: &Core, named: &CustomerId) -> Result<Vec<Row>, Problem> {
     Ok(shared(core, &ids_of(named, &view), PARTITION).await?)
 }
 
-fn answer(rows: &[Row]) -> Result<ErasureRequestsAnswer, Problem> {
+async fn read_all(core: &Core) -> Result<Vec<ErasureRequest>, StoreError> {
+    read(core, &with_prefix(core, PARTITION, "", READ_MAX).await?)
+}
+
+/// The requests in these rows, oldest first.
+fn read(core: &Core, rows: &[Row]) -> Result<Vec<ErasureRequest>, StoreError> {
     let mut requests = rows.iter().map(decode).collect::<Result<Vec<ErasureRequest>, _>>()?;
-    requests.sort_by_key(|one| one.at);
-    Ok(ErasureRequestsAnswer { requests })
+    let overdue_before = (core.clock)().plus_ms(-i64::from(core.options.erasure_due_days) * DAY_MS);
+    for request in &mut requests {
+        request.overdue = request.at.0 < overdue_before;
+    }
+    requests.sort_by_key(|request| request.at);
+    Ok(requests)
 }

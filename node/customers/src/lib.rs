@@ -12,7 +12,7 @@ pub mod looks;
 pub mod customers;
 pub mod identity;
 mod search;
-mod erasure_requests;
+pub mod erasure_requests;
 mod plans;
 mod orders;
 pub mod history;
@@ -30,7 +30,10 @@ use node_web::feature::Feature;
 /// The routes of customers.
 pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
-    start_jobs: message_index::start_job,
+    start_jobs: |core| {
+        message_index::start_job(core);
+        erasure_requests::start_job(core);
+    },
     scans: &[counts::KIND, message_index::BACKFILL],
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(message_index::erase(core, ids))),

@@ -1,8 +1,9 @@
 //! Metrics of decisions, replies and erasure requests.
 
-use metrics::{counter, describe_counter};
+use metrics::{counter, describe_counter, describe_gauge, gauge};
 
 const FALLBACKS: &str = "node_fallbacks_total";
+const OVERDUE: &str = "node_erasure_requests_overdue";
 const UNDECODABLE: &str = "node_replies_undecodable_total";
 
 /// Describes these metrics to the recorder.
@@ -15,6 +16,10 @@ pub(crate) fn describe() {
         UNDECODABLE,
         "customers' replies that could not be decoded, and may have been opt-outs"
     );
+    describe_gauge!(
+        OVERDUE,
+        "erasure requests that have been open for longer than erasure_due_days; one node counts them"
+    );
 }
 
 /// A question was answered without the customer's turn.
@@ -24,4 +29,8 @@ pub(crate) fn count_fallback() {
 
 pub(crate) fn count_undecodable_reply() {
     counter!(UNDECODABLE).increment(1);
+}
+
+pub(crate) fn set_overdue_erasures(count: usize) {
+    gauge!(OVERDUE).set(count as f64);
 }

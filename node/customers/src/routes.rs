@@ -144,7 +144,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 429, 503]),
     route!(Post, "/v1/customers/{id}/erasure-request", "requestErasure", Consents, erasure_requests::add)
         .limits(Limits::NO_BODY)
-        .summary("Record a customer's erasure request. Idempotent.")
+        .summary("Record a customer's erasure request, and stop marketing. Idempotent.")
         .errors(&[400, 404, 429, 503]),
     route!(Get, "/v1/customers/{id}/erasure-request", "showErasure", SeeCustomer, erasure_requests::show)
         .summary("Get a customer's open erasure request, if any.")
@@ -156,7 +156,7 @@ pub(crate) const ROUTES: &[Route] = &[
         Consents,
         erasure_requests::remove
     )
-    .summary("Withdraw an erasure request.")
+    .summary("Withdraw an erasure request. No consent is restored.")
     .errors(&[400, 429, 503]),
     route!(Get, "/v1/erasure-requests", "listErasureRequests", Erase, erasure_requests::list)
         .summary("List open erasure requests. Erasing a customer closes the request.")

@@ -9,6 +9,7 @@ use node_api::consent::ConsentBody;
 use node_api::fact::FactAnswer;
 use node_api::journal::{JournalAnswer, JournalLines, LINES_MAX, RejectedFact};
 use node_api::time::Time;
+use node_customers::erasure_requests;
 use node_customers::identity::erase_customer;
 use node_delivery::addresses::Addresses;
 use node_delivery::vouchers::VoucherPools;
@@ -33,6 +34,7 @@ const FACTS_AT_ONCE: usize = 16;
 enum Applied {
     Consents(usize),
     Erased,
+    ErasureRequest,
     Revoked,
     BlocklistEntries(usize),
     Vouchers(u64),
@@ -73,6 +75,7 @@ pub async fn replay(
         match applied {
             Ok(Applied::Consents(count)) => answer.consents += count as u64,
             Ok(Applied::Erased) => answer.erased += 1,
+            Ok(Applied::ErasureRequest) => answer.erasure_requests += 1,
             Ok(Applied::Revoked) => answer.revoked += 1,
             Ok(Applied::BlocklistEntries(count)) => answer.blocklist_entries += count as u64,
             Ok(Applied::Vouchers(count)) => answer.vouchers += count,
@@ -104,6 +107,9 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
                 return Ok(Applied::Nothing);
             }
             erase_customer(core, &customer).await.map(|_| Applied::Erased)
+        }
+        (Some("erasure_request"), Some(_)) => {
+            erasure_requests::apply(core, &data(&fact)?).await.map(|()| Applied::ErasureRequest)
         }
         (Some("revocation"), _) => {
             let Revocation { token, ends_at } = data(&fact)?;

@@ -210,6 +210,8 @@ pub struct NodeOptions {
     /// meanwhile, about a second for 150 MB. Above it an operator compacts the stopped node's store. Default
     /// 268435456 (256 MiB); 0 never does.
     pub rewrite_bytes_max: u64,
+    /// Days after which an open erasure request is reported as overdue. Default 28, which is within the GDPR's one month.
+    pub erasure_due_days: u32,
     /// Minimum free bytes on the disk of the embedded store. Below it a write is refused, and nothing of it
     /// is applied; the node is not ready until there is more. Default 67108864 (64 MiB): room to erase, to
     /// purge and to change the playbook.
@@ -323,6 +325,7 @@ impl Default for NodeOptions {
             reports_days: 1_830,
             audit_days: 730,
             rewrite_bytes_max: 256 << 20,
+            erasure_due_days: 28,
             free_disk_bytes_min: 64 << 20,
             log: "info".into(),
             log_format: LogFormat::Text,

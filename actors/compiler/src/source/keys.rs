@@ -1243,7 +1243,7 @@ keys! {
         "id": Text, required;
         /// How facts are delivered.
         "kind": OneOf(&["webhook", "file", "kafka", "parquet"]), required;
-        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`, and for a [journal](../../how-to/back-up-and-restore.md#keep-a-journal) `erasure`, `revocation`, `blocklist`, `voucher`. Default: all.
+        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`, `erasure_request`, and for a [journal](../../how-to/back-up-and-restore.md#keep-a-journal) `erasure`, `revocation`, `blocklist`, `voucher`. Default: all.
         "types": List(&Text), title("list of kinds of facts");
         /// With `webhook`: address of the receiver.
         "url": Text;

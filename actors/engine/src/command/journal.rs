@@ -1,4 +1,4 @@
-//! The facts that a restore needs besides consents: erasures, token revocations, blocklist changes and issued vouchers.
+//! The facts that a restore needs besides consents: erasures and requests for them, token revocations, blocklist changes and issued vouchers.
 //!
 //! Only a turn writes facts. Those without a customer are written by a few reserved entries, stored as aliases so that scans skip
 //! them. For replay, see `node_recovery`.
@@ -62,6 +62,29 @@ pub struct BlocklistEntries {
     pub version: Name,
     /// A keyed hash of each address.
     pub hashes: Vec<Name>,
+}
+
+/// A customer's request for erasure is recorded or withdrawn.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErasureRequestChange {
+    /// False: it is withdrawn.
+    pub open: bool,
+    /// Microseconds since 1970, as a whole number. Of two changes the higher stays.
+    pub version: Name,
+    /// The id under which the request is stored. After a merge it differs from the fact's subject.
+    pub customer: Name,
+    /// Who made the change.
+    pub by: Name,
+}
+
+impl ErasureRequestChange {
+    /// Writes the fact, which belongs to the customer.
+    pub(super) fn write(&self, turn: Turn<'_>) -> Outcome {
+        let body = FactFields::new().with("open", self.open).with("version", &self.version);
+        let personal = FactFields::new().with("customer", &self.customer).with("by", &self.by);
+        let facts = vec![Fact { kind: FactKind::ErasureRequest, at: turn.now, body, personal }];
+        Outcome { facts, ..Outcome::changed(Reply::Identity(IdentityReply::Done)) }
+    }
 }
 
 impl JournalRecord {

@@ -46,10 +46,12 @@ pub enum FactKind {
     Blocklist,
     /// A voucher code was issued.
     Voucher,
+    /// A request for erasure was recorded or withdrawn.
+    ErasureRequest,
 }
 
 impl FactKind {
-    pub const ALL: [FactKind; 14] = [
+    pub const ALL: [FactKind; 15] = [
         FactKind::Decision,
         FactKind::Contact,
         FactKind::Response,
@@ -64,6 +66,7 @@ impl FactKind {
         FactKind::Revocation,
         FactKind::Blocklist,
         FactKind::Voucher,
+        FactKind::ErasureRequest,
     ];
 
     /// The name in the API and in storage.
@@ -83,6 +86,7 @@ impl FactKind {
             FactKind::Revocation => "revocation",
             FactKind::Blocklist => "blocklist",
             FactKind::Voucher => "voucher",
+            FactKind::ErasureRequest => "erasure_request",
         }
     }
 }

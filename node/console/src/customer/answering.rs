@@ -75,13 +75,10 @@ pub(super) async fn act(
         "withdrawn" => {
             (put_consent(ConsentWord::Withdrawn, purpose, channel).await, "The opt-out is recorded.")
         }
-        "request_erasure" => {
-            put_consent(ConsentWord::Withdrawn, "marketing", "any").await?;
-            (
-                visit.api.send(Method::POST, &erasure, &()).await,
-                "Erasure is requested. Marketing has stopped.",
-            )
-        }
+        "request_erasure" => (
+            visit.api.send(Method::POST, &erasure, &()).await,
+            "Erasure is requested. Marketing has stopped.",
+        ),
         "keep" => (visit.api.send(Method::DELETE, &erasure, &()).await, "The erasure request is withdrawn."),
         "erase" => {
             visit.api.send(Method::DELETE, &path, &()).await?;

@@ -95,6 +95,7 @@ pub(super) async fn data(visit: &Visit, customer: &CustomerAnswer) -> Markup {
         @if let Err(why) = &open { (refusal("The erasure request", why)) }
         @if let Some(one) = request {
             (ui::notice(Tone::Warn, html! { "Erasure requested " (visit.formatter.moment(one.at)) " by " bdi { (one.by) } "." }))
+            @if one.overdue { p { (ui::badge("Overdue", Tone::Bad)) } }
         }
         p.quiet.small {
             @if visit.may(Right::SeePrivate) { "The download holds everything that is stored about the customer." }
@@ -131,6 +132,7 @@ pub(super) async fn requests(visit: &Visit) -> Markup {
             .title("Erasure requests")
             .column("Customer", customer)
             .column("Requested", |one| Cell::time(&visit.formatter, one.at))
+            .status("Status", |one| if one.overdue { ("Overdue", Tone::Bad) } else { ("Open", Tone::Info) })
             .column("Recorded by", |one| Cell::text(&one.by))
             .empty(ui::empty("No open erasure requests", "Requests that agents record appear here.", ""))
             .show(visit),

@@ -27,7 +27,13 @@ const REQUEST_BYTES_MAX: usize = 256 << 10;
 /// Rejected lines that are printed; the rest is counted.
 const SHOWN_MAX: usize = 20;
 /// The types that are sent as they stand.
-const SENT: [&str; 4] = ["rapport.consent", "rapport.revocation", "rapport.blocklist", "rapport.voucher"];
+const SENT: [&str; 5] = [
+    "rapport.consent",
+    "rapport.erasure_request",
+    "rapport.revocation",
+    "rapport.blocklist",
+    "rapport.voucher",
+];
 
 /// `rapport store replay`.
 #[derive(Debug, Args)]
@@ -104,16 +110,19 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     }
     after_erasure.iter().try_for_each(|line| replay.push(line))?;
     replay.send()?;
-    let (JournalAnswer { consents, erased, revoked, blocklist_entries, vouchers, .. }, rejected) =
-        (replay.done, replay.rejected);
+    let (
+        JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. },
+        rejected,
+    ) = (replay.done, replay.rejected);
     match shape {
         Shape::Json => print_json(&json!({
             "consents": consents, "erased": erased, "revoked": revoked, "blocklist_entries": blocklist_entries,
-            "vouchers": vouchers, "rejected": rejected,
+            "vouchers": vouchers, "erasure_requests": erasure_requests, "rejected": rejected,
         })),
         Shape::Text => print(&format_args!(
             "{consents} consents recorded, {erased} customers erased, {revoked} tokens revoked, {blocklist_entries} blocklist \
-             entries written, {vouchers} voucher codes marked as issued; {rejected} lines rejected\n\
+             entries and {erasure_requests} changes to erasure requests written, {vouchers} voucher codes marked as issued; \
+             {rejected} lines rejected\n\
              `rapport message release all` resumes sending"
         )),
     }
@@ -206,6 +215,7 @@ impl<'a> Replay<'a> {
         let answer = self.client.post::<JournalAnswer>("/v1/journal/replay", &body)?.into_inner();
         self.done.consents += answer.consents;
         self.done.erased += answer.erased;
+        self.done.erasure_requests += answer.erasure_requests;
         self.done.revoked += answer.revoked;
         self.done.blocklist_entries += answer.blocklist_entries;
         self.done.vouchers += answer.vouchers;
