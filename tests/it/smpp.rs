@@ -224,6 +224,60 @@ fn an_smsc_that_refuses_hangs_or_talks_nonsense_causes_clear_errors_and_no_secon
 }
 
 #[test]
+#[ignore = "needs npm"]
+fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender() {
+    let primary = Smsc::start(&json!({"binds": 0, "kinds": []}));
+    let smsc = Smsc::start(&json!({"kinds": ["bind_transmitter"], "receipts": "after"}));
+    let account = format!(
+        "{}, failover_host: 127.0.0.1, failover_port: {}, bind: separate, to: t.address, timeout: 1s, \
+         retry_first: 2s, retry_most: 2s",
+        primary.channel(),
+        smsc.port
+    );
+    let keys = "service_type: CMT, source_npi: 9, destination_ton: 0, concatenation: sar, validity: none";
+    let home = Home::new();
+    let channels = format!("sms: {{{account}, sender: Telco, {keys}}}, care: {{{account}, sender: 1234}}");
+    let dir = playbook(home.path(), &channels);
+    let home = home.playing(dir);
+    let node = home.start();
+    let (client, text) = (node.client(), "a".repeat(200));
+    until("only a transmitter", || {
+        (smsc.count("binds") == 1 && node.log().contains("as a receiver")).then_some(())
+    });
+    send(client, "sms", &number(0), &text);
+    until_seen(client, &number(0), LAST_ERROR, "as a receiver");
+    smsc.command("/settings", &json!({"kinds": ["bind_transmitter", "bind_receiver"]}));
+    until_seen(client, &number(0), STATE, "delivered");
+    let got = smsc.texts().pop().unwrap();
+    assert_eq!((&got.text, got.parts.len()), (&text, 2));
+    let fields = ["addressing", "esm_class", "valid_until"].map(|name| &got.parts[0][name]);
+    assert_eq!(json!(fields), json!([["CMT", 5, 9, 0, 1], 0, ""]));
+    smsc.reply(&number(0), "STOP");
+    assert_eq!(withheld(client, "sms", &number(0)), "consent");
+    assert!(node.terminate().success());
+    assert_eq!(smsc.count("unbinds"), 2);
+}
+
+#[test]
+#[ignore = "needs npm"]
+fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
+    let barred = |place| (number(place), json!(if place == 0 { 0x410 } else { 0x411 }));
+    let smsc = Smsc::start(&json!({"status": Json::from_iter((0..9).map(barred))}));
+    let keys = "permanent_statuses: ['0x410'], concatenation: message_payload, retry_first: 10m";
+    let (_home, node) = start(&smsc, keys, &[]);
+    let (client, text) = (node.client(), "ł".repeat(200));
+    send(client, "sms", &number(0), "Hello");
+    until_seen(client, &number(0), UNSENT, "failed");
+    for place in 1..9 {
+        send(client, "sms", &number(place), "Hello");
+        until_seen(client, &number(place), LAST_ERROR, "add it to permanent_statuses");
+    }
+    send(client, "sms", &number(9), &text);
+    until_seen(client, &number(9), STATE, "sent");
+    assert_eq!((smsc.count("parts"), &smsc.texts()[0].text), (1, &text));
+}
+
+#[test]
 #[ignore = "needs cql, npm"]
 fn a_cluster_keeps_to_one_bind_while_the_holder_stops_and_the_next_dies() {
     let smsc = Smsc::start(&json!({"receipts": "after", "delay_ms": 20}));

@@ -14,6 +14,7 @@ const settings = {
   rate: 0, // parts in a second before ESME_RTHROTTLED
   delay_ms: 0, // before the response
   status: {}, // by number; 'silent' for no response
+  kinds: ['bind_transceiver'], // of binds that the account allows
   mute: false, // responds to nothing
 }
 const counts = { binds: 0, binds_max: 0, binds_ever: 0, binds_refused: 0, unbinds: 0, enquire_links: 0, throttled: 0, window_max: 0 }
@@ -30,7 +31,8 @@ const deliver = (fields, done) => {
 }
 
 const attempt = (delivery) => {
-  const session = (delivery.session = [...bound][turn++ % bound.size])
+  const receivers = [...bound].filter((session) => session.kind !== 'bind_transmitter')
+  const session = (delivery.session = receivers[turn++ % receivers.length])
   session?.deliver_sm({ ...delivery.fields }, ({ command_status }) => {
     delivery.session = null
     delivery.statuses.push(command_status)
@@ -57,14 +59,17 @@ const submit = (session, pdu) => {
     return session.send(pdu.response({ command_status: smpp.ESME_RTHROTTLED }))
   }
   const serial = parts.length + 1
-  const [, , reference, count = 1, number = 1] = pdu.short_message.udh?.[0] ?? []
+  const sar = [0, 0, pdu.sar_msg_ref_num, pdu.sar_total_segments, pdu.sar_segment_seqnum]
+  const [, , reference, count = 1, number = 1] = pdu.short_message.udh?.[0] ?? sar
   const part = {
     serial,
     id: settings.ids === 'uuid' ? crypto.randomUUID() : serial.toString(16),
     to: pdu.destination_addr,
     from: pdu.source_addr,
     from_type: pdu.source_addr_ton,
-    text: pdu.short_message.message,
+    addressing: [pdu.service_type, pdu.source_addr_ton, pdu.source_addr_npi, pdu.dest_addr_ton, pdu.dest_addr_npi],
+    esm_class: pdu.esm_class,
+    text: (pdu.message_payload ?? pdu.short_message).message,
     data_coding: pdu.data_coding,
     valid_until: pdu.validity_period,
     tlvs: [0x1400, 0x1401].map((tag) => pdu[tag]?.toString() ?? null),
@@ -93,6 +98,7 @@ const bind = (session, pdu) => {
     return session.close()
   }
   session.send(pdu.response({ system_id: 'smsc' }))
+  session.kind = pdu.command
   bound.add(session)
   counts.binds_ever++
   counts.binds_max = Math.max(counts.binds_max, bound.size)
@@ -105,9 +111,9 @@ const server = smpp.createServer(key ? { key: readFileSync(key), cert: readFileS
   session.on('close', () => bound.delete(session))
   session.on('pdu', (pdu) => {
     if (settings.mute || pdu.isResponse()) return
-    if (pdu.command === 'bind_transceiver' && pdu.interface_version === 0x34) return bind(session, pdu)
+    if (settings.kinds.includes(pdu.command) && pdu.interface_version === 0x34) return bind(session, pdu)
     if (!bound.has(session)) return session.send(pdu.response({ command_status: smpp.ESME_RINVBNDSTS }))
-    if (pdu.command === 'submit_sm') return submit(session, pdu)
+    if (pdu.command === 'submit_sm' && session.kind !== 'bind_receiver') return submit(session, pdu)
     if (pdu.command === 'enquire_link') counts.enquire_links++
     if (pdu.command === 'unbind' && bound.delete(session)) counts.unbinds++
     session.send(pdu.response())

@@ -36,6 +36,11 @@ impl AddressKind {
     }
 }
 
+/// A number in E.164 without its calling code, if that is the country's.
+pub fn national_digits<'a>(number: &'a str, country: &str) -> Option<&'a str> {
+    number.strip_prefix(&format!("+{}", phonelib::country_by_code(country)?.prefix))
+}
+
 /// A channel's `to`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressSource {

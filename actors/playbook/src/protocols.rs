@@ -16,6 +16,28 @@ pub struct Smpp {
     pub validity_ms: i64,
     /// Optional parameters of every text, by tag.
     pub tlvs: Vec<(u16, Name)>,
+    /// Empty for the SMSC's default service.
+    pub service_type: Name,
+    /// The sender's type of number (TON) and numbering plan (NPI).
+    pub source_type: [u8; 2],
+    /// The recipient's.
+    pub destination_type: [u8; 2],
+    /// Whether texts have a `validity_period`.
+    pub sends_validity: bool,
+    pub concatenation: Concatenation,
+    /// Statuses that blame the recipient, besides the standard ones.
+    pub permanent_statuses: Vec<u32>,
+}
+
+/// How a text of several parts is submitted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Concatenation {
+    /// Each part with a user data header.
+    Udh,
+    /// Each part with the `sar_*` optional parameters.
+    Sar,
+    /// Whole, in `message_payload`. The SMSC splits it.
+    Payload,
 }
 
 /// An account at an SMSC.
@@ -24,6 +46,10 @@ pub struct Smpp {
 pub struct SmppAccount {
     pub host: Name,
     pub port: u16,
+    /// The host and port that are tried when the first fail.
+    pub failover: Option<(Name, u16)>,
+    /// Whether each bind is a transmitter and a receiver, instead of a transceiver.
+    pub has_separate_binds: bool,
     pub is_tls: bool,
     pub system_id: Name,
     pub system_type: Name,
@@ -34,6 +60,12 @@ pub struct SmppAccount {
 }
 
 impl SmppAccount {
+    /// Its hosts and ports, in order of preference.
+    pub fn servers(&self) -> impl Iterator<Item = (&str, u16)> {
+        let failover = self.failover.as_ref().map(|(host, port)| (&**host, *port));
+        [(&*self.host, self.port)].into_iter().chain(failover)
+    }
+
     /// Identifies the account: `system_id@host:port`.
     pub fn id(&self) -> String {
         format!("{}@{}:{}", self.system_id, self.host, self.port)
@@ -64,7 +96,12 @@ pub enum Alphabet {
 
 /// The tag of an optional SMPP parameter, written as `0x1400` or `5120`.
 pub fn tlv_tag(written: &str) -> Option<u16> {
-    written.strip_prefix("0x").map_or_else(|| written.parse(), |hex| u16::from_str_radix(hex, 16)).ok()
+    smpp_number(written)?.try_into().ok()
+}
+
+/// A number in decimal, or in hexadecimal after `0x`.
+pub fn smpp_number(written: &str) -> Option<u32> {
+    written.strip_prefix("0x").map_or_else(|| written.parse(), |hex| u32::from_str_radix(hex, 16)).ok()
 }
 
 /// A channel that sends mail through a relay.

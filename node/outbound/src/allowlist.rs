@@ -67,7 +67,9 @@ impl Allowlist {
         match destination {
             Destination::File { path } => vec![self.file(path)],
             Destination::Webhook { url } => vec![Place::of_url(url)],
-            Destination::Smpp(smpp) => vec![Place::Host(smpp.account.host.to_string(), smpp.account.port)],
+            Destination::Smpp(smpp) => {
+                smpp.account.servers().map(|(host, port)| Place::Host(host.to_owned(), port)).collect()
+            }
             Destination::Smtp(smtp) => vec![Place::Host(smtp.host.to_string(), smtp.port)],
             Destination::Http(http) => {
                 // The host has no placeholder, and what follows it may not be a URL yet.
@@ -160,7 +162,9 @@ impl Refusal {
 pub fn address(destination: &Destination) -> String {
     match destination {
         Destination::File { path } => path.to_string(),
-        Destination::Smpp(smpp) => format!("{}:{}", smpp.account.host, smpp.account.port),
+        Destination::Smpp(smpp) => {
+            Vec::from_iter(smpp.account.servers().map(|(host, port)| format!("{host}:{port}"))).join(" or ")
+        }
         Destination::Smtp(smtp) => format!("{}:{}", smtp.host, smtp.port),
         Destination::Kafka { brokers, topic } => format!("{}/{topic}", brokers.addresses),
         Destination::Http(http) => address(&Destination::Webhook { url: http.address.clone() }),

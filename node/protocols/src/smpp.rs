@@ -22,7 +22,7 @@ use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
 use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
 use node_web::Core;
-use playbook::addresses::AddressKind;
+use playbook::addresses::{AddressKind, national_digits};
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
 use playbook::text_message::{count_parts, text_message};
 use playbook::{Adapter, Value};
@@ -84,7 +84,13 @@ impl SmppChannel {
                 None => return Err(Attempt::not_sent("this node is not bound to the SMSC yet")),
             }
         };
-        let (result, ids) = bind.submit(&parts, begin_by).await;
+        // A STOP may be waiting at the SMSC. Service texts go on, so this must not open the breaker.
+        let needs_consent =
+            !outgoing.is_test() && message.marks.as_ref().is_some_and(|marks| marks.needs_consent);
+        if let Some(why) = bind.receiver_failure().filter(|_| needs_consent) {
+            return Err(Attempt { is_about_recipient: true, ..Attempt::not_sent(why) });
+        }
+        let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, begin_by).await;
         let ids: Vec<String> =
             ids.iter().filter(|id| !id.is_empty()).map(|id| receipt::canonical_id(id)).collect();
         if !outgoing.is_test()
@@ -92,7 +98,7 @@ impl SmppChannel {
         {
             warn!(%error, channel = %message.channel, "the id of a text was not stored, so its receipt will be dropped");
         }
-        Ok(result.into())
+        Ok(attempt)
     }
 
     /// The bodies of a message's `submit_sm` PDUs.
@@ -106,8 +112,12 @@ impl SmppChannel {
             .ok_or_else(|| Attempt::refused("its address is not a phone number; check the channel's to"))?;
         let reference =
             message.contact_id.bytes().fold(0_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));
-        let text =
-            text::encode(&text_message(&message.content, str::to_owned), smpp.account.alphabet, reference);
+        let text = text::encode(
+            &text_message(&message.content, str::to_owned),
+            smpp.account.alphabet,
+            smpp.concatenation,
+            reference,
+        );
         let text = text.ok_or_else(|| Attempt::refused("the text has more than 255 parts"))?;
         let valid_until = message.expires_at.min(outgoing.now.plus_ms(smpp.validity_ms));
         if !outgoing.is_test() && valid_until <= outgoing.now {
@@ -128,10 +138,19 @@ impl SmppChannel {
                 tlvs.push((tag, value.to_owned()));
             }
         }
+        let national = country.and_then(|country| national_digits(&number, country));
+        let (number, destination_type) = match (smpp.destination_type, national) {
+            ([pdu::NATIONAL, _], Some(national)) => (national, smpp.destination_type),
+            ([pdu::NATIONAL, plan], None) => (&number[1..], [pdu::INTERNATIONAL, plan]),
+            (configured, _) => (&number[1..], configured),
+        };
         let submit = pdu::Submit {
             sender: &smpp.sender,
-            number: number.trim_start_matches('+'),
-            valid_until,
+            source_type: smpp.source_type,
+            number,
+            destination_type,
+            service_type: &smpp.service_type,
+            valid_until: smpp.sends_validity.then_some(valid_until),
             wants_receipt: !outgoing.is_test(),
             esm_class: text.esm_class,
             data_coding: text.data_coding,

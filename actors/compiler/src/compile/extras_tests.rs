@@ -241,6 +241,15 @@ fn smpp_and_smtp_channels_name_what_is_wrong_with_their_keys() {
         ("kind: smpp, host: \"smsc:2775\"".to_owned(), "channel sms: host is \"smsc:2775\""),
         ("kind: smpp, host: smsc".to_owned(), "channel sms lacks system_id"),
         (smpp.replace("1234", "A name too long"), "channel sms: sender is"),
+        (format!("{smpp}, bind: separate, permanent_statuses: [0x410, '1041'], validity: none"), ""),
+        (format!("{smpp}, permanent_statuses: [barred]"), "give error statuses such as 0x410"),
+        (format!("{smpp}, failover_port: 2776"), "channel sms lacks failover_host"),
+        (format!("{smpp}, source_ton: 7"), "source_ton"),
+        (
+            "kind: http, url: 'https://a.example', replies: {address: all.0.from, text: all.0.text}"
+                .to_owned(),
+            "names only the first item of all",
+        ),
         (format!("{smpp}, binds: 3, rate: 2"), "give a number from 1 to 2"),
         (format!("{smpp}, tlvs: {{entity: x}}"), "entity in tlvs is not a valid optional parameter"),
         (format!("{smpp}, from: a@b.example"), "channel sms of kind smpp has no from"),

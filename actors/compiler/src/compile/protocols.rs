@@ -6,14 +6,33 @@ use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::value::Name;
 use playbook::channels::{Channel, Destination};
 use playbook::protocols::{
-    Alphabet, Mailbox, ReceiptIds, Smpp, SmppAccount, Smtp, SmtpTls, TLV_BYTES_MAX, tlv_tag,
+    Alphabet, Concatenation, Mailbox, ReceiptIds, Smpp, SmppAccount, Smtp, SmtpTls, TLV_BYTES_MAX,
+    smpp_number, tlv_tag,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The keys that only one of the two kinds has.
-const SMPP_KEYS: [&str; 8] =
-    ["system_id", "system_type", "sender", "binds", "keep_alive", "validity", "receipt_ids", "alphabet"];
+const SMPP_KEYS: [&str; 18] = [
+    "system_id",
+    "system_type",
+    "sender",
+    "binds",
+    "keep_alive",
+    "validity",
+    "receipt_ids",
+    "alphabet",
+    "failover_host",
+    "failover_port",
+    "bind",
+    "service_type",
+    "source_ton",
+    "source_npi",
+    "destination_ton",
+    "destination_npi",
+    "concatenation",
+    "permanent_statuses",
+];
 const SMTP_KEYS: [&str; 3] = ["from", "reply_to", "return_path"];
 /// More than any account allows.
 const BINDS_MAX: u32 = 64;
@@ -47,7 +66,24 @@ pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
     let alphabets = [("gsm", Alphabet::Gsm), ("latin1", Alphabet::Latin1), ("ascii", Alphabet::Ascii)];
     let alphabet = keys.word("alphabet", &alphabets);
     let keep_alive_ms = keys.duration("keep_alive", KEEP_ALIVE_MS);
-    let validity_ms = keys.duration("validity", CONTACT_LIVES_MS);
+    let sends_validity = keys.get("validity").is_none_or(|text| text.value != "none");
+    let validity_ms =
+        if sends_validity { keys.duration("validity", CONTACT_LIVES_MS) } else { CONTACT_LIVES_MS };
+    let failover = keys.failover(port);
+    let has_separate_binds = keys.word("bind", &[("transceiver", false), ("separate", true)]);
+    let service_type = keys.optional("service_type", "give up to 5 ASCII characters", ascii(5));
+    let source_type = keys.address_type("source", sender_type(sender.as_deref().unwrap_or_default()));
+    let destination_type = keys.address_type("destination", [1, 1]);
+    let ways = [
+        ("udh", Concatenation::Udh),
+        ("sar", Concatenation::Sar),
+        ("message_payload", Concatenation::Payload),
+    ];
+    let concatenation = keys.word("concatenation", &ways);
+    let permanent_statuses: Option<Vec<u32>> =
+        keys.optional("permanent_statuses", "give error statuses such as 0x410", |list| {
+            list.split(", ").map(|status| smpp_number(status).filter(|status| *status != 0)).collect()
+        });
     let mut tlvs = Vec::new();
     for (tag, value) in &written.tlvs {
         match tlv_tag(tag).filter(|_| value.value.len() <= TLV_BYTES_MAX) {
@@ -65,6 +101,8 @@ pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
     let account = SmppAccount {
         host: host?,
         port,
+        failover,
+        has_separate_binds,
         is_tls,
         system_id: system_id?,
         system_type: system_type.unwrap_or_default(),
@@ -73,7 +111,29 @@ pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
         receipt_ids,
         alphabet,
     };
-    Some(Destination::Smpp(Arc::new(Smpp { account, sender: sender?, validity_ms, tlvs })))
+    Some(Destination::Smpp(Arc::new(Smpp {
+        account,
+        sender: sender?,
+        validity_ms,
+        tlvs,
+        service_type: service_type.unwrap_or_default(),
+        source_type,
+        destination_type,
+        sends_validity,
+        concatenation,
+        permanent_statuses: permanent_statuses.unwrap_or_default(),
+    })))
+}
+
+/// The usual TON and NPI of a name, a short code, a national number or an international one.
+fn sender_type(sender: &str) -> [u8; 2] {
+    let digits = sender.trim_start_matches('+');
+    match digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        false => [5, 0],
+        true if sender.len() <= 8 && digits == sender => [3, 0],
+        true if digits.starts_with('0') => [0, 1],
+        true => [1, 1],
+    }
 }
 
 /// The destination of a channel of kind `smtp`.
@@ -128,7 +188,7 @@ pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, look_up: &mut 
         if of_first != shared {
             let what = format!("channels {first} and {name} share an SMPP account, with different settings");
             let fix = "give both the same tls, system_type, binds, in_flight, rate, timeout, keep_alive, \
-                       receipt_ids and alphabet";
+                       bind, failover_host, failover_port, receipt_ids and alphabet";
             look_up.error(written.kind.at, what, fix);
         }
     }
@@ -185,14 +245,33 @@ impl<'a> Settings<'a, '_> {
         ms
     }
 
+    /// The TON and NPI of the source or the destination.
+    fn address_type(&mut self, side: &str, default: [u8; 2]) -> [u8; 2] {
+        [("ton", 6, default[0]), ("npi", 18, default[1])].map(|(field, max, default)| {
+            let parse = |text: &str| text.parse::<u8>().ok().filter(|number| *number <= max);
+            self.optional(&format!("{side}_{field}"), &format!("give 0 to {max}"), parse).unwrap_or(default)
+        })
+    }
+
     fn server(&mut self, default_port: u16) -> (Option<Name>, u16) {
-        let host =
-            self.required("host", "give a host name or an IP address, and the port under port", |text| {
-                let is_name =
-                    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
-                (is_name || text.parse::<std::net::IpAddr>().is_ok()).then(|| Name::from(text.to_lowercase()))
-            });
-        let port = self.optional("port", "give a number from 1 to 65535", |text| {
+        self.host_and_port(["host", "port"], default_port)
+    }
+
+    fn failover(&mut self, default_port: u16) -> Option<(Name, u16)> {
+        let keys = ["failover_host", "failover_port"];
+        keys.iter().find_map(|key| self.get(key))?;
+        let (host, port) = self.host_and_port(keys, default_port);
+        Some((host?, port))
+    }
+
+    fn host_and_port(&mut self, [host, port]: [&str; 2], default_port: u16) -> (Option<Name>, u16) {
+        let fix = format!("give a host name or an IP address, and the port under {port}");
+        let host = self.required(host, &fix, |text| {
+            let is_name =
+                !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
+            (is_name || text.parse::<std::net::IpAddr>().is_ok()).then(|| Name::from(text.to_lowercase()))
+        });
+        let port = self.optional(port, "give a number from 1 to 65535", |text| {
             text.parse().ok().filter(|port| *port > 0)
         });
         (host, port.unwrap_or(default_port))

@@ -33,8 +33,17 @@ fn server(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
     let words =
         ["host", "keep_alive", "validity", "receipt_ids", "alphabet", "from", "reply_to", "return_path"];
     let mut found = words.map(|key| (key, fields.text(key))).to_vec();
-    found.extend(["system_id", "system_type", "sender"].map(|key| (key, fields.expression(key))));
-    for key in ["port", "binds"] {
+    found.extend(["failover_host", "bind", "concatenation"].map(|key| (key, fields.text(key))));
+    let statuses = fields.texts("permanent_statuses").into_iter();
+    let joined =
+        statuses.reduce(|all, next| Text { value: format!("{}, {}", all.value, next.value), at: all.at });
+    found.push(("permanent_statuses", joined));
+    found.extend(
+        ["system_id", "system_type", "sender", "service_type"].map(|key| (key, fields.expression(key))),
+    );
+    for key in
+        ["port", "binds", "failover_port", "source_ton", "source_npi", "destination_ton", "destination_npi"]
+    {
         found.push((
             key,
             fields.int(key).map(|number| Text { value: number.value.to_string(), at: number.at }),

@@ -1097,11 +1097,31 @@ keys! {
         "system_type": Expression, title("text");
         /// With `smpp`: the source address. A name of up to 11 characters, a short code, or a number.
         "sender": Expression, title("text");
-        /// With `smpp`: transceiver binds of the whole cluster. `in_flight` is the window of each, and `rate` counts the parts of all.
+        /// With `smpp`: the host to bind to when `host` fails.
+        "failover_host": Text;
+        /// Its port. Default: `port`.
+        "failover_port": Int, min(1), max(65535);
+        /// With `smpp`: `separate` opens a transmitter and a receiver for each of `binds`.
+        "bind": OneOf(&["transceiver", "separate"]) => "transceiver";
+        /// With `smpp`: the `service_type` of every text, up to 5 characters.
+        "service_type": Expression, title("text");
+        /// With `smpp`: the sender's type of number. Default: derived from `sender`.
+        "source_ton": Int, min(0), max(6);
+        /// With `smpp`: the sender's numbering plan. Default: derived from `sender`.
+        "source_npi": Int, min(0), max(18);
+        /// With `smpp`: the recipient's type of number. With 2 (national), numbers of the playbook's country lose their calling code.
+        "destination_ton": Int, min(0), max(6) => 1;
+        /// With `smpp`: the recipient's numbering plan.
+        "destination_npi": Int, min(0), max(18) => 1;
+        /// With `smpp`: a long text is submitted in parts with a user data header or SAR parameters, or whole.
+        "concatenation": OneOf(&["udh", "sar", "message_payload"]) => "udh";
+        /// With `smpp`: further statuses that blame the recipient, such as `["0x410"]`. Such a text is not retried.
+        "permanent_statuses": List(&Expression), title("list of statuses");
+        /// With `smpp`: binds of the whole cluster. `in_flight` is the window of each, and `rate` counts the parts of all.
         "binds": Int, min(1), max(64) => 1;
         /// With `smpp`: the time between two `enquire_link` requests.
         "keep_alive": Text, title("duration") => "30s";
-        /// With `smpp`: how long the SMSC may try to deliver a text. It never tries into the customer's quiet hours.
+        /// With `smpp`: how long the SMSC may try to deliver a text. It never tries into the customer's quiet hours, except with `none`, which leaves `validity_period` empty.
         "validity": Text, title("duration") => "24h";
         /// With `smpp`: the base in which the text of a receipt writes the message id.
         "receipt_ids": OneOf(&["auto", "hex", "decimal"]) => "auto";

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
+use node_delivery::kinds::Attempt;
 use node_outbound::socket::Connector;
 use node_outbound::transport::Transport;
 use node_web::Core;
@@ -54,7 +55,10 @@ pub enum State {
 
 pub struct Bind {
     pub settings: BindSettings,
+    /// That of the connection that submits texts.
     pub state: watch::Sender<State>,
+    /// That of the second connection of `bind: separate`.
+    receiver: watch::Sender<State>,
     /// A text has one part in flight at a time, and holds one permit from its first part to its last.
     pub window: Semaphore,
     pub pacer: Pacer,
@@ -69,6 +73,7 @@ impl Bind {
     pub fn new(settings: BindSettings) -> Bind {
         Bind {
             state: watch::Sender::new(State::Connecting),
+            receiver: watch::Sender::new(State::Connecting),
             window: Semaphore::new(settings.window),
             pacer: Pacer::new(settings.rate),
             entrance: Mutex::default(),
@@ -79,52 +84,65 @@ impl Bind {
     }
 
     /// Submits the parts of a text in order, unless the first can't leave by `begin_by`. Returns the result and the ids of the parts
-    /// that the SMSC has taken. Only a part that the SMSC has turned down is submitted again.
-    pub async fn submit(&self, parts: &[Bytes], begin_by: Instant) -> (DispatchResult, Vec<String>) {
+    /// that the SMSC has taken. Only a part that the SMSC has turned down is submitted again. `permanent` are the channel's
+    /// `permanent_statuses`.
+    pub async fn submit(
+        &self,
+        parts: &[Bytes],
+        permanent: &[u32],
+        begin_by: Instant,
+    ) -> (Attempt, Vec<String>) {
         let mut ids = Vec::new();
         let Ok(Ok(_place)) = timeout_at(begin_by, self.window.acquire()).await else {
-            return (not_sent("the SMSC is too slow: the bind's window stayed full"), ids);
+            return (Attempt::not_sent("the SMSC is too slow: the bind's window stayed full"), ids);
         };
         for part in parts {
             let is_first = ids.is_empty();
             let until = if is_first { begin_by } else { Instant::now() + self.settings.timeout };
-            match self.submit_part(part, is_first.then_some(&self.entrance), until).await {
+            match self.submit_part(part, permanent, is_first.then_some(&self.entrance), until).await {
                 Ok(id) => ids.push(id),
-                Err(DispatchResult::NotSent { why, .. } | DispatchResult::Refused { why }) if !is_first => {
+                Err(Attempt {
+                    result: DispatchResult::NotSent { why, .. } | DispatchResult::Refused { why },
+                    is_about_recipient,
+                    ..
+                }) if !is_first => {
                     let why = format!("only {} of {} parts were submitted: {why}", ids.len(), parts.len());
-                    return (DispatchResult::Doubtful { why }, ids);
+                    return (Attempt { is_about_recipient, ..Attempt::doubtful(why) }, ids);
                 }
                 Err(failure) => return (failure, ids),
             }
         }
-        (DispatchResult::Sent, ids)
+        (DispatchResult::Sent.into(), ids)
     }
 
     async fn submit_part(
         &self,
         body: &Bytes,
+        permanent: &[u32],
         entrance: Option<&Mutex<()>>,
         until: Instant,
-    ) -> Result<String, DispatchResult> {
+    ) -> Result<String, Attempt> {
         let mut why = "timed out waiting for the channel's rate limit".to_owned();
         loop {
             let admission = async {
                 let _first = OptionFuture::from(entrance.map(Mutex::lock)).await;
                 self.pacer.admit().await
             };
-            let _admitted = timeout_at(until, admission).await.map_err(|_| not_sent(&why))?;
+            let _admitted = timeout_at(until, admission).await.map_err(|_| Attempt::not_sent(&why))?;
             let is_closing = entrance.is_some() && self.is_closing();
             let link = match &*self.state.borrow() {
                 State::Bound(link) if !is_closing => Arc::clone(link),
-                State::Down(why) => return Err(not_sent(why)),
-                _ => return Err(not_sent("the bind is moving to another node")),
+                State::Down(why) => return Err(Attempt::not_sent(why)),
+                _ => return Err(Attempt::not_sent("the bind is moving to another node")),
             };
             let mut response = match link.call(pdu::SUBMIT_SM, body.clone()).await {
                 Ok(response) => response,
-                Err(NoResponse::NotSent) => return Err(not_sent("the connection to the SMSC has ended")),
+                Err(NoResponse::NotSent) => {
+                    return Err(Attempt::not_sent("the connection to the SMSC has ended"));
+                }
                 Err(NoResponse::Lost(why)) => {
-                    self.suspicion.notify_one();
-                    return Err(DispatchResult::Doubtful { why: why.to_owned() });
+                    self.suspicion.notify_waiters();
+                    return Err(Attempt::doubtful(why));
                 }
             };
             if response.status == pdu::OK {
@@ -132,40 +150,78 @@ impl Bind {
                 return Ok(pdu::c_string(&mut response.body));
             }
             why = format!("the SMSC responded with {}", describe(response.status));
-            if pdu::PERMANENT.contains(&response.status) {
-                return Err(DispatchResult::Refused { why });
+            let about_recipient = |attempt: Attempt| Attempt { is_about_recipient: true, ..attempt };
+            if pdu::PERMANENT.contains(&response.status) || permanent.contains(&response.status) {
+                return Err(about_recipient(Attempt::refused(why)));
+            }
+            if pdu::VENDOR_SPECIFIC.contains(&response.status) {
+                let hint = "if it means a barred or unknown number, add it to permanent_statuses";
+                return Err(about_recipient(Attempt::not_sent(format!("{why}; {hint}"))));
             }
             if ![pdu::THROTTLED, pdu::QUEUE_FULL].contains(&response.status) {
-                return Err(not_sent(&why));
+                return Err(Attempt::not_sent(why));
             }
             metrics::count_smpp("throttled");
             self.pacer.slow_down();
             // The queue may be that of one phone, which must not hold up the others.
             if response.status == pdu::QUEUE_FULL && entrance.is_some() {
-                return Err(not_sent(&why));
+                return Err(about_recipient(Attempt::not_sent(why)));
             }
         }
     }
 
-    /// Binds, and binds again whenever the connection ends.
+    /// Binds, and binds again whenever a connection ends.
     pub async fn keep_bound(&self, core: &Arc<Core>) -> Infallible {
+        let incoming = Rc::new(Incoming::new(core, &self.settings));
+        let keep = |command| Box::pin(self.keep_connected(core, &incoming, command));
+        if !self.settings.account.has_separate_binds {
+            return keep(pdu::BIND_TRANSCEIVER).await;
+        }
+        tokio::select! {
+            never = keep(pdu::BIND_TRANSMITTER) => never,
+            never = keep(pdu::BIND_RECEIVER) => never,
+        }
+    }
+
+    /// Keeps one connection bound with this command. The servers take turns, and after a lasting session the first is tried first.
+    async fn keep_connected(&self, core: &Core, incoming: &Rc<Incoming>, command: u32) -> Infallible {
         let BindSettings { key, account, .. } = &self.settings;
         let connector = Connector::new(&core.outbound.options().authorities);
-        let incoming = Rc::new(Incoming::new(core, &self.settings));
-        let (mut pause, mut logged) = (RECONNECT.0, String::new());
+        let role = if command == pdu::BIND_RECEIVER { " as a receiver" } else { "" };
+        let (mut pause, mut logged) = (RECONNECT.0, [String::new(), String::new()]);
         loop {
-            let began = Instant::now();
-            let Err(why) = self.run_session(core, &connector, &incoming).await;
-            let why = format!("not bound to {}: {why}", account.id());
-            let was_bound = matches!(self.state.send_replace(State::Down(why.clone())), State::Bound(_));
-            if was_bound || why != logged {
-                warn!(bind = key, error = why, "an SMPP bind is down, and will be tried again");
-            }
-            if was_bound && began.elapsed() > RECONNECT.1 {
-                pause = RECONNECT.0;
+            for ((host, port), logged) in account.servers().zip(&mut logged) {
+                let began = Instant::now();
+                let Err(why) = self.run_session(core, &connector, incoming, (host, port), command).await;
+                let why = format!("not bound to {}@{host}:{port}{role}: {why}", account.system_id);
+                let before = self.state_of(command).send_replace(State::Down(why.clone()));
+                if self.is_closing() {
+                    return std::future::pending().await;
+                }
+                let was_bound = matches!(before, State::Bound(_));
+                if was_bound || why != *logged {
+                    warn!(bind = key, error = why, "an SMPP bind is down, and will be tried again");
+                }
+                *logged = why;
+                if was_bound && began.elapsed() > RECONNECT.1 {
+                    pause = RECONNECT.0;
+                    break;
+                }
             }
             sleep(pause).await;
-            (pause, logged) = ((pause * 2).min(RECONNECT.1), why);
+            pause = (pause * 2).min(RECONNECT.1);
+        }
+    }
+
+    fn state_of(&self, bind_command: u32) -> &watch::Sender<State> {
+        if bind_command == pdu::BIND_RECEIVER { &self.receiver } else { &self.state }
+    }
+
+    /// Why replies can't arrive, if a separate receiver is down.
+    pub fn receiver_failure(&self) -> Option<String> {
+        match &*self.receiver.borrow() {
+            State::Down(why) => Some(why.clone()),
+            State::Connecting | State::Bound(_) => None,
         }
     }
 
@@ -174,13 +230,15 @@ impl Bind {
         core: &Core,
         connector: &Connector,
         incoming: &Rc<Incoming>,
+        (host, port): (&str, u16),
+        bind_command: u32,
     ) -> Result<Infallible, String> {
         let BindSettings { key, channel, account, timeout: patience, .. } = &self.settings;
         let password = Transport::new(Arc::clone(&core.outbound)).secret(channel).await?.unwrap_or_default();
         let deadline = Instant::now() + *patience;
         let connect = async {
-            let socket = connector.connect(&account.host, account.port, deadline).await?;
-            if account.is_tls { connector.secure(socket, &account.host).await } else { Ok(socket) }
+            let socket = connector.connect(host, port, deadline).await?;
+            if account.is_tls { connector.secure(socket, host).await } else { Ok(socket) }
         };
         let socket = timeout_at(deadline, connect).await.map_err(|_| "no connection in time")?;
         let socket = socket.map_err(|error| format!("no connection: {error}"))?;
@@ -192,12 +250,12 @@ impl Bind {
             Err(NoResponse::NotSent) => Err("the SMSC does not read"),
         };
         let session = async {
-            let status = call(pdu::BIND_TRANSCEIVER, pdu::bind(account, &password)).await?;
+            let status = call(bind_command, pdu::bind(account, &password)).await?;
             if status != pdu::OK {
                 return Err(format!("{REFUSED} with {}", describe(status)));
             }
-            info!(bind = key, "bound to an SMSC");
-            self.state.send_replace(State::Bound(Arc::clone(&link)));
+            info!(bind = key, host, port, "bound to an SMSC");
+            self.state_of(bind_command).send_replace(State::Bound(Arc::clone(&link)));
             let keep_alive = Duration::from_millis(account.keep_alive_ms.unsigned_abs());
             loop {
                 let _ = timeout(keep_alive, self.suspicion.notified()).await;
@@ -218,17 +276,16 @@ impl Bind {
     pub async fn close(&self) {
         self.is_closing.store(true, Ordering::Release);
         let _ = timeout(CLOSING.0, self.window.acquire_many(self.settings.window as u32)).await;
-        let last = self.state.send_replace(State::Down("the bind is moving to another node".to_owned()));
-        if let State::Bound(link) = last {
-            let _ = timeout(CLOSING.1, link.call(pdu::UNBIND, Bytes::new())).await;
-        }
+        let unbind = async |state: &watch::Sender<State>| {
+            let last = state.send_replace(State::Down("the bind is moving to another node".to_owned()));
+            if let State::Bound(link) = last {
+                let _ = timeout(CLOSING.1, link.call(pdu::UNBIND, Bytes::new())).await;
+            }
+        };
+        tokio::join!(unbind(&self.state), unbind(&self.receiver));
     }
 
     pub fn is_closing(&self) -> bool {
         self.is_closing.load(Ordering::Acquire)
     }
-}
-
-fn not_sent(why: &str) -> DispatchResult {
-    DispatchResult::NotSent { why: why.to_owned(), not_before: None }
 }

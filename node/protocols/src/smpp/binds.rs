@@ -56,7 +56,11 @@ pub fn start_jobs(core: &Arc<Core>) {
         let wanted = core.node.playbook().map(|active| wanted(&active.playbook)).unwrap_or_default();
         let held = core.state::<Binds>().all().clone();
         metrics::set_smpp_binds(
-            held.iter().filter(|bind| matches!(*bind.state.borrow(), State::Bound(_))).count(),
+            held.iter()
+                .filter(|bind| {
+                    matches!(*bind.state.borrow(), State::Bound(_)) && bind.receiver_failure().is_none()
+                })
+                .count(),
         );
         Ok(wanted)
     };

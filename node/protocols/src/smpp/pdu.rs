@@ -1,10 +1,12 @@
-//! The protocol data units (PDUs) of SMPP 3.4 that a transceiver needs, as bytes and back.
+//! The protocol data units (PDUs) of SMPP 3.4 that a client needs, as bytes and back.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use playbook::Timestamp;
 use playbook::protocols::SmppAccount;
 
 pub const GENERIC_NACK: u32 = RESPONSE;
+pub const BIND_RECEIVER: u32 = 0x01;
+pub const BIND_TRANSMITTER: u32 = 0x02;
 pub const SUBMIT_SM: u32 = 0x04;
 pub const DELIVER_SM: u32 = 0x05;
 pub const UNBIND: u32 = 0x06;
@@ -27,16 +29,20 @@ pub const TRY_LATER: u32 = 0x64;
 pub const REJECTED: u32 = 0x65;
 /// Statuses that are about one text or its recipient, so that another attempt would get them too.
 pub const PERMANENT: [u32; 6] = [0x01, 0x0B, 0x50, 0x51, 0x65, 0x66];
+/// Statuses that vendors define, mostly for barred or unknown numbers.
+pub const VENDOR_SPECIFIC: std::ops::RangeFrom<u32> = 0x400..;
 
 /// The bit of `esm_class` that says that the message begins with a user data header.
 pub const HAS_HEADER: u8 = 0x40;
 /// The type of number of an international one.
 pub const INTERNATIONAL: u8 = 1;
+/// That of a number without its calling code.
+pub const NATIONAL: u8 = 2;
 
 const HEAD_BYTES: usize = 16;
 /// The largest `message_payload`, and room for the other fields.
 const PDU_BYTES_MAX: usize = 66 << 10;
-const MESSAGE_PAYLOAD: u16 = 0x0424;
+pub const MESSAGE_PAYLOAD: u16 = 0x0424;
 
 /// A PDU whose body has not been read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,12 +101,15 @@ pub fn describe(status: u32) -> String {
         THROTTLED => "ESME_RTHROTTLED: lower the channel's rate",
         0x62 => "ESME_RINVEXPIRY: invalid validity period",
         0xC3 => "ESME_RMISSINGOPTPARAM: check tlvs",
+        0x15 => "ESME_RINVSERTYP: check service_type",
+        0x48 | 0x49 => "check source_ton and source_npi",
+        0x50 | 0x51 => "check destination_ton and destination_npi",
         _ => "see the SMSC's manual",
     };
     format!("status {status:#010x} ({meaning})")
 }
 
-/// The body of a `bind_transceiver`.
+/// The body of a bind request of any kind.
 pub fn bind(account: &SmppAccount, password: &[u8]) -> Bytes {
     let (system_id, system_type) = (account.system_id.as_bytes(), account.system_type.as_bytes());
     // Version 3.4, and no address range.
@@ -110,43 +119,49 @@ pub fn bind(account: &SmppAccount, password: &[u8]) -> Bytes {
 /// What the parts of a text have in common.
 pub struct Submit<'a> {
     pub sender: &'a str,
-    /// In E.164, without the plus sign.
+    pub source_type: [u8; 2],
+    /// Digits only.
     pub number: &'a str,
-    pub valid_until: Timestamp,
+    pub destination_type: [u8; 2],
+    pub service_type: &'a str,
+    pub valid_until: Option<Timestamp>,
     pub wants_receipt: bool,
     pub esm_class: u8,
     pub data_coding: u8,
     pub tlvs: &'a [(u16, String)],
 }
 
+/// The content of one `submit_sm`.
+pub struct Part {
+    /// At most 255 bytes.
+    pub short_message: Vec<u8>,
+    pub tlvs: Vec<(u16, Vec<u8>)>,
+}
+
 impl Submit<'_> {
-    /// The body of the `submit_sm` of one part, which has 255 bytes at most.
-    pub fn body(&self, short_message: &[u8]) -> Bytes {
+    /// The body of the `submit_sm` of one part.
+    pub fn body(&self, part: &Part) -> Bytes {
         let digits = self.sender.trim_start_matches('+');
-        // The type of number and the numbering plan: a name, a short code, a national number or an international one.
-        let (source, sender) = match digits.bytes().all(|byte| byte.is_ascii_digit()) {
-            false => ([5, 0], self.sender),
-            true if self.sender.len() <= 8 && digits == self.sender => ([3, 0], digits),
-            true if digits.starts_with('0') => ([0, 1], digits),
-            true => ([INTERNATIONAL, 1], digits),
-        };
-        let validity = self.valid_until.to_jiff().strftime("%Y%m%d%H%M%S000+").to_string();
-        let fields: [&[u8]; 9] = [
-            &[0, source[0], source[1]],
+        let sender = if digits.bytes().all(|byte| byte.is_ascii_digit()) { digits } else { self.sender };
+        let validity = self.valid_until.map(|at| at.to_jiff().strftime("%Y%m%d%H%M%S000+").to_string());
+        let fields: [&[u8]; 10] = [
+            self.service_type.as_bytes(),
+            &[0, self.source_type[0], self.source_type[1]],
             sender.as_bytes(),
-            &[0, INTERNATIONAL, 1],
+            &[0, self.destination_type[0], self.destination_type[1]],
             self.number.as_bytes(),
             &[0, self.esm_class, 0, 0, 0],
-            &validity.as_bytes()[2..],
+            validity.as_ref().map_or("", |time| &time[2..]).as_bytes(),
             &[0, self.wants_receipt.into(), 0, self.data_coding, 0],
-            &[short_message.len() as u8],
-            short_message,
+            &[part.short_message.len() as u8],
+            &part.short_message,
         ];
         let mut body = fields.concat();
-        for (tag, value) in self.tlvs {
+        let common = self.tlvs.iter().map(|(tag, value)| (tag, value.as_bytes()));
+        for (tag, value) in common.chain(part.tlvs.iter().map(|(tag, value)| (tag, value.as_slice()))) {
             body.put_u16(*tag);
             body.put_u16(value.len() as u16);
-            body.put_slice(value.as_bytes());
+            body.put_slice(value);
         }
         body.into()
     }

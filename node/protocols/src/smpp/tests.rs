@@ -5,7 +5,7 @@ use super::text::{self, Segment};
 use bytes::{Bytes, BytesMut};
 use node_customers::sms_text::decode;
 use playbook::Timestamp;
-use playbook::protocols::{Alphabet, ReceiptIds};
+use playbook::protocols::{Alphabet, Concatenation, ReceiptIds};
 use playbook::text_message::TextMessageLength;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -51,14 +51,14 @@ fn a_message_id_alone_does_not_make_a_stop_a_receipt() {
 #[test]
 fn data_coding_0_is_the_alphabet_of_the_smsc() {
     let check = |text, alphabet, data_coding, bytes: &[u8]| {
-        let encoded = text::encode(text, alphabet, 0).expect("short");
-        assert_eq!((encoded.data_coding, &*encoded.parts[0]), (data_coding, bytes));
+        let encoded = text::encode(text, alphabet, Concatenation::Udh, 0).expect("short");
+        assert_eq!((encoded.data_coding, &*encoded.parts[0].short_message), (data_coding, bytes));
     };
     check("@ÄΞÆà€", Alphabet::Gsm, 0, b"\x00\x5b\x1a\x1c\x7f\x1b\x65");
     check("@Ä", Alphabet::Latin1, 0, b"@\xc4");
     check("€", Alphabet::Latin1, 8, b"\x20\xac");
     check("Ä", Alphabet::Ascii, 8, b"\x00\xc4");
-    assert!(text::encode(&"a".repeat(153 * 255 + 1), Alphabet::Gsm, 0).is_none());
+    assert!(text::encode(&"a".repeat(153 * 255 + 1), Alphabet::Gsm, Concatenation::Udh, 0).is_none());
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,15 +107,20 @@ proptest! {
     fn a_text_survives_its_parts_and_any_cut_of_the_stream(
         written in "[a€@Æ\\[ł🙂]{0,300}|[a€@Æ\\[\n]{0,400}",
         alphabet in prop::sample::select(&[Alphabet::Gsm, Alphabet::Latin1, Alphabet::Ascii][..]),
+        concatenation in prop::sample::select(&[Concatenation::Udh, Concatenation::Sar, Concatenation::Payload][..]),
         chunk in 1..200_usize,
     ) {
-        let encoded = text::encode(&written, alphabet, 9).expect("short");
+        let encoded = text::encode(&written, alphabet, concatenation, 9).expect("short");
         let count = encoded.parts.len();
-        prop_assert!(alphabet != Alphabet::Gsm || count == TextMessageLength::of(&written).parts);
+        let expected = if concatenation == Concatenation::Payload { 1 } else { TextMessageLength::of(&written).parts };
+        prop_assert!(alphabet != Alphabet::Gsm || count == expected);
         let submit = pdu::Submit {
             sender: "+4912345",
             number: "491701234567",
-            valid_until: Timestamp::from_ms(0),
+            source_type: [1, 1],
+            destination_type: [1, 1],
+            service_type: "CMT",
+            valid_until: Some(Timestamp::from_ms(0)),
             wants_receipt: true,
             esm_class: encoded.esm_class,
             data_coding: encoded.data_coding,
@@ -123,7 +128,7 @@ proptest! {
         };
         let (mut stream, mut input, mut read) = (Vec::new(), BytesMut::new(), String::new());
         for part in &encoded.parts {
-            prop_assert!(encoded.data_coding == 0 || part.len() <= 140);
+            prop_assert!(encoded.data_coding == 0 || part.short_message.len() <= 140);
             Pdu { command: pdu::DELIVER_SM, status: 0, sequence: 1, body: submit.body(part) }.write(&mut stream);
         }
         let mut number = 0;

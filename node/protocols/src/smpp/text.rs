@@ -1,9 +1,9 @@
 //! Texts as the bytes of short messages and back: alphabets and concatenation.
 
-use super::pdu::{Deliver, HAS_HEADER};
+use super::pdu::{Deliver, HAS_HEADER, MESSAGE_PAYLOAD, Part};
 use bytes::Bytes;
 use node_customers::sms_text::{DOUBLE_CODES, ESCAPE, UCS2};
-use playbook::protocols::Alphabet;
+use playbook::protocols::{Alphabet, Concatenation};
 use playbook::text_message::{BASIC, Coding, DOUBLE};
 
 /// The optional parameters with the reference, the count and the number of a part.
@@ -13,28 +13,44 @@ const SEGMENT_TLVS: [u16; 3] = [0x020C, 0x020E, 0x020F];
 pub struct EncodedText {
     pub esm_class: u8,
     pub data_coding: u8,
-    pub parts: Vec<Vec<u8>>,
+    pub parts: Vec<Part>,
 }
 
 /// Encodes a text in the SMSC's alphabet if both that and the network's cover it, else in UTF-16. `reference` identifies the
 /// parts of one concatenated message. Returns `None` above 255 parts.
-pub fn encode(text: &str, alphabet: Alphabet, reference: u8) -> Option<EncodedText> {
+pub fn encode(
+    text: &str,
+    alphabet: Alphabet,
+    concatenation: Concatenation,
+    reference: u8,
+) -> Option<EncodedText> {
     let coding = Coding::of(text, alphabet);
     let count = u8::try_from(coding.split(text).count()).ok()?;
-    let part = |(part, number): (&str, u8)| {
-        let mut bytes = if count > 1 { vec![5, 0, 3, reference, count, number] } else { Vec::new() };
+    let bytes = |text: &str| -> Vec<u8> {
         match (coding, alphabet) {
-            (Coding::Ucs2, _) => bytes.extend(part.encode_utf16().flat_map(u16::to_be_bytes)),
-            (Coding::Gsm, Alphabet::Gsm) => bytes.extend(part.chars().flat_map(septets).flatten()),
-            (Coding::Gsm, _) => bytes.extend(part.chars().map(|letter| letter as u8)),
+            (Coding::Ucs2, _) => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            (Coding::Gsm, Alphabet::Gsm) => text.chars().flat_map(septets).flatten().collect(),
+            (Coding::Gsm, _) => text.chars().map(|letter| letter as u8).collect(),
         }
-        bytes
     };
-    Some(EncodedText {
-        esm_class: if count > 1 { HAS_HEADER } else { 0 },
-        data_coding: if coding == Coding::Ucs2 { UCS2 } else { 0 },
-        parts: coding.split(text).zip(1..=count).map(part).collect(),
-    })
+    let with_header = |(part, number): (&str, u8)| Part {
+        short_message: [vec![5, 0, 3, reference, count, number], bytes(part)].concat(),
+        tlvs: Vec::new(),
+    };
+    let with_sar = |(part, number): (&str, u8)| Part {
+        short_message: bytes(part),
+        tlvs: SEGMENT_TLVS.into_iter().zip([vec![0, reference], vec![count], vec![number]]).collect(),
+    };
+    let numbered = coding.split(text).zip(1..=count);
+    let (esm_class, parts) = match concatenation {
+        _ if count == 1 => (0, vec![Part { short_message: bytes(text), tlvs: Vec::new() }]),
+        Concatenation::Udh => (HAS_HEADER, numbered.map(with_header).collect()),
+        Concatenation::Sar => (0, numbered.map(with_sar).collect()),
+        Concatenation::Payload => {
+            (0, vec![Part { short_message: Vec::new(), tlvs: vec![(MESSAGE_PAYLOAD, bytes(text))] }])
+        }
+    };
+    Some(EncodedText { esm_class, data_coding: if coding == Coding::Ucs2 { UCS2 } else { 0 }, parts })
 }
 
 /// The place of a part in a longer text.
