@@ -116,6 +116,10 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
         .json("POST", &format!("/v1/customers/{withdrew}/merge"), &json!({"from": merged, "merge_id": "m1"}))
         .ok();
     withdraw(withdrew);
+    let request_erasure =
+        |id: &str| client.send("POST", &format!("/v1/customers/{id}/erasure-request"), &[], b"").ok();
+    let open_requests = request_erasure(withdrew);
+    request_erasure(erased);
     let first_code = voucher(client, erased);
     // A copy that no erasure has cleaned, as the receiver of a webhook keeps it.
     let early = home.path().join("early.ndjson");
@@ -148,7 +152,8 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     assert!(refused.exit_code == 2 && refused.stderr.contains("RAPPORT_JOURNAL_KEY"), "{refused:?}");
     let done = replay(KEY).done().json();
     let counts = ["consents", "erased", "revoked", "vouchers"].map(|count| done[count].as_u64().unwrap());
-    assert_eq!(counts, [3, 2, 1, 1], "{done}");
+    assert_eq!(counts, [7, 2, 1, 1], "{done}");
+    assert_eq!(client.get("/v1/erasure-requests").ok(), open_requests);
     let again = replay(KEY).done().json();
     assert_eq!(
         ["consents", "erased", "revoked", "vouchers"].map(|count| again[count].as_u64().unwrap()),

@@ -4,3 +4,5 @@ pub mod site;
 mod table;
 mod consents;
 mod addresses;
+mod replies;
+mod erasure_requests;

@@ -81,7 +81,10 @@ fn a_reply_goes_to_the_customer_last_sent_to() {
         (&answer["matched"], &answer["contact_id"]),
         (&json!(true), &site.taken("bob")[0]["contact_id"])
     );
-    assert_eq!([site.obstacle("ann", "sms"), site.obstacle("bob", "sms")], [None, Some("consent".into())]);
+    assert_eq!(
+        [site.obstacle("ann", "sms"), site.obstacle("bob", "sms")],
+        [Some("blocklisted".into()), Some("consent".into())]
+    );
 }
 
 #[test]

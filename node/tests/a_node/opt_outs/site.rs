@@ -41,6 +41,14 @@ journeys:
       - {id: sell, offer: sale, send: sms, on_accept: end, on_reject: end, on_ignore: {after: 1h, then: end}}
 channels:
   sms: {kind: webhook, url: "GATEWAY", to: t.msisdn, retry_first: 30m, retry_most: 30m}
+  shortcode: {kind: http, url: "GATEWAY", to: t.msisdn, replies: {address: from, text: content, id: id, response: ACK/Jasmin}}
+  bulk:
+    kind: http
+    url: "GATEWAY"
+    to: t.msisdn
+    replies: {each: results, address: from, text: text}
+    receipts: {each: batches.reports, customer: customer, contact_id: id, status: status, statuses: {OK: delivered}}
+  indexed: {kind: http, url: "GATEWAY", replies: {address: results.0.from, text: results.0.text}}
   mail: {kind: webhook, url: "GATEWAY", to: {alias: email}}
   slow: {kind: webhook, url: "GATEWAY", in_flight: 1, retry_first: 30m, retry_most: 30m}
 "#;
@@ -205,6 +213,13 @@ impl Site {
     pub fn stalling(&self, meanwhile: impl FnOnce()) {
         let _gateway = self.gateway.lock().unwrap();
         meanwhile();
+    }
+
+    /// Posts a reply to the channel `shortcode`, as Jasmin does.
+    pub fn reply_by_form(&self, number: &str, fields: &str) -> Reply {
+        let form = format!("from={}&{fields}", number.trim_start_matches('+'));
+        let headers = [("content-type", "application/x-www-form-urlencoded")];
+        self.client.send("POST", "/v1/channels/shortcode/replies", &headers, form.as_bytes())
     }
 
     /// Posts a form to the unsubscribe link of a message.

@@ -37,6 +37,24 @@ const OPT_OUTS: &[(&str, Step)] = &[
     ("stop-address", |site, who| {
         drop(site.call("POST", "/v1/replies", &stop(json!({"address": who.number.replace("+49", "0")}))));
     }),
+    ("stop-other-channel", |site, who| _ = ok(&site.reply_by_form(&who.number, "content=STOP+SHOP"))),
+    ("stop-shared-number", |site, who| {
+        let partner = format!("partner-of-{}", who.id);
+        site.add(&partner, &who.number);
+        site.send(&partner, "sms");
+        site.call("POST", "/v1/replies", &stop(json!({"address": who.number})));
+    }),
+    ("stop-in-list", |site, who| {
+        let results = [("+491719999999", "Hello"), (&*who.number, "Stop - Ann")]
+            .map(|(from, text)| json!({"from": from, "text": text}));
+        ok(&site.client.json("POST", "/v1/channels/bulk/replies", &json!({"results": results})));
+    }),
+    ("stop-ucs2", |site, who| {
+        _ = ok(&site.reply_by_form(&who.number, "coding=8&content=%04%21%04%22%04%1E%04%1F"))
+    }),
+    ("erasure-request", |site, who| {
+        ok(&site.client.send("POST", &format!("/v1/customers/{}/erasure-request", who.id), &[], b""));
+    }),
     ("import", |site, who| {
         let line = json!({"customer": who.id, "purpose": site.purpose, "channel": "sms", "state": "withdrawn", "source": "file"});
         assert_eq!(ok(&site.client.lines("/v1/imports/consents", &line.to_string())).json()["applied"], 1);
