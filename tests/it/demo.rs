@@ -13,6 +13,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
     let demo = Demo::start(home.path(), &["--customers", "200", "--days", "3"], Deadline::after_s(280));
     check_counts(&demo, 200);
+    check_reports(&demo.client);
     let client = &demo.client;
     let days = client.get("/v1/kpis").ok()["items"].take();
     let active_days = days.as_array().unwrap().iter().filter(|day| day["decisions"] != 0).count();
@@ -48,6 +49,7 @@ fn the_whole_demo_measures_the_true_effect() {
     let home = tempfile::tempdir().unwrap();
     let demo = Demo::start(home.path(), &[], Deadline::after_s(3_600));
     check_counts(&demo, 3_000);
+    check_reports(&demo.client);
     for figure in ["Customers who bought", "Customers who left", "Net incremental value"] {
         let line = demo.output.lines().find(|line| line.contains(figure)).expect(figure);
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
@@ -84,6 +86,43 @@ fn check_counts(demo: &Demo, customers: u64) {
     assert_eq!(sum("/outcomes/purchase/events"), printed(" purchases"), "{groups}");
     assert_eq!(sum("/outcomes/churn/count"), printed(" cancellations"), "{groups}");
     assert!(printed(" purchases") > 0);
+}
+
+/// Each campaign has the same figures everywhere, and no report finds an effect on what marketing does not change.
+fn check_reports(client: &Client) {
+    let runs = client.get("/v1/campaigns").ok()["campaigns"].take();
+    let runs = runs.as_array().unwrap();
+    let first_day = &runs.last().unwrap()["created_at"].as_str().unwrap()[..10];
+    let kpis = |by: &str| client.get(&format!("/v1/kpis?by={by}&from={first_day}")).ok()["items"].take();
+    let (origins, number) = (kpis("origin"), |value: &Json| value.as_f64().unwrap_or(0.0));
+    let mut reports = vec![client.get("/v1/reports/experiment/universal").ok()];
+    for run in runs.iter().filter(|run| run["counts"]["delivered"] != 0) {
+        let id = run["run"].as_str().unwrap();
+        let report = client.get(&format!("/v1/reports/campaign/{id}")).ok();
+        let origin =
+            origins.as_array().unwrap().iter().find(|one| one["id"] == format!("campaign:{id}")).expect(id);
+        for figure in ["sent", "delivered", "accepted", "cost"] {
+            let pointer =
+                if figure == "cost" { "/cost".to_owned() } else { format!("/responses/{figure}/events") };
+            let groups = report["groups"].as_array().unwrap().iter();
+            let reported: f64 = groups.filter_map(|group| group.pointer(&pointer)).map(number).sum();
+            let all = [number(&run["messages"][figure]), number(&origin[figure]), reported];
+            assert!(all.iter().all(|one| (one - reported).abs() < 1e-6), "{figure} of {id}: {all:?}");
+        }
+        reports.push(report);
+    }
+    assert!(reports.len() > 5, "{runs:?}");
+    for report in &reports {
+        for pointer in ["/complaint/verdict", "/nps/verdict", "/nps/money/verdict"] {
+            let verdict = report["groups"][0]["outcomes"].pointer(pointer).and_then(Json::as_str);
+            assert!(
+                !matches!(verdict, Some("better" | "worse")),
+                "{pointer} of {}: {}",
+                report["id"],
+                report["told"]
+            );
+        }
+    }
 }
 
 /// A demo that is serving.

@@ -37,6 +37,7 @@ fn request(title: &str, channel: &str, mut fields: Value) -> Value {
     fields["run"] = title.to_lowercase().replace(' ', "-").into();
     fields["title"] = title.into();
     fields["channel"] = channel.into();
+    fields["control_share"] = 0.2.into();
     fields["rate"] = 10_000.into();
     fields
 }

@@ -34,11 +34,15 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
         let mut rng = world.rng(subscriber.number, day.checked_sub(days_ago)?, stream);
         rng.happens(probability).then_some(rng)
     };
-    if let Some(mut rng) = began(0, Stream::Complaint, 0.002) {
+    let complaint = |days_ago: u32| {
+        let opened_on = day.checked_sub(days_ago).filter(|day| world.complains(subscriber.number, *day))?;
+        Some(world.rng(subscriber.number, opened_on, Stream::Complaint))
+    };
+    if let Some(mut rng) = complaint(0) {
         let topic = rng.pick(&["network", "bill", "contract"]);
         events.push(("telco.complaint.opened", json!({"topic": topic})));
     }
-    if let Some(mut rng) = began(COMPLAINT_DAYS, Stream::Complaint, 0.002) {
+    if let Some(mut rng) = complaint(COMPLAINT_DAYS) {
         events.push(("telco.complaint.closed", json!({"solved": rng.happens(0.7)})));
     }
     let travels = if subscriber.kind == Persona::Traveller { 0.012 } else { 0.0005 };

@@ -102,7 +102,7 @@ impl Subscriber {
         let risk = rng.between(0.02, 0.5) + if monthly_term { 0.25 } else { 0.0 };
         Subscriber {
             number,
-            id: format!("c-{number:06}"),
+            id: World::customer_id(number),
             name: rng.pick(&NAMES),
             kind,
             month_mb: month_mb.round(),

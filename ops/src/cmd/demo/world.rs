@@ -2,6 +2,7 @@
 
 use crate::rng::Rng;
 use playbook::Playbook;
+use playbook::arms::held_out;
 use playbook::base::day::Day;
 use playbook::base::timestamp::Timestamp;
 
@@ -20,6 +21,8 @@ pub struct World {
     pub end: Timestamp,
     /// The demo's playbook, for its time zone and its offers.
     pub playbook: Playbook,
+    /// Each customer's position among those on its side of the universal holdout.
+    ranks: Vec<u32>,
 }
 
 /// What random numbers are used for. Each use has its own stream, so marketing changes no other draw.
@@ -40,7 +43,28 @@ pub enum Stream {
 impl World {
     /// The simulation that ends at `end`.
     pub fn new(seed: u64, customers: u32, days: u32, end: Timestamp, playbook: Playbook) -> Self {
-        World { seed, customers, days, end, playbook }
+        let mut sizes = [0, 0];
+        let rank = |number| {
+            let side = usize::from(held_out(&playbook.holdouts, &World::customer_id(number)).is_some());
+            sizes[side] += 1;
+            sizes[side]
+        };
+        let ranks = (0..customers).map(rank).collect();
+        World { seed, customers, days, end, playbook, ranks }
+    }
+
+    pub fn customer_id(number: u32) -> String {
+        format!("c-{number:06}")
+    }
+
+    /// Whether a customer is among the one in 500 who complain on a day. Marketing has no effect on that, and sampling
+    /// systematically on each side of the holdout keeps any seed from suggesting one.
+    pub fn complains(&self, customer: u32, day: u32) -> bool {
+        const CYCLE_DAYS: u64 = 500;
+        /// Coprime to the cycle and near its golden section, so that any number of customers spreads evenly over any span of days.
+        const STRIDE: u64 = 309;
+        (u64::from(self.ranks[customer as usize]) * STRIDE + u64::from(day)) % CYCLE_DAYS
+            == self.seed % CYCLE_DAYS
     }
 
     /// When the simulation begins.
@@ -84,6 +108,23 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn both_sides_of_the_holdout_complain_equally_often_with_any_seed() {
+        let mut world = World::example(0);
+        for seed in (7..500).step_by(50) {
+            world.seed = seed;
+            let sides: (Vec<u32>, Vec<u32>) = (0..world.customers).partition(|number| {
+                held_out(&world.playbook.holdouts, &World::customer_id(*number)).is_some()
+            });
+            for side in [sides.0, sides.1] {
+                let complained =
+                    side.iter().filter(|number| (0..90).any(|day| world.complains(**number, day))).count();
+                let rate = complained as f64 / side.len() as f64;
+                assert!((rate - 0.18).abs() < 0.01, "seed {seed}: {rate}");
+            }
+        }
+    }
 
     #[test]
     fn days_follow_the_local_calendar_and_stop_at_the_present() {
