@@ -5,11 +5,12 @@ use crate::fixture::{Subject, playbook_with, response};
 use engine::command::Command;
 use engine::command::event::Event;
 use engine::command::respond::Response;
+use engine::customer::contact_history::Charge;
 use engine::customer::fact::{Fact, decode, encode};
 use engine::customer::results::ReportKind;
 use engine::decision::totals::UnitsLeft;
 use playbook::Playbook;
-use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction, RunTerms};
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::response::ResponseKind;
@@ -316,4 +317,36 @@ fn a_budget_is_spent_in_parts_of_the_dearest_contact() {
     };
     assert_eq!(parts("sms"), (20, Some(200)), "ten messages of 0.1 make 1");
     assert_eq!(parts("email"), (1, Some(200)));
+}
+
+#[test]
+fn the_kind_of_a_channel_decides_the_parts_for_contacts_facts_and_budgets() {
+    let check = |name: &str, keys: &str, parts: u32| {
+        let text = format!(
+            "tags: [{{id: phone, type: string}}]
+offers: [{{id: long, value: {{clv: 1}}, content: {{default: {{text: {}}}}}}}]
+experiments: [{{id: e, salt: e, budget: 100, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]
+channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
+            "ä".repeat(161)
+        );
+        let mut ann = Subject::consenting(crate::fixture::playbook_of(&text));
+        ann.tag("phone", Value::Text("+4915112345678".into()));
+        let run = Some(Box::new(RunTerms { budgets: vec![("run:r".into(), 9)], ..RunTerms::default() }));
+        let request = DecisionRequest { run, ..crate::fixture::request(name, Direction::Outbound) };
+        let decided = ann.apply(&Command::Decide(Box::new(request)));
+        let (contact, cost) = (&decided.contacts[0], 0.25 * f64::from(parts));
+        assert_eq!(contact.charge, Some(Charge { parts, cost }), "{keys}");
+        let taken = |cap: &str| decided.units.taken.iter().filter(|one| *one.unit.cap == *cap).count() as u32;
+        assert_eq!([taken("run:r"), taken("budget of experiment e")], [parts, 20 * parts], "{keys}");
+        let sent =
+            ann.apply(&Command::Respond(Response::to_contact(&contact.id, ResponseKind::Sent, ann.now)));
+        assert_eq!(count_entries(&sent.facts)[0].cost, Some(cost), "{keys}");
+    };
+    let smpp = "kind: smpp, host: 127.0.0.1, system_id: me, sender: Telco";
+    check("smsc", smpp, 2);
+    check("smsc", &format!("{smpp}, alphabet: ascii"), 3);
+    check("text", "kind: file, path: s, sms: true", 2);
+    check("text", "kind: file, path: s", 1);
+    check("sms-premium", "kind: file, path: s", 2);
+    check("sms", "kind: file, path: s, sms: false", 1);
 }

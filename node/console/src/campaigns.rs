@@ -9,7 +9,7 @@ mod calendar;
 use crate::formatting::{channel, sentence};
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
-use crate::results::recent::{self, Figures, Listed};
+use crate::results::recent::{self, Figures};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
@@ -45,15 +45,15 @@ pub fn title(run: &CampaignAnswer) -> String {
 
 async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let runs = all_runs(&visit).await?;
-    let ids: Vec<&str> = runs.iter().map(|run| &*run.run).collect();
-    let figures = recent::figures(&visit, Listed::Campaigns, &ids).await;
+    let figures = recent::of_runs(&visit, &runs).await;
     let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
-        figures.get(&run.run).filter(|found| found.reached > 0).map_or_else(Cell::none, cell)
+        figures.get(&run.run).map_or_else(Cell::none, cell)
     };
     let name = |run: &CampaignAnswer| {
         let content = plan::content(&visit, &plan::body_of(run));
         let by = run.journey.is_none().then(|| format!(" · {}", sentence(&channel(&run.channel))));
-        Cell::link(title(run), path(&run.run)).note(content + &by.unwrap_or_default())
+        Cell::link(title(run), path(&run.run))
+            .note(content + &by.unwrap_or_default() + if run.legacy { " · Legacy counts" } else { "" })
     };
     let empty =
         ui::empty("No campaigns yet", "A campaign sends an offer to an audience, once or on a schedule.", "");
@@ -61,7 +61,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .column("Campaign", name)
         .status("Status", status)
         .column("Start", |run| Cell::time(&visit.formatter, run.next_start.unwrap_or(run.round_at)))
-        .column("Customers", |run| recent(run, &|found| Cell::count(found.reached)))
+        .column("Evaluated", |run| recent(run, &|_| Cell::count(run.counts.asked)))
         .column("Sent", |run| recent(run, &|found| Cell::count(found.sent)))
         .column("Accepted", |run| recent(run, &|found| Cell::count(found.accepted)))
         .column("Acceptance", |run| recent(run, &|found| Cell::percent(found.rate)))
@@ -70,7 +70,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .search("Search campaigns")
         .empty(empty)
         .show(&visit);
-    let body = html! { (header(&visit, "List", "Figures are of the last 30 days.")) (table) };
+    let body = html! { (header(&visit, "List", "Figures are since each campaign's start.")) (table) };
     Ok(visit.page("Campaigns", Place::Campaigns, &body))
 }
 

@@ -21,8 +21,6 @@ pub(crate) mod partner;
 mod proposal;
 mod findings;
 
-pub(crate) use offer_editor::control_rule;
-
 use crate::own_api::ApiRefusal;
 use crate::visit::Visit;
 use actix_web::web;

@@ -14,7 +14,7 @@ mod strategy;
 mod what_if;
 mod winner;
 
-pub use lift::{funnel_of, lift_card};
+pub use lift::lift_card;
 
 use crate::formatting::{decimals, plain, sentence};
 use crate::own_api::ApiRefusal;

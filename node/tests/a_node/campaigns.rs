@@ -1,6 +1,7 @@
 //! Campaign runs: holds, ends, schedules, edits, budgets and journeys on one node, and a run on nodes that come and go.
 
 mod tenant;
+mod origins;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};
@@ -375,6 +376,7 @@ fn a_run_of_an_earlier_release_goes_on_behind_its_cursor_and_contacts_nobody_twi
     tenant.change("old", "resume");
     let run = tenant.ended("old");
     assert_eq!((totals(&run), &run["counts"]["walked"]), (json!(["done", 60, 0, 60]), &json!(60)), "{run}");
+    assert_eq!(run["legacy"], true);
     tenant.settle(60);
     assert_eq!((tenant.received().len(), tenant.message_count()), (60, 60));
     tenant.stop();

@@ -100,6 +100,9 @@ pub struct CampaignRunArgs {
     /// Spend the budget on the customers with the highest priority
     #[arg(long)]
     pub best_first: bool,
+    /// Withhold this share of the eligible customers as the run's own control group, such as 0.1
+    #[arg(long, value_name = "SHARE", value_parser = share)]
+    pub control: Option<f64>,
     /// Run only at these times of day, such as 09:00-18:00. Can be repeated
     #[arg(long, value_name = "FROM-TO")]
     pub hours: Vec<String>,
@@ -151,6 +154,7 @@ impl CampaignRunArgs {
             end: self.end.clone(),
             every: self.every.clone(),
             budget: self.budget,
+            control_share: self.control,
             best_first: self.best_first.then_some(true),
             journey: self.journey.clone(),
             hours: given(&self.hours),
@@ -159,6 +163,13 @@ impl CampaignRunArgs {
             ..self.question().into_campaign(self.run.clone())
         }
     }
+}
+
+fn share(text: &str) -> Result<f64, &'static str> {
+    text.parse::<f64>()
+        .ok()
+        .filter(|share| (0.0..=0.5).contains(share))
+        .ok_or("write 0 to 0.5, such as 0.1 for 10 %")
 }
 
 /// A list that was given, or nothing.

@@ -53,7 +53,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.fill("Budget", "1000");
     browser.look_over("campaign-schedule");
     browser.press("Next");
-    browser.choose("Additional control group", "20 %");
+    browser.choose("Control group of this campaign", "20 %");
     browser.picture("campaign-control");
     browser.press("Next");
     for words in
@@ -113,7 +113,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.press("Next");
     browser.press("Next");
     browser.press("Next");
-    browser.see("a control group of its own already");
+    browser.see("Control group of this campaign");
     browser.press("Next");
     client.json("POST", "/v1/holds", &json!({"scope": "channel", "id": "sms", "reason": "test"})).ok();
     browser.press("Launch now");
@@ -128,6 +128,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.see("Completed");
     browser.see("In the control group");
     browser.look_over("campaign-completed");
+    assert_eq!(show("b-now-b")["control_share"], 0.2);
     let counts = show("b-now-b")["counts"].take();
     let sent = counts["delivered"].as_u64().unwrap();
     assert_eq!((&counts["asked"], &counts["reasons"]), (&json!(10), &json!({"holdout": 10 - sent})));

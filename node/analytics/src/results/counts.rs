@@ -606,6 +606,20 @@ mod tests {
     }
 
     #[test]
+    fn stored_messages_without_origins_stay_marked_as_legacy() {
+        let mut new = GroupCounts::default();
+        new.add(&entry("sent", true, None, None));
+        assert!(!new.has_legacy_messages());
+        for (stored, is_legacy) in
+            [(r#"{"n": 1}"#, false), (r#"{"n": 1, "t": {"sent": {"n": 1, "e": 1}}}"#, true)]
+        {
+            let mut counts: GroupCounts = serde_json::from_str(stored).unwrap();
+            counts.absorb(&new);
+            assert_eq!(counts.has_legacy_messages(), is_legacy, "{stored}");
+        }
+    }
+
+    #[test]
     fn squares_are_those_of_customers_and_not_of_events() {
         let mut counts = GroupCounts::default();
         counts.add(&entry("customers", true, None, None));

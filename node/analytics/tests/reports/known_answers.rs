@@ -114,6 +114,21 @@ async fn costs_before_the_first_outcome_are_no_verdict() {
 }
 
 #[tokio::test]
+async fn a_cost_after_the_outcome_window_is_reported_but_not_set_against_the_gains() {
+    let mut tenant = tenant(UNIVERSAL);
+    for mut person in sides(&mut tenant, 4).into_iter().flatten() {
+        for (round, at) in [(1, 1.0), (2, 40.0)] {
+            tenant.now = day(at);
+            tenant.run(&mut person, round);
+        }
+    }
+    let report = tenant.report(Offer, "alpha").await;
+    let treated = group(&report, "optimised");
+    assert_eq!((treated.cost, treated.net_value.as_ref().map(|net| net.costs)), (4.0, Some(2.0)));
+    assert_eq!(tenant.kpis(KpisBy::Origin).await.1[0].cost, Some(4.0));
+}
+
+#[tokio::test]
 async fn net_value_is_gains_minus_churn_minus_costs() {
     let mut tenant = tenant(UNIVERSAL);
     tenant.has_receipts = false;

@@ -20,13 +20,13 @@ use playbook::{Name, Playbook, Timestamp};
 
 /// The API's limit for a run's rate.
 const RATE_MAX: u64 = 100_000;
+/// The default size of a campaign's own control group.
+pub const CONTROL_PERCENT: u64 = 10;
 
 /// What a launch does.
 #[derive(Default)]
 pub struct Plan {
     pub body: CampaignBody,
-    /// The size of a control group that the launch adds to the playbook.
-    pub holdout_percent: Option<u64>,
 }
 
 impl Plan {
@@ -130,37 +130,21 @@ impl Plan {
         }
     }
 
-    pub fn read_control(&mut self, form: &Form, playbook: &Playbook, now: Timestamp) {
-        let percent = form.whole("control").filter(|_| self.obstacle_to_holdout(playbook, now).is_none());
-        if percent > Some(50) {
+    pub fn read_control(&mut self, form: &Form, playbook: &Playbook) {
+        let percent =
+            if self.is_service(playbook) { 0 } else { form.whole("control").unwrap_or(CONTROL_PERCENT) };
+        if percent > 50 {
             form.fail("control", "Hold out at most half of the customers.");
         }
-        self.holdout_percent = percent.filter(|percent| *percent > 0);
+        self.body.control_share = (percent > 0).then(|| percent as f64 / 100.0);
     }
 
-    /// The id of the control group that the launch adds.
-    pub fn holdout_id(&self) -> String {
-        format!("{}-control", self.body.run)
-    }
-
-    /// Why the campaign can't have a control group of its own.
-    pub fn obstacle_to_holdout(&self, playbook: &Playbook, now: Timestamp) -> Option<&'static str> {
-        if self.body.purpose.as_deref().is_some_and(is_service) {
-            Some("Service messages reach everybody.")
-        } else if self.body.offers.is_none() && self.body.use_case.is_none() {
-            Some("Only a campaign for an offer or a use case can add a control group of its own.")
-        } else if self.holdouts(playbook, now).iter().any(|holdout| holdout.matches.is_some()) {
-            Some("The offer has a control group of its own already.")
-        } else {
-            (playbook.approvals > 0)
-                .then_some("A new control group needs approval. Add it to the offer first.")
+    /// Whether it sends service messages, which reach every control group.
+    pub fn is_service(&self, playbook: &Playbook) -> bool {
+        match self.body.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
+            Some(journey) => journey.is_service(),
+            None => self.body.purpose.as_deref().is_some_and(is_service),
         }
-    }
-
-    /// The control groups besides the one that the launch adds, which a repeated launch finds in the playbook.
-    pub fn holdouts<'a>(&self, playbook: &'a Playbook, now: Timestamp) -> Vec<&'a Holdout> {
-        let own = self.holdout_id();
-        holdouts(&self.body, playbook, now).into_iter().filter(|one| *one.id != *own).collect()
     }
 }
 
@@ -173,7 +157,7 @@ pub fn holdouts<'a>(body: &CampaignBody, playbook: &'a Playbook, now: Timestamp)
     playbook.holdouts.iter().filter(|one| one.buckets > 0 && covers(one)).collect()
 }
 
-pub fn describe_holdouts(holdouts: &[&Holdout], new_percent: Option<u64>) -> Markup {
+pub fn describe_holdouts(holdouts: &[&Holdout], own_share: Option<f64>) -> Markup {
     html! {
         @for one in holdouts {
             div {
@@ -182,7 +166,7 @@ pub fn describe_holdouts(holdouts: &[&Holdout], new_percent: Option<u64>) -> Mar
                 span.quiet { " (" bdi { (plain(&one.id)) } ")" }
             }
         }
-        @if let Some(share) = new_percent { div { (share) "\u{a0}% do not get this offer (new)" } }
+        @if let Some(share) = own_share { div { (percent(share)) " do not get this campaign" } }
         @else if holdouts.is_empty() { "None" }
     }
 }
@@ -261,6 +245,7 @@ pub fn copy_of(run: &CampaignAnswer) -> Form {
         ("hours", &run.hours.join(", ")),
         ("rate", &run.rate.to_string()),
         ("budget", &run.budget.map(|parts| parts.to_string()).unwrap_or_default()),
+        ("control", &(run.control_share * 100.0).round().to_string()),
         ("best_first", if run.best_first { "true" } else { "" }),
     ]);
     run.offers.iter().flatten().for_each(|id| form.add("offer", id));

@@ -11,15 +11,13 @@ use crate::form::Form;
 use crate::formatting::{grouped, sentence};
 use crate::layout::refusal;
 use crate::own_api::ApiRefusal;
-use crate::playbook::{control_rule, message};
+use crate::playbook::message;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignQuery, ReachBody};
 use node_api::message_test::{MessagePreview, MessagePreviewAnswer};
-use node_api::playbook_edit::{ItemEdit, PlaybookEdit};
 use node_api::url::{encode, with_query};
 use node_web::access::rights::Right;
 use node_web::personal_rows::digest;
@@ -38,7 +36,7 @@ pub(super) async fn respond(
     let mut summary = plan::summary(visit, body);
     summary.push((
         "Control group",
-        plan::describe_holdouts(&plan.holdouts(playbook, now), plan.holdout_percent),
+        plan::describe_holdouts(&plan::holdouts(body, playbook, now), body.control_share),
     ));
     let summary = ui::facts(&summary);
     let channel = body.channel.clone().filter(|by| **by != *PREFERRED);
@@ -58,7 +56,8 @@ pub(super) async fn respond(
                 "",
                 "Nothing was launched: the campaign has changed since you reviewed it. Review it again.",
             );
-        } else if let Err(why) = launch(visit, plan).await {
+        } else if let Err(why) = begin(visit, plan, CampaignQuery { dry_run: false, create_only: true }).await
+        {
             form.refuse(&why, &[]);
         } else {
             let message =
@@ -121,32 +120,6 @@ pub(super) async fn respond(
     Ok(wizard::page(visit, form, REVIEW, &page))
 }
 
-/// Each call may be repeated. The control group comes first, so that nobody in it is contacted.
-async fn launch(visit: &Visit, plan: &Plan) -> Result<(), ApiRefusal> {
-    if let Some(percent) = plan.holdout_percent {
-        begin(visit, plan, CampaignQuery { dry_run: true, create_only: true }).await?;
-        let id = plan.holdout_id();
-        let mut holdout = json!({"share": percent as f64 / 100.0, "salt": id});
-        match &plan.body.offers {
-            Some(ids) => {
-                holdout["match"] = json!(Vec::from_iter(ids.iter().map(|id| control_rule(id))).join(" || "));
-            }
-            None => holdout["use_case"] = json!(plan.body.use_case),
-        }
-        let edit = PlaybookEdit {
-            edits: vec![ItemEdit::create("holdouts", &id, holdout)],
-            summary: Some(format!("Add a control group for campaign {}", plan.body.run)),
-            activate: true,
-            ..PlaybookEdit::default()
-        };
-        // The first attempt may lose against the other half of a double click.
-        if visit.api.send(Method::POST, "/v1/playbooks/edits", &edit).await.is_err() {
-            visit.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
-        }
-    }
-    begin(visit, plan, CampaignQuery { dry_run: false, create_only: true }).await.map(drop)
-}
-
 async fn begin(visit: &Visit, plan: &Plan, query: CampaignQuery) -> Result<CampaignAnswer, ApiRefusal> {
     visit.api.post(&with_query("/v1/campaigns", &query), &plan.body).await
 }
@@ -164,7 +137,7 @@ async fn warnings(visit: &Visit, plan: &Plan) -> Markup {
     html! {
         @for one in warnings {
             @if one.code != "no_control_group" { (ui::notice(Tone::Warn, sentence(&one.text) + ".")) }
-            @else if plan.holdout_percent.is_none() {
+            @else {
                 (ui::notice(Tone::Warn, "Without a control group, the campaign's effect can't be measured."))
             }
         }
@@ -191,12 +164,11 @@ fn forecast(
     let longest =
         texts.iter().flat_map(|text| &text.messages).filter(|one| one.is_sent).map(|one| one.parts).max();
     let parts = found.parts.max(found.gets_now) + deferred * u64::from(longest.unwrap_or(1));
-    let treated =
-        |seen: u64| sample.scaled(seen) as f64 * (1.0 - plan.holdout_percent.unwrap_or(0) as f64 / 100.0);
+    let treated = |seen: u64| sample.scaled(seen) as f64 * (1.0 - body.control_share.unwrap_or(0.0));
     let (wanted, budget) = (treated(parts), body.budget.map_or(f64::INFINITY, |parts| parts as f64));
     let paid = wanted.min(budget);
     let messages = treated(found.gets_now + deferred) * paid / wanted.max(1.0);
-    let about = if sample.is_all() && plan.holdout_percent.is_none() { "" } else { "about " };
+    let about = if sample.is_all() && body.control_share.is_none() { "" } else { "about " };
     let count = |count: f64| format!("{about}{}", grouped(count.round() as u64));
     let cost =
         plan::part_cost(playbook, by).map(|cost| format!("{about}{}", visit.formatter.money(cost * paid)));

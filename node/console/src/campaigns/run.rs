@@ -1,10 +1,12 @@
 //! The page of one campaign run, and what can be done to it.
 
 use super::{LIST, NEW, path, plan, status, title};
+use crate::chart;
 use crate::formatting::{grouped, many, percent, sentence};
-use crate::layout::{Place, refusal};
+use crate::layout::Place;
 use crate::own_api::ApiRefusal;
 use crate::results;
+use crate::results::recent::{self, Figures};
 use crate::ui::{self, Confirm, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
@@ -12,7 +14,6 @@ use futures_util::future::join;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::plain_words::reason;
-use node_api::report::ResultsAnswer;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
@@ -20,18 +21,23 @@ use node_web::page_session::PAGES;
 
 /// How often the page of a run that has not ended is loaded again: while it works, and while it is scheduled or paused.
 const REFRESH_S: [u32; 2] = [3, 30];
+const LEGACY: &str = "Legacy counts: this campaign began before messages recorded their origin. Its figures may include other \
+                      campaigns with the same offer, and count a long SMS as one part.";
 
 /// `GET /console/campaigns/id/{run}`
 pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
     let run: CampaignAnswer = visit.api.get(&format!("/v1/campaigns/{}", encode(&id))).await?;
-    let report = format!("/v1/reports/campaign/{}", encode(&id));
-    let (report, lift) =
-        join(visit.api.get::<ResultsAnswer>(&report), results::lift_card(&visit, "campaign", &id)).await;
+    let (mut totals, lift) = join(
+        recent::of_runs(&visit, std::slice::from_ref(&run)),
+        results::lift_card(&visit, "campaign", &id),
+    )
+    .await;
+    let totals = totals.remove(&run.run).unwrap_or_default();
     let request = plan::body_of(&run);
     let mut settings = plan::summary(&visit, &request);
     if let Some(playbook) = visit.formatter.playbook() {
         let holdouts = plan::holdouts(&request, playbook, (visit.core.clock)());
-        settings.push(("Control group", plan::describe_holdouts(&holdouts, None)));
+        settings.push(("Control group", plan::describe_holdouts(&holdouts, request.control_share)));
     }
     let mut reasons = Vec::from_iter(&run.counts.reasons);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
@@ -54,16 +60,15 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (PAGES) "/operations" } { "Operations" } ", so the campaign waits." }))
             }
-            (figures(&visit, &run))
+            @if run.legacy { (ui::notice(Tone::Warn, LEGACY)) }
+            (figures(&visit, &run, &totals))
             div.columns {
                 div {
                     @if run.counts.asked == 0 {
                         (ui::card("", ui::empty("No results yet", "The funnel and the effect appear once customers have been evaluated.", "")))
                     } @else {
-                        @if run.journey.is_none() {
-                            (ui::card("Funnel", report.as_ref().map_or_else(|why| refusal("The funnel", why), results::funnel_of)))
-                            (lift)
-                        }
+                        @if !run.legacy { (ui::card("Funnel", funnel(&run))) }
+                        (lift)
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
                 }
@@ -74,7 +79,18 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     Ok(visit.page(&title, Place::Campaigns, &body))
 }
 
-fn figures(visit: &Visit, run: &CampaignAnswer) -> Markup {
+fn funnel(run: &CampaignAnswer) -> Markup {
+    let messages = &run.messages;
+    chart::funnel(&[
+        ("Evaluated", run.counts.asked),
+        ("Sent", messages.sent),
+        ("Delivered", messages.delivered),
+        ("Opened", messages.opened),
+        ("Accepted", messages.accepted),
+    ])
+}
+
+fn figures(visit: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
     let (counts, done) = (&run.counts, run.progress.unwrap_or(0.0));
     let progress = html! {
         (ui::progress("Progress", done, 1.0))
@@ -82,31 +98,24 @@ fn figures(visit: &Visit, run: &CampaignAnswer) -> Markup {
         @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (visit.formatter.distance(at)) }
         @else { (many(counts.walked, "customer")) " checked" }
     };
-    let cost = visit.formatter.playbook().and_then(|playbook| plan::part_cost(playbook, &run.channel));
-    let spend = cost
-        .map_or_else(|| many(counts.parts, "part"), |cost| visit.formatter.money(cost * counts.parts as f64));
     let budget = html! {
         @match run.budget {
             Some(budget) => {
                 (ui::progress("Budget used", counts.parts as f64, budget as f64))
                 (grouped(counts.parts)) " of " (many(budget, "message part"))
             }
-            None => { (many(counts.parts, "message part")) ", no limit" }
+            None => "Messages and accepted offers",
         }
     };
     let excluded = counts.nothing + counts.refused + counts.failed;
-    let deferred = if counts.deferred > 0 {
-        format!("and {} deferred", grouped(counts.deferred))
-    } else {
-        String::new()
-    };
+    let accepted = format!("{} accepted", grouped(totals.accepted));
     html! {
         div.figures.run {
             (ui::figure("Progress", percent(done).replace(".0", ""), progress))
             @if run.journey.is_some() { (ui::figure("Entered the journey", grouped(counts.entered), "")) }
-            @else { (ui::figure("Messages", grouped(counts.delivered), deferred)) }
+            @else { (ui::figure("Sent", grouped(totals.sent), accepted)) }
             (ui::figure("Excluded", grouped(excluded), format!("of {} evaluated", grouped(counts.asked))))
-            @if run.journey.is_none() { (ui::figure("Spend", spend, budget)) }
+            (ui::figure("Cost", visit.formatter.money(totals.cost), budget))
         }
     }
 }

@@ -80,7 +80,7 @@ async fn advance(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefus
             0 => plan.read_audience(&form, playbook, &runs),
             1 => plan.read_content(&form, playbook),
             2 => plan.read_schedule(&form, playbook, now),
-            _ => plan.read_control(&form, playbook, now),
+            _ => plan.read_control(&form, playbook),
         }
         if !form.is_valid() {
             break;
@@ -230,17 +230,15 @@ fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
 fn control_step(visit: &Visit, form: &mut Form, playbook: &Playbook, plan: &Plan) -> Markup {
     let now = (visit.core.clock)();
     if !form.has("control") {
-        form.set("control", if plan.holdouts(playbook, now).is_empty() { 10 } else { 0 });
+        form.set("control", plan::CONTROL_PERCENT);
     }
     let sizes = [("0", "None"), ("5", "5 %"), ("10", "10 %"), ("20", "20 %")];
-    let hint = "The launch adds it to the playbook. Its customers do not get the offer in any channel until you remove it.";
+    let hint = "They get nothing from this campaign, in any round. Other marketing still reaches them.";
     let fields = html! {
         p.quiet { "A control group is a random share of customers who are left out. Comparing with it shows what the campaign adds." }
-        (ui::facts(&[("Existing control groups", plan::describe_holdouts(&plan.holdouts(playbook, now), None))]))
-        @match plan.obstacle_to_holdout(playbook, now) {
-            Some(obstacle) => p.quiet { (obstacle) },
-            None => (form.field("control", "Additional control group").hint(hint).radios(sizes)),
-        }
+        (ui::facts(&[("Existing control groups", plan::describe_holdouts(&plan::holdouts(&plan.body, playbook, now), None))]))
+        @if plan.is_service(playbook) { p.quiet { "Service messages reach everybody." } }
+        @else { (form.field("control", "Control group of this campaign").hint(hint).radios(sizes)) }
     };
     ui::card("Who is left out, to measure the effect?", fields)
 }

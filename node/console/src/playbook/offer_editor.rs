@@ -45,7 +45,7 @@ pub(super) fn control_group<'a>(playbook: &'a Playbook, offer: &str) -> Option<&
         .find(|group| group.matches.as_ref().is_some_and(|own| *own.public_text() == *rule))
 }
 
-pub(crate) fn control_rule(offer: &str) -> String {
+fn control_rule(offer: &str) -> String {
     format!("c.offer == '{}'", offer.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 

@@ -1,7 +1,7 @@
 //! Differences to a control group or a first variant, each with its confidence interval and verdict.
 
 use super::period::Period;
-use super::recent::treated;
+use super::recent::{events, treated};
 use super::{address, label, money, rate, report_of, signed};
 use crate::chart;
 use crate::formatting::decimals;
@@ -17,6 +17,8 @@ use node_web::access::rights::Right;
 pub(super) const WRONG_SIZES: &str = "The sizes of the groups do not fit their planned shares (sample ratio \
                                       mismatch). Find the cause before you trust any difference.";
 
+const ALL_MARKETING: &str = "These figures cover all marketing to these customers, because they are compared with the \
+                             universal control group. Only a control group of its own shows what this alone adds.";
 const COSTS_ONLY: &str = "Only costs so far";
 const PENDING: &str =
     "The interval excludes zero, but a verdict needs more evidence, because it may be checked every day.";
@@ -155,11 +157,9 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
     }
 }
 
-/// Customers of a report by how far they came, without the control group. Stages that nobody reached are left out.
-pub fn funnel_of(report: &ResultsAnswer) -> Markup {
-    let count = |stage: &str| -> u64 {
-        treated(report).filter_map(|group| group.responses.get(stage)).map(|reached| reached.count).sum()
-    };
+/// A report's treated customers, and how far their messages came. Stages that nobody reached are left out.
+pub(super) fn funnel_of(report: &ResultsAnswer) -> Markup {
+    let count = |stage: &str| events(report, stage);
     let mut steps = vec![("Customers", treated(report).map(|group| group.customers).sum())];
     let stages = [("Sent", count("sent")), ("Delivered", count("delivered")), ("Opened", count("opened"))];
     // Where most acceptances come from the app or an agent, the stages of messages do not lead to them.
@@ -174,6 +174,7 @@ pub(super) fn effect(visit: &Visit, report: &ResultsAnswer, groups: &[GroupAnswe
     let has_control = groups.iter().any(|group| Some(&group.id) == report.against.as_ref());
     html! {
         @if treated.is_some_and(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, WRONG_SIZES)) }
+        @if report.covers_all_marketing && *report.kind != *"experiment" { (ui::notice(Tone::Warn, ALL_MARKETING)) }
         @match treated.filter(|_| has_control).map(|group| group.net_value.as_ref()) {
             Some(Some(net)) => { div.headline { div { (net_total(visit, net)) } (net_sum(visit, net)) } }
             Some(None) => { p.quiet { (NO_WORTH) } }

@@ -93,7 +93,15 @@ async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
     };
     let table = Table::new(kind, &rows)
         .search(&format!("Search {}s", noun.to_lowercase()))
-        .column(&noun, |row| Cell::link(row.1, address(kind, row.0) + &query))
+        .column(&noun, |row| {
+            let notes = reports.get(row.0).into_iter().flat_map(|report| {
+                [
+                    report.covers_all_marketing.then_some("Net value of all marketing"),
+                    report.legacy.then_some("Legacy counts"),
+                ]
+            });
+            Cell::link(row.1, address(kind, row.0) + &query).note(Vec::from_iter(notes.flatten()).join(" · "))
+        })
         .column("Customers", |row| count(&row.2, |figures| figures.reached))
         .column("Sent", |row| count(&row.2, |figures| figures.sent))
         .column("Accepted", |row| count(&row.2, |figures| figures.accepted))

@@ -1,4 +1,4 @@
-//! The figures of the last 30 days that lists show beside each item.
+//! The figures that lists show beside each item: of a campaign since its start, and of anything else in the last 30 days.
 
 use super::period::Period;
 use super::{kpis, report_of};
@@ -6,6 +6,7 @@ use crate::own_api::ApiRefusal;
 use crate::visit::Visit;
 use engine::customer::results::{OPTIMISED, UNCOMPARED};
 use futures_util::{StreamExt, stream};
+use node_api::campaign::CampaignAnswer;
 use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer};
 use std::collections::BTreeMap;
 
@@ -16,7 +17,6 @@ const REPORTS_AT_ONCE: usize = 16;
 #[derive(Clone, Copy, Debug)]
 pub enum Listed {
     Offers,
-    Campaigns,
     Journeys,
     Audiences,
 }
@@ -27,42 +27,65 @@ pub struct Figures {
     pub reached: u64,
     pub sent: u64,
     pub accepted: u64,
-    /// Accepted per reached.
+    /// Acceptances per offer presented.
     pub rate: Option<f64>,
     pub cost: f64,
 }
 
 impl Figures {
-    fn new(reached: u64, sent: u64, accepted: u64, cost: f64) -> Self {
-        let rate = (reached > 0).then(|| accepted.min(reached) as f64 / reached as f64);
-        Figures { reached, sent, accepted, rate, cost }
-    }
-
     pub(super) fn of_report(report: &ResultsAnswer) -> Self {
-        let sum = |count: &dyn Fn(&GroupAnswer) -> u64| treated(report).map(count).sum();
-        let sent = sum(&|group| group.responses.get("sent").map_or(0, |sent| sent.events));
-        let cost = treated(report).fold(0.0, |cost, group| cost + group.cost);
-        Figures::new(sum(&|group| group.customers), sent, sum(&|group| group.accepted), cost)
+        Figures {
+            reached: treated(report).map(|group| group.customers).sum(),
+            sent: events(report, "sent"),
+            accepted: events(report, "accepted"),
+            rate: None,
+            cost: report.groups.iter().fold(0.0, |cost, group| cost + group.cost),
+        }
     }
 }
 
-/// The figures by id. An id is missing if nothing is known of it, or if the reader may not read reports. Campaigns and journeys
+/// The figures of each run that has evaluated somebody. Only its report has those of a legacy run.
+pub async fn of_runs(visit: &Visit, runs: &[CampaignAnswer]) -> BTreeMap<String, Figures> {
+    let legacy = Vec::from_iter(runs.iter().filter(|run| run.legacy).map(|run| &*run.run));
+    let reports = reports(visit, "campaign", &legacy, &Period::default()).await.unwrap_or_default();
+    let own = |CampaignAnswer { counts, messages, .. }: &CampaignAnswer| Figures {
+        reached: counts.delivered + counts.deferred + counts.entered,
+        sent: messages.sent,
+        accepted: messages.accepted,
+        rate: messages.acceptance_rate().map(|share| share.rate),
+        cost: messages.cost,
+    };
+    let figures = |run: &CampaignAnswer| reports.get(&run.run).map_or_else(|| own(run), Figures::of_report);
+    runs.iter().filter(|run| run.counts.asked > 0).map(|run| (run.run.clone(), figures(run))).collect()
+}
+
+/// The figures by id. An id is missing if nothing is known of it, or if the reader may not read reports. Journeys
 /// are read one by one, so only the first hundred `ids`; the other lists need none.
 pub async fn figures(visit: &Visit, listed: Listed, ids: &[&str]) -> BTreeMap<String, Figures> {
     let period = Period::of("last-30-days", visit.formatter.now().date());
     let word = match listed {
         Listed::Offers => "offer",
         Listed::Audiences => "segment",
-        Listed::Campaigns => "campaign",
         Listed::Journeys => "journey",
     };
-    if matches!(listed, Listed::Campaigns | Listed::Journeys) {
+    if matches!(listed, Listed::Journeys) {
         let reports = reports(visit, word, ids, &period).await.unwrap_or_default();
         return reports.into_iter().map(|(id, report)| (id, Figures::of_report(&report))).collect();
     }
     let items = kpis(visit, &period, word).await.map(|kpis| kpis.items).unwrap_or_default();
-    let of =
-        |one: KpiAnswer| (one.id, Figures::new(one.offered, one.sent, one.accepted, one.cost.unwrap_or(0.0)));
+    let of = |one: KpiAnswer| {
+        let rate = (one.offered > 0).then_some(one.acceptance_rate.rate);
+        (
+            one.id,
+            Figures {
+                reached: one.offered,
+                sent: one.sent,
+                accepted: one.accepted,
+                rate,
+                cost: one.cost.unwrap_or(0.0),
+            },
+        )
+    };
     items.into_iter().map(of).collect()
 }
 
@@ -84,6 +107,11 @@ pub(super) async fn reports(
         .filter(is_known)
         .map(|answer| answer.map(|report| (report.id.clone(), report)))
         .collect()
+}
+
+/// How often a stage or a response occurred. A merge can move a customer's messages into a control group, so all groups count.
+pub(super) fn events(report: &ResultsAnswer, what: &str) -> u64 {
+    report.groups.iter().filter_map(|group| group.responses.get(what)).map(|one| one.events).sum()
 }
 
 /// The groups that are no control group.

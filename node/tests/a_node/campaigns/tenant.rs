@@ -17,12 +17,12 @@ pub const SHARDS: u64 = 64;
 const PLAYBOOK: &str = r#"
 tenant: {zone: Europe/Berlin}
 tags: [{id: score, type: number}]
-events: [{type: renewal.due}]
+events: [{type: renewal.due}, {type: bought, data: {worth: number}}]
 explore: {start: 0, steady: 0, ramp: 1d}
 quiet_hours: [{match: "c.purpose == 'marketing'", local: ["21:00-08:00"], on_hit: defer, expire: 24h}]
 offers:
   - {id: sale, purpose: marketing, value: {clv: "t.score"}, content: {sms: {text: Hi}}}
-  - {id: linked, purpose: marketing, value: {clv: 0.5}, content: {sms: {text: "FILLER https://a.example/b"}}}
+  - {id: linked, purpose: marketing, value: {clv: 0.5}, content: {default: {text: "FILLER https://a.example/b"}}}
 journeys:
   - id: renewal
     entry: {on: renewal.due, when: "t.score >= 3", reentry: 1h}
@@ -52,7 +52,7 @@ impl Tenant {
     pub fn start(node_count: usize, now: &str, more: &str) -> Tenant {
         let (dir, (url, gateway)) = (tempfile::tempdir().unwrap(), start_gateway());
         std::fs::create_dir(dir.path().join("playbook")).unwrap();
-        let text = PLAYBOOK.replace("GATEWAY", &url).replace("FILLER", &"a".repeat(135)) + more;
+        let text = format!("{PLAYBOOK}{more}").replace("GATEWAY", &url).replace("FILLER", &"a".repeat(135));
         std::fs::write(dir.path().join("playbook/all.yaml"), text).unwrap();
         let (clock, store) = (TestClock::at(Timestamp::parse(now).unwrap()), Arc::new(Memory::default()));
         let (network, is_alone) = (InProcessNetwork::default(), node_count == 1);

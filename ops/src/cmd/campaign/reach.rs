@@ -28,6 +28,9 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             reach.as_object_mut().into_iter().for_each(|sums| sums.retain(|_, sum| !sum.is_null()));
             print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
         }
+        Shape::Text if args.control > Some(0.0) => {
+            print(&format!("{}\nthese counts include those whom --control will withhold", describe(&reach)));
+        }
         Shape::Text => print(&describe(&reach)),
     }
     Ok(())

@@ -11,10 +11,34 @@ const REASONS_MAX: usize = 8;
 
 /// One line a run.
 pub fn as_table(runs: &[CampaignAnswer]) -> Table {
-    let mut table = Table::new(&["run", "state", "done>", "asked>", "queued>", "paid parts>", "a minute>"]);
+    let mut table = Table::new(&[
+        "run",
+        "state",
+        "done>",
+        "asked>",
+        "queued>",
+        "paid parts>",
+        "a minute>",
+        "sent>",
+        "accepted>",
+        "cost>",
+    ]);
     for run in runs {
         let counts = [run.counts.asked, run.counts.delivered, run.counts.parts, run.asked_per_minute];
-        table.row([run.run.show(), state(run), percent(run)].into_iter().chain(counts.map(format_count)));
+        let sent = match run.legacy {
+            true => ["legacy", "-", "-"].map(str::to_owned),
+            false => [
+                format_count(run.messages.sent),
+                format_count(run.messages.accepted),
+                format!("{:.2}", run.messages.cost),
+            ],
+        };
+        table.row(
+            [run.run.show(), state(run), percent(run)]
+                .into_iter()
+                .chain(counts.map(format_count))
+                .chain(sent),
+        );
     }
     table
 }
@@ -36,6 +60,9 @@ pub fn in_full(run: &CampaignAnswer) -> String {
         None => format!("by {channel}, {purpose}{about}{}", if run.best_first { ", best first" } else { "" }),
     };
     lines.push(format!("  {rule} {what}; {rate} per second at most"));
+    if run.control_share > 0.0 {
+        lines.push(format!("  its own control group: {} %", (run.control_share * 10_000.0).round() / 100.0));
+    }
     lines.extend(schedule(run).map(|schedule| format!("  {schedule}")));
     if let Some(CampaignTrouble { why, since }) = &run.trouble {
         lines.push(format!("  STALLED since {}: {why}", since.show()));
@@ -45,6 +72,14 @@ pub fn in_full(run: &CampaignAnswer) -> String {
 
     let of_budget = run.budget.map_or(String::new(), |budget| format!(" of {}", format_count(budget)));
     lines.push(format!("  {}{of_budget} billable message parts", format_count(run.counts.parts)));
+    let [sent, delivered, accepted] =
+        [run.messages.sent, run.messages.delivered, run.messages.accepted].map(format_count);
+    let legacy =
+        if run.legacy { " (legacy: earlier messages are only in `rapport report campaign`)" } else { "" };
+    lines.push(format!(
+        "  {sent} sent, {delivered} delivered, {accepted} accepted; cost {:.2}{legacy}",
+        run.messages.cost
+    ));
     if run.waiting > 0 {
         lines.push(format!(
             "  {} messages wait for the gateway of {channel}",
@@ -130,6 +165,7 @@ mod tests {
             "run": "spring", "state": "running", "progress": 0.25, "customers_total": 4000, "round": 1, "asked_per_minute": 600,
             "segment": "t.age < 30", "channel": "sms", "purpose": "marketing", "offers": ["data-xl"], "rate": 10, "budget": 5000,
             "trouble": {"why": "the store is gone", "since": "2026-03-01T09:00:00Z"}, "waiting": 7,
+            "control_share": 0.07, "messages": {"sent": 693, "delivered": 600, "accepted": 9, "cost": 28.1},
             "counts": {"walked": 1000, "asked": 900, "delivered": 700, "nothing": 200, "parts": 710, "not_looked_at": 3,
                        "reasons": {"consent": 50, "cap": 150}}
         }));
@@ -141,6 +177,8 @@ mod tests {
             "900 evaluated: 700 queued",
             "why not: 150 frequency cap reached; 50 no consent",
             "710 of 5,000 billable",
+            "control group: 7 %",
+            "693 sent, 600 delivered, 9 accepted; cost 28.10",
             "7 messages wait for the gateway of sms",
         ] {
             assert!(told.contains(expected), "{expected:?} in\n{told}");

@@ -32,6 +32,8 @@ enum KpisBy {
     Segment,
     /// Arms of experiments
     Arm,
+    /// Campaign runs, journey steps and the kinds of requests
+    Origin,
 }
 
 impl KpisArgs {
@@ -101,7 +103,12 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
     };
     let drifts: Vec<String> = kpis.drifts.iter().map(drift).collect();
     let currency = kpis.currency.as_ref().map_or_else(String::new, |it| format!("; costs in {}", it.show()));
-    format!("{} to {}{currency}\n\n{table}{why}{}", kpis.from, kpis.to, drifts.concat())
+    let legacy = if kpis.total.legacy {
+        "; includes legacy messages, which have no origin and cost one part"
+    } else {
+        ""
+    };
+    format!("{} to {}{currency}{legacy}\n\n{table}{why}{}", kpis.from, kpis.to, drifts.concat())
 }
 
 /// A rate that left what it was, in a sentence.

@@ -1,0 +1,154 @@
+//! Messages, responses and costs belong to the run that caused them, and a run is compared with its own control group.
+
+use super::tenant::Tenant;
+use super::{DAY, MORNING, NIGHT};
+use crate::{Json, json};
+use std::collections::BTreeSet;
+
+/// Continues the tenant's channels.
+const MORE: &str = r#"  text: {kind: webhook, url: "GATEWAY", sms: true, cost: 0.25}
+  mail: {kind: webhook, url: "GATEWAY", cost: 1}
+outcomes: [{id: purchase, on: bought, worth: data.worth}]
+"#;
+
+fn start(now: &str, customers: usize, more: &str) -> Tenant {
+    let tenant = Tenant::start(1, now, &format!("{MORE}{more}"));
+    tenant.populate((0..customers).map(|_| 5.0));
+    tenant
+}
+
+/// Runs a campaign to its end, and returns its messages.
+fn send(tenant: &Tenant, customers: usize, run: &str, fields: &Json) -> Vec<Json> {
+    tenant.begin(run, fields);
+    tenant.ended(run);
+    tenant.settle(customers);
+    std::mem::take(&mut tenant.gateway.lock().unwrap().taken)
+}
+
+fn respond(tenant: &Tenant, messages: &[Json], response: &str) {
+    for message in messages {
+        let path = format!("/v1/customers/{}/responses", message["customer"].as_str().unwrap());
+        tenant.post(&path, &json!({"contact_id": message["contact_id"], "response": response}));
+    }
+}
+
+fn report(tenant: &Tenant, run: &str) -> Json {
+    tenant.client().get(&format!("/v1/reports/campaign/{run}")).json()
+}
+
+/// The run, its report and its origin's KPIs all have this sent, delivered, accepted and cost.
+#[track_caller]
+fn check(tenant: &Tenant, run: &str, origin: &str, expected: [f64; 4]) {
+    let figures =
+        |of: &Json| ["sent", "delivered", "accepted", "cost"].map(|name| of[name].as_f64().unwrap_or(0.0));
+    assert_eq!(figures(&tenant.show(run)["messages"]), expected, "{run}");
+    let kpis = tenant.client().get("/v1/kpis?by=origin").json();
+    let row = kpis["items"].as_array().unwrap().iter().find(|row| row["id"] == origin);
+    assert_eq!(row.map(figures), Some(expected), "{kpis}");
+    let report = report(tenant, run);
+    let pointers =
+        ["/responses/sent/events", "/responses/delivered/events", "/responses/accepted/events", "/cost"];
+    let reported = pointers.map(|at| report["groups"][0].pointer(at).and_then(Json::as_f64).unwrap_or(0.0));
+    assert_eq!(reported, expected, "{report}");
+    assert_eq!(
+        [&report["legacy"], &kpis["total"]["legacy"], &tenant.show(run)["legacy"]],
+        [&json!(false); 3]
+    );
+}
+
+#[test]
+fn two_runs_of_one_offer_keep_their_own_messages_responses_and_costs() {
+    let tenant = start(DAY, 6, "");
+    let texts = send(&tenant, 6, "first", &json!({"channel": "text", "offers": ["linked"]}));
+    tenant.advance_to("2031-03-12T12:00:00Z");
+    let mails = send(&tenant, 6, "second", &json!({"channel": "mail", "offers": ["linked"]}));
+    respond(&tenant, &texts[..2], "delivered");
+    respond(&tenant, &mails[..5], "accepted");
+    tenant.catch_up();
+    check(&tenant, "first", "campaign:first", [6.0, 2.0, 0.0, 3.0]);
+    check(&tenant, "second", "campaign:second", [6.0, 5.0, 5.0, 6.0]);
+    let first = tenant.show("first");
+    assert_eq!([&first["counts"]["parts"], &first["messages"]["parts"]], [&json!(12); 2]);
+    tenant.stop();
+}
+
+#[test]
+fn a_good_and_a_harmful_campaign_at_once_both_get_the_right_sign() {
+    const CUSTOMERS: usize = 120;
+    let tenant = start(DAY, CUSTOMERS, "holdouts: [{id: universal, share: 0.1, salt: u}]\n");
+    let effects = [("good", 50), ("harmful", -30)]
+        .map(|(run, worth)| (run, worth, send(&tenant, CUSTOMERS, run, &json!({"control_share": 0.3}))));
+    send(&tenant, CUSTOMERS, "idle", &json!({}));
+    for (_, worth, messages) in &effects {
+        for message in messages {
+            let event = json!({"specversion": "1.0", "id": message["contact_id"], "source": "/shop", "type": "bought",
+                               "subject": message["customer"], "data": {"worth": worth}});
+            tenant.post("/v1/events", &event);
+        }
+    }
+    tenant.catch_up();
+    for (run, worth, messages) in &effects {
+        let report = report(&tenant, run);
+        let treated = &report["groups"][0];
+        assert_eq!(
+            json!([report["against"], report["covers_all_marketing"], treated["fair"], treated["customers"]]),
+            json!(["campaign_control", false, true, messages.len()])
+        );
+        for end in ["low", "high"] {
+            assert!(
+                treated["net_value"][end].as_f64().unwrap() * f64::from(*worth) > 0.0,
+                "{}",
+                report["told"]
+            );
+        }
+        assert_eq!(tenant.show(run)["counts"]["reasons"], json!({"holdout": CUSTOMERS - messages.len()}));
+    }
+    let idle = report(&tenant, "idle");
+    assert!(
+        idle["covers_all_marketing"] == true && idle["told"].to_string().contains("all marketing"),
+        "{idle}"
+    );
+    tenant.stop();
+}
+
+#[test]
+fn a_runs_control_group_is_not_charged_at_night_and_stays_the_same_in_every_round() {
+    let tenant = start(NIGHT, 16, "");
+    assert_eq!(tenant.refusal("daily", &json!({"control_share": 10})), "bad_campaign");
+    assert_eq!(
+        tenant.refusal("daily", &json!({"control_share": 0.1, "purpose": "service", "offers": null})),
+        "bad_campaign"
+    );
+    tenant.begin("daily", &json!({"control_share": 0.5, "every": "day"}));
+    for (next_round, morning, night) in
+        [(2, MORNING, "2031-03-11T21:00:01Z"), (3, "2031-03-12T07:30:00Z", "2031-03-12T08:00:00Z")]
+    {
+        super::until("the round is over", || (tenant.show("daily")["round"] == next_round).then_some(()));
+        tenant.advance_to(morning);
+        tenant.settle(16);
+        tenant.advance_to(night);
+    }
+    let (received, sent) = (tenant.received(), tenant.message_count());
+    assert!(
+        received.len() < 16 && BTreeSet::from_iter(received.values().map(BTreeSet::len)) == [2].into(),
+        "{received:?}"
+    );
+    assert_eq!(tenant.show("daily")["counts"]["parts"], sent);
+    assert_eq!(tenant.refusal("daily", &json!({"control_share": 0.1})), "bad_campaign");
+    tenant.catch_up();
+    check(&tenant, "daily", "campaign:daily", [sent as f64, 0.0, 0.0, 0.0]);
+    tenant.stop();
+}
+
+#[test]
+fn a_run_that_enters_a_journey_has_a_control_group_and_the_journeys_messages() {
+    let tenant = start(DAY, 16, "");
+    let sent =
+        send(&tenant, 16, "renew", &json!({"journey": "renewal", "offers": null, "control_share": 0.5}))
+            .len();
+    assert_eq!(tenant.show("renew")["counts"]["reasons"], json!({"holdout": 16 - sent}));
+    tenant.catch_up();
+    check(&tenant, "renew", "journey:renewal/remind", [sent as f64, 0.0, 0.0, 0.0]);
+    assert_eq!(report(&tenant, "renew")["groups"][1]["customers"], 16 - sent);
+    tenant.stop();
+}
