@@ -15,6 +15,7 @@ pub mod price_plan;
 pub(crate) mod contact_policy;
 pub mod totals;
 pub(crate) mod open_experiment;
+mod experiment_holdouts;
 pub mod protection;
 pub mod clearance;
 pub mod holds;

@@ -4,10 +4,11 @@ use crate::priors::LearnedTiers;
 use crate::tiers::{Scorer, TierFault};
 use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, scoring_time};
 use parking_lot::{RwLock, RwLockWriteGuard};
-use playbook::base::hold::Holds;
+use playbook::base::hold::{Hold, Holds};
 use playbook::base::limits::CONTACTS_MAX;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::phases::Phases;
 use playbook::{Journey, Playbook};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub struct Active {
     pub fault: Option<TierFault>,
     /// Journeys of earlier playbooks, for customers who go by them still.
     pub former: Arc<JourneyVersions>,
+    /// The phases of its experiments, and of removed ones.
+    pub phases: Arc<Phases>,
     /// Which sending is stopped by hand, whatever the playbook.
     pub holds: Arc<Holds>,
     /// Contacts kept for a customer at most: [`CONTACTS_MAX`], and fewer where somebody wants to see what happens then.
@@ -57,10 +60,17 @@ impl Active {
             interactions: None,
             fault: None,
             former: Arc::default(),
+            phases: Arc::default(),
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
             link_prefix_chars: 0,
         }
+    }
+
+    /// The hold that stops an experiment.
+    pub fn experiment_stop(&self, id: &str) -> Option<&Hold> {
+        let hold = self.holds.iter().find(|hold| hold.of_experiment && *hold.subject == *id);
+        hold.filter(|hold| !self.phases.is_outdated_stop(hold))
     }
 
     /// The journey that a customer goes by; `None`: nobody knows that version any more.

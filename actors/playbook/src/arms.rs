@@ -61,7 +61,7 @@ pub struct AssignedArm<'a> {
 }
 
 /// The first open experiment that enrols the customer. Enrolment and arm use independent hashes, so raising the ramp moves nobody
-/// to another arm. Holdouts take precedence over experiments.
+/// to another arm.
 pub fn dealt<'a>(
     experiments: &'a [Experiment],
     customer: &str,
@@ -76,17 +76,6 @@ pub fn dealt<'a>(
     let bucket = bucket(&experiment.salt, customer);
     let arm = experiment.arms.iter().find(|arm| bucket < arm.upto_bucket)?;
     Some(AssignedArm { experiment, arm })
-}
-
-/// Assigns an arm unless the customer is in any holdout.
-pub fn takes_part<'a>(
-    holdouts: &[Holdout],
-    experiments: &'a [Experiment],
-    customer: &str,
-    is_open: impl Fn(&Experiment) -> bool,
-) -> Option<AssignedArm<'a>> {
-    let is_held_out = holdouts.iter().any(|holdout| is_in(holdout, customer));
-    if is_held_out { None } else { dealt(experiments, customer, is_open) }
 }
 
 /// The exploration rate at `now`, interpolated linearly from `start` to `steady` over the ramp.

@@ -7,6 +7,7 @@ use crate::contents::Contents;
 use crate::offer::OfferScope;
 use crate::rules::Rule;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 /// A control group.
 #[derive(Debug)]
@@ -54,6 +55,8 @@ pub struct Experiment {
     pub margin: Option<f64>,
     /// Outcomes that must not get worse.
     pub guardrails: Vec<Name>,
+    /// For each holdout of the playbook, until when its members are excluded. The first decision computes it.
+    pub excluded_until: OnceLock<Vec<Timestamp>>,
 }
 
 /// Which figure of a KPI is compared.

@@ -19,6 +19,7 @@ pub mod layers;
 pub mod contact_rules;
 pub mod experiments;
 pub mod arms;
+pub mod phases;
 pub mod journeys;
 pub mod extras;
 pub mod price_plans;

@@ -89,6 +89,7 @@ mod derived;
 mod life;
 mod kernel;
 mod experiments;
+mod phases;
 mod learning;
 mod replays;
 mod decision_log;

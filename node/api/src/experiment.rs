@@ -1,13 +1,61 @@
 //! What the arms of an experiment gained.
 
 use crate::cursor::{decode_hex, encode_hex, read_place};
+use crate::time::Time;
 use crate::words::{VerdictWord, Word};
 use learning::lift::{ArmCounts, Lift};
 use playbook::Name;
 use playbook::experiments::Experiment;
+use playbook::phases::Phase;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use storage::ScanCursor;
+
+/// A period in which an experiment's definition stayed the same. Each has its own counts.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PhaseAnswer {
+    /// Its number, from 1.
+    pub phase: u32,
+    /// Why it started.
+    pub reason: String,
+    /// When it started.
+    pub started_at: Time,
+    /// When it ended; null for the current phase.
+    pub ended_at: Option<Time>,
+}
+
+impl PhaseAnswer {
+    pub fn of(phase: &Phase) -> Self {
+        PhaseAnswer {
+            phase: phase.number,
+            reason: phase.cause.description().to_owned(),
+            started_at: Time(phase.started_at),
+            ended_at: phase.ended_at.map(Time),
+        }
+    }
+}
+
+/// An experiment whose counts start again when a playbook is activated.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct NewPhase {
+    /// The experiment.
+    pub experiment: Name,
+    /// The number of its new phase.
+    pub phase: u32,
+    /// The same with the reason, for people.
+    pub text: String,
+}
+
+impl NewPhase {
+    pub fn of(experiment: &Name, phase: &Phase) -> Self {
+        let (number, reason) = (phase.number, phase.cause.description());
+        let text = format!(
+            "Experiment {experiment} starts phase {number}, because {reason}. Its counts start from zero, and \
+             earlier phases stay readable."
+        );
+        NewPhase { experiment: Name::clone(experiment), phase: number, text }
+    }
+}
 
 /// Where the report goes on, and what to compare with.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

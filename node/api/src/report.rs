@@ -1,5 +1,6 @@
 //! Reports and KPI time series.
 
+use crate::experiment::PhaseAnswer;
 use crate::lenient;
 use crate::limits::FieldError;
 use crate::time::Time;
@@ -28,6 +29,8 @@ pub struct ResultsQuery {
     pub channel: Option<String>,
     /// `true`: only customers counted under the earlier exposure rule. `false`: only those counted under today's.
     pub legacy: Option<bool>,
+    /// The phase of an experiment; default: the latest.
+    pub phase: Option<u32>,
 }
 
 /// The results of a use case, an offer, a campaign, a journey or an experiment.
@@ -64,6 +67,12 @@ pub struct ResultsAnswer {
     /// Why an experiment was stopped, by its rule or by hand.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Name>,
+    /// The phase of an experiment that is reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub phase: Option<u32>,
+    /// All phases of an experiment, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub phases: Vec<PhaseAnswer>,
     /// The KPI that `value` is in.
     pub kpi: Option<Name>,
     /// The unit of costs and net values.

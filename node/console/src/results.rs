@@ -81,7 +81,12 @@ async fn report_of(
     id: &str,
     period: &Period,
 ) -> Result<ResultsAnswer, ApiRefusal> {
-    let query = ResultsQuery { from: period.from.clone(), to: period.to.clone(), ..ResultsQuery::default() };
+    let query = ResultsQuery {
+        from: period.from.clone(),
+        to: period.to.clone(),
+        phase: period.phase,
+        ..ResultsQuery::default()
+    };
     visit.api.query(&format!("/v1/reports/{kind}/{}", encode(id)), &query).await
 }
 

@@ -6,6 +6,7 @@
 
 use super::compiling::check_build;
 use super::editions::written_id;
+use super::phases::with_playbook;
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::Ask;
 use cluster::state::Refusal;
@@ -41,19 +42,24 @@ impl Playbooks {
         check_build(&next)?;
         self.check_destinations(&next, Arc::default()).await?;
         let whole = self.with_catalogue(id).await?;
+        let active = node.playbook().map(|active| active.playbook);
         if node.ownership().decides_alone() {
             if !node.holds_lease() {
                 let detail = "it has not confirmed this node's shard ownership for too long";
                 return Err(StoreError::Unavailable(detail.into()).into());
             }
+            let phases = self.checkpoint_phases(active.as_deref()).await?;
             let checked = async |noted: &[Activation]| {
                 let last = noted.last().map(|last| last.playbook_id.as_str());
                 self.check_succession(last, &next, noted, scheduled).await.map(|()| Some(id.to_owned()))
             };
             let noted = self.note(checked).await?;
-            node.activate_playbook(Active::new(whole, self.learning_since(&noted)));
+            let at = noted.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
+            let phases = with_playbook(phases, &whole, at);
+            node.activate_playbook(Active { phases, ..Active::new(whole, self.learning_since(&noted)) });
             return Ok(());
         }
+        self.checkpoint_phases(active.as_deref()).await?;
         self.agree(&next, node.ownership(), scheduled).await?;
         // Committed. The job that follows the cluster repairs any failure from here on.
         if let Err(error) = self.note_agreed(node.ownership()).await {
@@ -118,7 +124,9 @@ impl Playbooks {
         let _one_at_a_time = self.changing.lock().await;
         let Some(id) = self.last_decided(node.ownership()).await? else { return Ok(None) };
         // With the journeys of earlier playbooks: customers are still in them.
-        let active = self.with_former_journeys(&id, &self.store.activations().await?).await?;
+        let noted = self.store.activations().await?;
+        let mut active = self.with_former_journeys(&id, &noted).await?;
+        active.phases = self.phases(&active.playbook, &noted).await?;
         node.activate_playbook(match evidence {
             Some(evidence) => active.learned(evidence),
             None => active,
@@ -141,14 +149,16 @@ impl Playbooks {
     }
 
     async fn go_by_agreed(&self, node: &NodeState) -> Result<(), PlaybookError> {
+        // Read first, so that it holds no later activation than the agreed one.
+        let mut noted = self.store.activations().await?;
         let Some(agreed) = node.ownership().view().state.playbook.clone() else { return Ok(()) };
         let playbook = self.with_catalogue(&agreed).await?;
-        let mut noted = self.store.activations().await?;
         if noted.is_empty() {
             // All nodes count what they have learned from the same moment.
             noted = self.note_agreed(node.ownership()).await?;
         }
-        node.activate_playbook(Active::new(playbook, self.learning_since(&noted)));
+        let phases = self.phases(&playbook, &noted).await?;
+        node.activate_playbook(Active { phases, ..Active::new(playbook, self.learning_since(&noted)) });
         Ok(())
     }
 

@@ -51,7 +51,10 @@ impl Playbooks {
         let _one_at_a_time = self.changing.lock().await;
         if let Some(active) = node.playbook().filter(is_behind) {
             let next = self.with_catalogue(&active.playbook.id).await?;
-            node.activate_playbook(Active::new(next, active.learning_since));
+            node.activate_playbook(Active {
+                phases: active.phases,
+                ..Active::new(next, active.learning_since)
+            });
         }
         Ok(())
     }

@@ -11,9 +11,9 @@ use storage::{Activation, Store};
 use tracing::warn;
 
 /// How many earlier playbooks are read for journeys: a year of daily activations. Customers exit the journeys of older ones.
-const FORMER_PLAYBOOKS_MAX: usize = 366;
+pub(super) const FORMER_PLAYBOOKS_MAX: usize = 366;
 /// Of large playbooks fewer are read, so that a node starts within seconds: 512 MiB of them.
-const FORMER_BYTES_MAX: usize = 512 << 20;
+pub(super) const FORMER_BYTES_MAX: usize = 512 << 20;
 /// Journeys of earlier playbooks, each version once. Each playbook is read once: there may be hundreds.
 #[derive(Default)]
 pub(super) struct FormerJourneys {

@@ -15,6 +15,7 @@ mod schedule;
 mod succession;
 mod approvals;
 mod former_journeys;
+mod phases;
 mod preflight;
 mod activation_preflight;
 mod proposals;

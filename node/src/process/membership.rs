@@ -326,12 +326,20 @@ impl Membership {
 /// Keeps the agreed playbook active.
 async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
     let handle = core.node.ownership();
+    let (mut followed_version, mut is_quiet) = (None, false);
     loop {
-        if let Some(wanted) = handle.view().state.playbook.clone() {
-            let in_force = core.node.playbook();
-            if in_force.is_none_or(|active| written_id(&active.playbook.id) != wanted) {
+        let state = Arc::clone(&handle.view().state);
+        if let Some(wanted) = state.playbook.as_deref() {
+            let active = core.node.playbook().map(|active| active.playbook);
+            let is_new = active.as_ref().is_none_or(|playbook| written_id(&playbook.id) != wanted);
+            // A node that missed both an activation and its rollback has the right playbook, but outdated phases.
+            let may_lack_phases = is_quiet
+                && followed_version != Some(state.version)
+                && active.is_some_and(|playbook| !playbook.experiments.is_empty());
+            if is_new || may_lack_phases {
                 match core.state::<Playbooks>().follow_cluster(&core.node).await {
-                    Ok(()) => info!(playbook = wanted, "activated the playbook of the cluster"),
+                    Ok(()) if is_new => info!(playbook = wanted, "activated the playbook of the cluster"),
+                    Ok(()) => followed_version = Some(state.version),
                     Err(error) => {
                         warn!(playbook = wanted, %error, "could not activate the playbook of the cluster");
                     }
@@ -339,7 +347,7 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
             }
         }
         // Compared now and then besides: the playbook may not have been readable the first time.
-        let _ = timeout(COMPARE_PLAYBOOK_EVERY, changed.notified()).await;
+        is_quiet = timeout(COMPARE_PLAYBOOK_EVERY, changed.notified()).await.is_err();
     }
 }
 

@@ -23,6 +23,7 @@ mod scans;
 mod tasks;
 mod consumers;
 mod counting;
+mod phases;
 mod incremental;
 mod activations;
 mod access;

@@ -66,6 +66,9 @@ pub struct ReportArgs {
     /// Only customers counted under the earlier exposure rule (true), or under today's (false)
     #[arg(long, value_name = "BOOL")]
     legacy: Option<bool>,
+    /// The phase of an experiment [default: the latest]
+    #[arg(long, value_name = "NUMBER")]
+    phase: Option<u32>,
     #[command(flatten)]
     print: PrintArgs,
 }
@@ -92,13 +95,14 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         ReportCommand::Leads(args) => return args.run(),
         ReportCommand::Teams(args) => return args.run(),
     };
-    let ReportArgs { id, from, to, against, channel, legacy, print } = args;
+    let ReportArgs { id, from, to, against, channel, legacy, phase, print } = args;
     let query = ResultsQuery {
         from: from.clone(),
         to: to.clone(),
         against: against.clone(),
         channel: channel.clone(),
         legacy: *legacy,
+        phase: *phase,
     };
     let report =
         print.call.open().0.query::<ResultsAnswer>(&format!("/v1/reports/{kind}/{}", encode(id)), &query)?;

@@ -17,6 +17,7 @@ use playbook::experiments::{
     ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, Measure, StopRule,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 /// Offers in a marketer's own list at most: each is taken through all stages until one may be shown.
 const LIST_MAX: usize = 100;
@@ -133,6 +134,7 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
             None => None,
         },
         guardrails: written.guardrails.iter().map(|text| text.value.as_str().into()).collect(),
+        excluded_until: OnceLock::new(),
     })
 }
 

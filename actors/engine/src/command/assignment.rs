@@ -90,7 +90,7 @@ impl Customer {
         if experiment.is_some_and(is_missed) {
             return Vec::new();
         }
-        let (kind, id) = (ReportKind::Experiment, &treatment.experiment);
+        let (kind, id) = (ReportKind::Experiment, &turn.active.phases.report_id(&treatment.experiment));
         let chance = experiment.and_then(|one| one.share_of(&treatment.arm)).unwrap_or(0.0);
         let dealt = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), chance);
         let mut counts = self.come_to(&[dealt], &decision.channel, decision.at, turn);

@@ -10,7 +10,7 @@ use crate::customer::dedupe::{IdHash, UsedFor};
 use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
-use crate::decision::open_experiment::stopped;
+use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::{
@@ -82,7 +82,7 @@ impl Customer {
             now: turn.now,
             decision_id: self.next_decision_id(turn.now),
             learning_since: turn.active.learning_since,
-            left: turn.left.iter().cloned().chain(no_room).chain(stopped(&turn.active.holds)).collect(),
+            left: turn.left.iter().cloned().chain(no_room).chain(experiment_states(turn.active)).collect(),
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),
             address: None,

@@ -3,13 +3,12 @@
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::decision::context::CaseFacts;
-use crate::decision::open_experiment::{is_open, stopped};
+use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::propensity::affinities;
 use crate::decision::{Basis, Decision};
 use learning::audience::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
-use playbook::arms::takes_part;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
@@ -62,13 +61,11 @@ impl Customer {
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let facts =
             CaseFacts { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
-        let left: Vec<_> = turn.left.iter().cloned().chain(stopped(&turn.active.holds)).collect();
-        let dealt = takes_part(&playbook.holdouts, &playbook.experiments, self.id.as_str(), |experiment| {
-            is_open(experiment, &facts, &left)
-        });
-        let Some(dealt) = dealt else { return };
+        let left: Vec<_> = turn.left.iter().cloned().chain(experiment_states(turn.active)).collect();
+        let Some(dealt) = assign(&facts, &left) else { return };
+        let (id, arm) = (turn.active.phases.report_id(&dealt.experiment.id), Name::clone(&dealt.arm.id));
         for change in &outcome.evidence {
-            self.trials.count(&dealt.experiment.id, &dealt.arm.id, change.outcomes, turn.now);
+            self.trials.count(&id, &arm, change.outcomes, turn.now);
         }
     }
 }

@@ -13,6 +13,7 @@ use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Name;
 use playbook::outcomes::WITHIN_MS;
+use playbook::phases::parse_report_id;
 
 impl Customer {
     /// Completes the turn's facts that reports count.
@@ -29,10 +30,15 @@ impl Customer {
             }
             // A decision says by itself in which arm it was taken.
             let is_holdout = |id: &str| playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
-            let arm_at = |at| self.trials.results.experiment_at(at, WITHIN_MS, |id| !is_holdout(id));
+            let arm_at = |at| {
+                self.trials
+                    .results
+                    .experiment_at(at, WITHIN_MS, |id| !is_holdout(id) && turn.active.phases.includes(id, at))
+            };
             let counted = (fact.kind != FactKind::Decision).then_some(fact.at);
             if let Some((experiment, arm)) = counted.and_then(arm_at) {
-                body = body.with("experiment", experiment).with("experiment_arm", arm);
+                let experiment = Name::from(parse_report_id(experiment).0);
+                body = body.with("experiment", &experiment).with("experiment_arm", arm);
             }
             let sent = fact.personal.text("contact_id").filter(|_| proves_sent(&body));
             let sent = sent.and_then(|id| self.contacts.get(id));

@@ -24,6 +24,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::Word;
 use playbook::offer::Offer;
+use playbook::phases::parse_report_id;
 
 /// Counted once for a customer who was offered something in an experiment.
 pub const OFFERED: &str = "offered";
@@ -147,9 +148,11 @@ impl Customer {
                 holdouts.contains(&&place.id)
             }
             ReportKind::Experiment => {
+                let (experiment, _) = parse_report_id(&place.id);
                 let tested =
-                    playbook.experiments.iter().find(|one| one.id == place.id && one.is_content_test());
+                    playbook.experiments.iter().find(|one| *one.id == *experiment && one.is_content_test());
                 place.observes(about.at, window_ms)
+                    && [presented_at, about.at].into_iter().all(|at| is_in_phase(place, at, turn))
                     && tested.is_none_or(|one| one.arms.iter().any(|arm| arm.content.contains_key(about.id)))
             }
             ReportKind::Campaign if run.is_some_and(|of| of.run == place.id) => false,
@@ -208,7 +211,9 @@ impl Customer {
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
                 let results = &mut self.trials.results;
-                let observing = results.places_mut().filter(|place| place.observes(heard.at, rule.within_ms));
+                let observing = results.places_mut().filter(|place| {
+                    place.observes(heard.at, rule.within_ms) && is_in_phase(place, heard.at, turn)
+                });
                 counts.extend(observing.map(|place| place.credit(happening)));
                 let holdouts: Vec<&Name> = playbook.holdouts.iter().map(|holdout| &holdout.id).collect();
                 counts.extend(results.credit_programme(&holdouts, days(heard.at, turn), happening));
@@ -257,6 +262,13 @@ fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
     };
     let stages = [("sent", Sent), ("delivered", Delivered), ("opened", Seen)];
     stages.into_iter().filter(is_first_proof).map(|(stage, _)| stage.into()).collect()
+}
+
+/// A phase of an experiment counts nothing from the time of another.
+fn is_in_phase(place: &CountedPlace, at: Timestamp, turn: Turn<'_>) -> bool {
+    place.kind != ReportKind::Experiment
+        || turn.active.phases.includes(&place.id, at)
+        || turn.active.playbook.holdouts.iter().any(|holdout| holdout.id == place.id)
 }
 
 /// The tenant's date of a moment, and today's.

@@ -13,11 +13,13 @@ use crate::decision::blocklists::AddressCheck;
 use crate::decision::explanation::{Explanation, explain};
 use crate::decision::incremental::Trial;
 use crate::decision::offer_checks::Case;
+use crate::decision::open_experiment::stopped;
 use crate::decision::totals::{UnitsLeft, is_total};
 use crate::decision::{CapUse, Decision, Item, Moment, central, decide};
 use learning::PriorTable;
 use learning::active::Active;
 use playbook::Playbook;
+use playbook::arms::is_in;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::hold::Holds;
@@ -168,11 +170,19 @@ impl LoggedDecision {
         playbook: &Playbook,
         priors: &Arc<PriorTable>,
     ) -> Result<(Customer, Moment), Unreadable> {
+        let mut left = self.left.clone();
+        // Earlier releases excluded the members of any holdout from all experiments.
+        if self.decision.experiment.is_none()
+            && self.decision.playbook == playbook.id
+            && playbook.holdouts.iter().any(|holdout| is_in(holdout, id.as_str()))
+        {
+            left.extend(playbook.experiments.iter().map(stopped));
+        }
         let moment = Moment {
             now: self.decision.at,
             decision_id: self.decision.decision_id.clone(),
             learning_since: self.learning_since,
-            left: self.left.clone(),
+            left,
             priors: Arc::clone(priors),
             holds: Arc::new(Holds::of(self.decision.held.clone())),
             address: self.address.clone(),

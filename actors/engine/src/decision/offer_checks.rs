@@ -25,7 +25,7 @@ use jiff::tz::TimeZone;
 use learning::PriorTable;
 use learning::offer_model::HeldAnswers;
 use learning::uplift::{EffectModel, Rules};
-use playbook::arms::{AssignedArm, held_out, is_in, takes_part};
+use playbook::arms::{AssignedArm, held_out, is_in};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds};
 use playbook::base::limits::CONTACT_LIVES_MS;
@@ -52,8 +52,10 @@ pub struct Case<'a> {
     pub withholding_run: Option<&'a Name>,
     /// Whether the customer is in any control group.
     is_in_control: bool,
-    /// The experiment the customer takes part in; nobody in a control group does.
+    /// The experiment the customer takes part in.
     pub dealt: Option<AssignedArm<'a>>,
+    /// The phase whose totals that experiment spends.
+    budget_phase: u32,
     /// Pinned offers, newest first.
     pub pins: Vec<&'a Override>,
     blocks: Vec<&'a Override>,
@@ -149,15 +151,16 @@ impl<'a> Case<'a> {
             (has_source && customer.address(&request.channel, playbook, now).is_none())
                 .then_some(AddressCheck::Missing)
         };
+        let dealt = open_experiment::assign(&facts, &moment.left);
         Case {
             address: moment.address.clone().filter(|_| outbound).or_else(lacks_address),
             facts,
             sending,
             withholding_run,
             holdout,
-            dealt: takes_part(&playbook.holdouts, &playbook.experiments, customer.id(), |experiment| {
-                open_experiment::is_open(experiment, &facts, &moment.left)
-            }),
+            dealt,
+            budget_phase: dealt
+                .map_or(1, |dealt| open_experiment::budget_phase(dealt.experiment, &moment.left)),
             is_in_control: playbook.holdouts.iter().any(|one| is_in(one, customer.id())),
             pins,
             blocks,
@@ -521,7 +524,7 @@ impl<'a> Case<'a> {
         let channel = &self.facts.request.channel;
         let of_experiment = self
             .dealt
-            .map(|dealt| open_experiment::taken_by_contact(dealt.experiment, channel))
+            .map(|dealt| open_experiment::taken_by_contact(dealt.experiment, self.budget_phase, channel))
             .unwrap_or_default();
         about
             .flat_map(|(cap, units)| units.iter().map(|unit| taking(cap, unit)))

@@ -268,11 +268,6 @@ impl Holds {
         Holds::of(self.all.iter().filter(|hold| !hold.of_marketing).cloned().collect())
     }
 
-    /// The experiments that are stopped.
-    pub fn experiments(&self) -> impl Iterator<Item = &Name> {
-        self.all.iter().filter(|hold| hold.of_experiment).map(|hold| &hold.subject)
-    }
-
     /// The first hold that stops a message.
     #[inline]
     pub fn against(&self, message: &HoldMarks) -> Option<&Hold> {
@@ -359,7 +354,6 @@ mod tests {
         let holds = Holds::decode(&Holds::of(vec![stopped]).encode()).expect("whole");
         let message = HoldMarks { journeys: vec!["welcome".into()], ..HoldMarks::of_channel(&"sms".into()) };
         assert!(holds.against(&message).is_none() && holds.get("experiment:welcome").is_some());
-        assert_eq!(holds.experiments().map(|id| &**id).collect::<Vec<_>>(), ["welcome"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What the arms of an experiment gained, counted over all stored customers.
+//! What the arms of an experiment gained in its current phase, counted over all stored customers.
 //!
 //! Pages come from this node's store, as in every scan (`node_customers::scans`). A customer remembers in which arm it came to a decision, and
 //! what came of it; who was never asked counts nowhere. Reports from kept counts are in [`super::reports`].
@@ -8,6 +8,7 @@ use engine::command::results::OFFERED;
 use engine::customer::Customer;
 use engine::customer::results::ReportKind;
 use engine::customer::trials::Trial;
+use learning::active::Active;
 use learning::lift::TrialReach;
 use node_api::experiment::{ExperimentReport, ReportProgress, ReportQuery};
 use node_api::scan::ScanPage;
@@ -30,7 +31,7 @@ pub async fn report(
     query: web::Query<ReportQuery>,
     ExperimentPath(id): ExperimentPath,
 ) -> ApiResult<ExperimentReport> {
-    let playbook = core.node.require_playbook()?.playbook;
+    let Active { playbook, phases, .. } = core.node.require_playbook()?;
     let place = playbook.experiments.iter().position(|one| *one.id == *id).ok_or_else(|| {
         Problem::missing("unknown_experiment", format!("the active playbook has no experiment {id}"))
     })?;
@@ -43,7 +44,10 @@ pub async fn report(
         })?,
     };
     let (page, playbook) = (ScanPage::of_all(progress.place(), PAGE_ROWS), Arc::clone(&playbook));
-    let visit = move |progress: &mut _, customer| count(&customer, &playbook.experiments[place], progress);
+    let report_id = phases.report_id(&experiment.id);
+    let visit = move |progress: &mut _, customer| {
+        count(&customer, &playbook.experiments[place], &report_id, progress)
+    };
     let (progress, _, next) = fold_page(&core, page, progress, visit).await?;
     Ok(reply::json(&progress.report(experiment, control, next.map(ScanCursor::from).as_ref())))
 }
@@ -58,10 +62,10 @@ fn control(experiment: &Experiment, wanted: Option<&str>) -> Result<usize, Probl
 }
 
 /// Counts a customer in the arm in which it came to a decision.
-fn count(customer: &Customer, experiment: &Experiment, progress: &mut ReportProgress) {
+fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress: &mut ReportProgress) {
     progress.walked += 1;
     for (arm, counts) in experiment.arms.iter().zip(&mut progress.arms) {
-        if let Some(reached) = reached(customer, experiment, &arm.id) {
+        if let Some(reached) = reached(customer, experiment, report_id, &arm.id) {
             counts.count(reached);
             return;
         }
@@ -70,14 +74,13 @@ fn count(customer: &Customer, experiment: &Experiment, progress: &mut ReportProg
 
 /// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
 /// alone, and without learning there is none.
-fn reached(customer: &Customer, of: &Experiment, arm: &str) -> Option<TrialReach> {
-    let experiment = &*of.id;
-    let trial = customer.trials.of(experiment, arm).map(Trial::reached);
+fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> Option<TrialReach> {
+    let trial = customer.trials.of(report_id, arm).map(Trial::reached);
     let results = &customer.trials.results;
-    if results.group(ReportKind::Experiment, experiment).is_none_or(|group| **group != *arm) {
+    if results.group(ReportKind::Experiment, report_id).is_none_or(|group| **group != *arm) {
         return trial.filter(|_| !of.is_content_test());
     }
-    let has = |what: &str| results.count(ReportKind::Experiment, experiment, what) > 0;
+    let has = |what: &str| results.count(ReportKind::Experiment, report_id, what) > 0;
     let known = trial.unwrap_or_default();
     Some(TrialReach {
         shown: known.shown || has(OFFERED),

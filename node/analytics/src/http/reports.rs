@@ -8,17 +8,21 @@ use crate::results::watch::{days_of, drifts_until};
 use actix_web::http::StatusCode;
 use actix_web::web;
 use engine::customer::results::ReportKind;
+use learning::active::Active;
+use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
     KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery, ResultsAnswer,
     ResultsQuery, read_day,
 };
+use node_playbooks::Playbooks;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, path_parameter};
 use playbook::base::day::{Day, TimeZone};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 path_parameter!(KindPath, "kind", "the kind of report");
 path_parameter!(IdPath, "id", "the id");
@@ -47,13 +51,57 @@ pub async fn report(
     })?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
-    let mut report = report_of(&*core.store, (kind, &id), &query, playbook, today(&core)).await?;
-    if kind == ReportKind::Experiment {
-        let holds = core.node.holds();
-        let hold = holds.iter().find(|hold| hold.of_experiment && *hold.subject == *id);
-        report.stopped = hold.map(|hold| hold.reason.clone());
-    }
+    let report =
+        match active.as_ref().filter(|active| kind == ReportKind::Experiment && has_phases(active, &id)) {
+            Some(active) => phase_report(&core, active, &id, &query).await?,
+            None if query.phase.is_some() => {
+                return Err(Problem::missing("unknown_report", format!("{id} has no phases; omit phase")));
+            }
+            None => report_of(&*core.store, (kind, &id), &query, playbook, today(&core)).await?,
+        };
     Ok(reply::json(&report))
+}
+
+/// A holdout is reported as an experiment too, and may have the name of a removed one.
+fn has_phases(active: &Active, id: &str) -> bool {
+    let is_holdout = active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
+    active.phases.of(id).last().is_some_and(|phase| phase.ended_at.is_none() || !is_holdout)
+}
+
+/// One phase of an experiment, with the arms and the success metric that it had.
+async fn phase_report(
+    core: &Core,
+    active: &Active,
+    id: &str,
+    query: &ResultsQuery,
+) -> Result<ResultsAnswer, Problem> {
+    let phases = active.phases.of(id);
+    let phase = phases.iter().rfind(|phase| query.phase.is_none_or(|number| number == phase.number));
+    let phase = phase.ok_or_else(|| {
+        let known = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
+        Problem::missing(
+            "unknown_report",
+            format!("experiment {id} has no such phase; choose one of {known}"),
+        )
+    })?;
+    let playbook = match phase.ended_at {
+        Some(_) => core.state::<Playbooks>().by_id(&phase.playbook).await?,
+        None => Arc::clone(&active.playbook),
+    };
+    let query = ResultsQuery { phase: Some(phase.number), ..query.clone() };
+    let mut report =
+        report_of(&*core.store, (ReportKind::Experiment, id), &query, Some(&*playbook), today(core)).await?;
+    report.phases = phases.iter().map(PhaseAnswer::of).collect();
+    let stop = active.experiment_stop(id).filter(|_| phase.ended_at.is_none());
+    report.stopped = stop.map(|hold| hold.reason.clone());
+    if let [_, .., latest] = phases {
+        let (day, reason) = (Day::of(phase.started_at, &playbook.tenant.zone), phase.cause.description());
+        let (number, latest) = (phase.number, latest.number);
+        report
+            .told
+            .push(format!("This is phase {number} of {latest}. It started on {day}, because {reason}."));
+    }
+    Ok(report)
 }
 
 /// `GET /v1/kpis`

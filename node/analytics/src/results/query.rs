@@ -11,9 +11,10 @@ use node_api::time::Time;
 use node_web::error::Problem;
 use playbook::Playbook;
 use playbook::base::day::{Day, Period};
+use playbook::phases::report_id;
 use storage::{Store, StoreError};
 
-/// The report of something, by its kind and id.
+/// The report of something, by its kind and id. For an experiment, `playbook` must be that of `query.phase`.
 ///
 /// # Errors
 /// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
@@ -31,7 +32,8 @@ pub async fn report_of(
         && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
     let progress = Progress::of_totals(store).await?;
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
-    let counted = groups_of(store, kind.word(), id, &span).await?;
+    let counted_as = report_id(&id.into(), query.phase.unwrap_or(1));
+    let counted = groups_of(store, kind.word(), &counted_as, &span).await?;
     if counted.is_empty() && !playbook.is_some_and(|playbook| has(playbook, kind, id)) {
         let detail = format!(
             "the active playbook has no {} {id}, and nothing was counted for one in these days",
@@ -117,6 +119,8 @@ pub async fn report_of(
         guardrails: experiment.map_or_else(Vec::new, |one| one.guardrails.clone()),
         until: experiment.and_then(|one| one.until).map(Time),
         stopped: None,
+        phase: query.phase,
+        phases: Vec::new(),
         kpi: playbook.map(|playbook| playbook.kpi.clone()),
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
         legacy: legacy || has_legacy_messages,

@@ -11,15 +11,16 @@ use crate::results::report::{Filter, Reported, Span, add_up};
 use crate::results::rows::{activity_of, groups_of};
 use crate::results::summary::worse_figure;
 use engine::customer::results::ReportKind;
+use learning::active::Active;
 use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_runtime::jobs::Job;
 use node_runtime::routing::NodeState;
 use node_web::Core;
+use playbook::Timestamp;
 use playbook::base::day::Day;
 use playbook::base::hold::{Hold, HoldScope};
 use playbook::experiments::{Experiment, Measure, StopRule};
-use playbook::{Playbook, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,9 +30,6 @@ use tracing::{info, warn};
 /// The names of the jobs.
 pub(crate) const EXPERIMENTS: &str = "experiments";
 pub(crate) const DRIFT: &str = "drift";
-
-/// Who stops an experiment by its own rule.
-const BY: &str = "its rule";
 
 /// How often experiments that stop by themselves are checked, at most.
 const EXPERIMENTS_EVERY: Duration = Duration::from_secs(5);
@@ -45,7 +43,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     core.singleton(after_counts(EXPERIMENTS), async |core, job| {
         while let Some(active) = core.node.playbook() {
             let holds = (&*core.node, core.state::<HoldRegistry>());
-            stop_decided(&*core.store, holds, &active.playbook, (core.clock)()).await?;
+            stop_decided(&*core.store, holds, &active, (core.clock)()).await?;
             wait_for_change(job, EXPERIMENTS_EVERY).await;
         }
         Ok(())
@@ -115,21 +113,27 @@ pub async fn days_of(
 pub async fn stop_decided(
     store: &dyn Store,
     (node, holds): (&NodeState, &HoldRegistry),
-    playbook: &Playbook,
+    active: &Active,
     now: Timestamp,
 ) -> Result<(), HoldError> {
+    for outdated in active.holds.iter().filter(|hold| active.phases.is_outdated_stop(hold)) {
+        match holds.release(&outdated.id(), node).await {
+            Ok(_) | Err(HoldError::Unknown { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
     let is_running = |one: &&Experiment| {
-        let is_stopped = node.holds().experiments().any(|id| *id == one.id);
+        let is_stopped = active.experiment_stop(&one.id).is_some();
         one.stop != StopRule::Never && one.enabled && one.until.is_none_or(|until| now < until) && !is_stopped
     };
-    for experiment in playbook.experiments.iter().filter(is_running) {
-        let Some(reason) = reason_to_stop(store, experiment, playbook).await? else { continue };
+    for experiment in active.playbook.experiments.iter().filter(is_running) {
+        let Some(reason) = reason_to_stop(store, experiment, active).await? else { continue };
         let stop = Hold {
             // For nodes of older versions, see the field `of_experiment`.
             scope: HoldScope::Journey,
             subject: experiment.id.clone(),
             reason: reason.into(),
-            by: BY.into(),
+            by: active.phases.stop_author(&experiment.id),
             at: now,
             of_marketing: false,
             of_experiment: true,
@@ -144,13 +148,14 @@ pub async fn stop_decided(
 pub async fn reason_to_stop(
     store: &dyn Store,
     experiment: &Experiment,
-    playbook: &Playbook,
+    active: &Active,
 ) -> Result<Option<String>, StoreError> {
     let (kind, id) = (ReportKind::Experiment, &*experiment.id);
-    let days = groups_of(store, kind.word(), id, &Span::default()).await?;
+    let days =
+        groups_of(store, kind.word(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
     // Counts of the earlier exposure rule may be biased, and stop nothing.
     let groups = add_up(&days, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
-    let reported = Reported { kind, id, playbook: Some(playbook), days: None };
+    let reported = Reported { kind, id, playbook: Some(&*active.playbook), days: None };
     Ok(why_stop(experiment, &reported.compare(&groups, reported.control(&groups).as_deref())))
 }
 

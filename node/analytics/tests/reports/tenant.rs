@@ -290,6 +290,6 @@ impl Tenant {
     pub async fn reason_to_stop(&mut self) -> Option<String> {
         self.count().await;
         let playbook = &self.active.playbook;
-        watch::reason_to_stop(&*self.store, &playbook.experiments[0], playbook).await.expect("a store")
+        watch::reason_to_stop(&*self.store, &playbook.experiments[0], &self.active).await.expect("a store")
     }
 }

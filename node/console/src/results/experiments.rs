@@ -136,11 +136,12 @@ fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option
 
 /// `GET /console/experiments/id/{id}`
 pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let period = Period::read(&visit, LIFETIME);
+    let period = Period { phase: visit.query().text("phase").parse().ok(), ..Period::read(&visit, LIFETIME) };
     let report = report_of(&visit, "experiment", &id, &period).await?;
     let mut experiments = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
-    let experiment = experiments.find(|one| *one.id == **id);
-    let (title, baseline) = (label(&id), report.against.as_deref().filter(|_| experiment.is_some()));
+    let has_ended = report.phases.iter().any(|one| Some(one.phase) == report.phase && one.ended_at.is_some());
+    let experiment = experiments.find(|one| *one.id == **id && !has_ended);
+    let (title, baseline) = (label(&id), report.against.as_deref().filter(|_| report.phase.is_some()));
     let mut header = Header::new(&title).back("Experiments", &format!("{PAGES}/experiments"));
     if let Some(experiment) = experiment {
         let (word, tone) = status(&visit, experiment, Some(&report));
@@ -151,10 +152,16 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     }
     let body = html! {
         (header)
+        (phase_tabs(&visit, &report))
         (period.picker(&visit, LIFETIME))
         (caveats(&report))
         @if let Some(experiment) = experiment {
             div.columns { (result(&visit, experiment, &report)) (setup(&visit, experiment, &report)) }
+        } @else if has_ended {
+            (ui::card("Result", html! {
+                p.total { strong { (conclusion(&report, false).0) } }
+                p.quiet { "The experiment has since been changed or archived." }
+            }))
         } @else if report.groups.iter().any(|group| group.id == *id) {
             (ui::card("Against the control group", lift::effect(&visit, &report, &report.groups)))
         } @else {
@@ -162,9 +169,27 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
         }
         (lift::table(&visit, &Lift::all(&report.groups), baseline))
         (groups(&visit, &report, "Variant"))
-        @if experiment.is_some() && !report.segments.is_empty() { (by_segment(&visit, &report)) }
+        @if report.phase.is_some() && !report.segments.is_empty() { (by_segment(&visit, &report)) }
     };
     Ok(visit.page(&title, Place::Experiments, &body))
+}
+
+/// A tab for each phase, if there are several, and the dates of the reported one.
+fn phase_tabs(visit: &Visit, report: &ResultsAnswer) -> Markup {
+    let shown = report.phases.iter().find(|one| Some(one.phase) == report.phase);
+    let Some(shown) = shown.filter(|_| report.phases.len() > 1) else { return html! {} };
+    let name = |number: u32| format!("Phase {number}");
+    let links =
+        Vec::from_iter(report.phases.iter().map(|one| (name(one.phase), format!("?phase={}", one.phase))));
+    let tabs = Vec::from_iter(links.iter().map(|(name, link)| (name.as_str(), link.as_str())));
+    html! {
+        (ui::tabs(&tabs, &name(shown.phase)))
+        p.quiet {
+            "Started " (visit.formatter.moment(shown.started_at)) ", because " (shown.reason) ". "
+            @if let Some(end) = shown.ended_at { "Ended " (visit.formatter.moment(end)) ". " }
+            "Each phase is counted separately."
+        }
+    }
 }
 
 /// The button that gives the offers a variant's texts and stops the experiment, unless both have happened.

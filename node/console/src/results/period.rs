@@ -22,6 +22,8 @@ pub(super) struct Period {
     pub to: Option<String>,
     /// The API's name of a calendar period: `2026-03`.
     pub calendar: Option<String>,
+    /// The phase of an experiment; `None`: the latest.
+    pub phase: Option<u32>,
 }
 
 impl Period {
@@ -64,7 +66,7 @@ impl Period {
             }
             _ => return Period { key, ..Period::default() },
         };
-        Period { key, from: Some(first.to_string()), to: Some(last.to_string()), calendar }
+        Period { key, from: Some(first.to_string()), to: Some(last.to_string()), calendar, phase: None }
     }
 
     /// The reader's choice as a query, for links to other reports.
@@ -82,7 +84,7 @@ impl Period {
             nav.periods aria-label="Period" {
                 @for key in choices {
                     @let segment = query.has("segment").then(|| format!("&segment={}", encode(query.text("segment"))));
-                    a href={ "?period=" (key) (segment.unwrap_or_default()) }
+                    a href={ "?period=" (key) (segment.unwrap_or_default()) @if let Some(phase) = self.phase { "&phase=" (phase) } }
                         aria-current=[(*key == self.key).then_some("true")] { (super::label(key)) }
                 }
                 (more)
@@ -98,6 +100,7 @@ impl Period {
                 summary { "Custom dates" }
                 form.report-filters {
                     @if query.has("segment") { input type="hidden" name="segment" value=(query.text("segment")); }
+                    @if let Some(phase) = self.phase { input type="hidden" name="phase" value=(phase); }
                     (query.field("from", "From").input("date"))
                     (query.field("to", "To").input("date"))
                     button { "Show" }

@@ -1,0 +1,154 @@
+//! Derives the [phases of experiments](playbook::phases) from the recorded activations.
+//!
+//! A checkpoint is stored before each activation, so a node reads it and applies the active playbook. No write has to succeed
+//! after the commit.
+
+use super::compiling::run_blocking;
+use super::editions::written_id;
+use super::former_journeys::{FORMER_BYTES_MAX, FORMER_PLAYBOOKS_MAX};
+use super::{PlaybookError, Playbooks};
+use compiler::source::Source;
+use learning::active::Active;
+use node_api::experiment::NewPhase;
+use node_runtime::store::kv::Document;
+use playbook::experiments::Experiment;
+use playbook::phases::Phases;
+use playbook::{Playbook, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use storage::{Activation, StoreError};
+use tracing::warn;
+
+const KEY: &str = "experiment phases";
+
+/// The phases after a number of activations.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Checkpoint {
+    activations: usize,
+    phases: Phases,
+}
+
+/// The phases that activating `next` would start, except those of new experiments.
+pub(crate) fn new_phases(active: Option<&Active>, next: &Playbook, now: Timestamp) -> Vec<NewPhase> {
+    let Some(active) = active else { return Vec::new() };
+    let mut phases = Phases::clone(&active.phases);
+    phases.activate(&next.id, next, now);
+    let started = |one: &Experiment| {
+        let (before, after) = (active.phases.of(&one.id).last()?, phases.of(&one.id).last()?);
+        (after.number > before.number).then(|| NewPhase::of(&one.id, after))
+    };
+    next.experiments.iter().filter_map(started).collect()
+}
+
+impl Playbooks {
+    /// The phases while `playbook` is active. In a cluster its activation may not be recorded yet.
+    pub(super) async fn phases(
+        &self,
+        playbook: &Playbook,
+        activations: &[Activation],
+    ) -> Result<Arc<Phases>, PlaybookError> {
+        let checkpoint = self.read_checkpoint(activations, Some(playbook)).await?;
+        Ok(with_playbook(checkpoint.phases, playbook, (self.clock)()))
+    }
+
+    /// Brings the checkpoint up to date before an activation, and returns its phases.
+    pub(super) async fn checkpoint_phases(&self, active: Option<&Playbook>) -> Result<Phases, PlaybookError> {
+        let checkpoint = self.read_checkpoint(&self.store.activations().await?, active).await?;
+        let advance = |stored: &mut Option<Checkpoint>| {
+            stored.take_if(|stored| stored.activations < checkpoint.activations);
+            Ok::<_, StoreError>(stored.get_or_insert_with(|| checkpoint.clone()).phases.clone())
+        };
+        Ok(self.checkpoint().update_option(advance).await?)
+    }
+
+    /// The stored checkpoint with the later activations applied. `compiled` saves compiling that playbook again.
+    async fn read_checkpoint(
+        &self,
+        activations: &[Activation],
+        compiled: Option<&Playbook>,
+    ) -> Result<Checkpoint, PlaybookError> {
+        let stored = self.checkpoint().peek().await?;
+        let is_first = stored.is_none();
+        let from_last =
+            || Checkpoint { activations: activations.len().saturating_sub(1), ..Checkpoint::default() };
+        let mut checkpoint = stored.unwrap_or_else(from_last);
+        for Activation { playbook_id: id, at_ms } in activations.iter().skip(checkpoint.activations) {
+            let at = Timestamp::from_ms(*at_ms);
+            match compiled.filter(|playbook| written_id(&playbook.id) == id) {
+                Some(playbook) => checkpoint.phases.activate(id, playbook, at),
+                None => checkpoint.phases.activate(id, &*self.by_id(id).await?, at),
+            }
+            checkpoint.activations += 1;
+        }
+        if is_first {
+            self.add_earlier_experiments(&mut checkpoint.phases, activations).await?;
+        }
+        Ok(checkpoint)
+    }
+
+    /// Earlier releases counted everything under the experiment's id. That is phase 1, also of an experiment that is gone.
+    async fn add_earlier_experiments(
+        &self,
+        phases: &mut Phases,
+        activations: &[Activation],
+    ) -> Result<(), PlaybookError> {
+        let mut bytes = 0;
+        for pair in activations.windows(2).rev().take(FORMER_PLAYBOOKS_MAX) {
+            let (id, period) = (&pair[0].playbook_id, [pair[0].at_ms, pair[1].at_ms].map(Timestamp::from_ms));
+            let Some(row) = self.store.playbook(id).await? else { continue };
+            bytes += row.body.len();
+            if bytes > FORMER_BYTES_MAX {
+                break;
+            }
+            match run_blocking(move || Source::from_canonical(&row.body).map(|source| source.experiments))
+                .await?
+            {
+                Ok(experiments) => {
+                    experiments
+                        .iter()
+                        .for_each(|one| phases.backdate(one.id.value.as_str().into(), id, period));
+                }
+                Err(error) => warn!(playbook = %id, %error, "can't read the experiments of a playbook"),
+            }
+        }
+        Ok(())
+    }
+
+    fn checkpoint(&self) -> Document<'_, Checkpoint> {
+        Document::new(&*self.store, KEY)
+    }
+}
+
+/// The phases after an activation of `playbook`.
+pub(super) fn with_playbook(mut phases: Phases, playbook: &Playbook, at: Timestamp) -> Arc<Phases> {
+    phases.activate(written_id(&playbook.id), playbook, at);
+    Arc::new(phases)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::PlaybookFiles;
+    use storage::{Memory, Store};
+
+    #[actix_web::test]
+    async fn the_counts_of_an_earlier_release_are_phase_one() {
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let playbooks = Playbooks::new(Arc::clone(&store), Arc::new(|| Timestamp::from_ms(9)));
+        let mut compiled = Vec::new();
+        for (count, test) in (0..).zip(["id: gone, salt: a", "id: kept, salt: a", "id: kept, salt: b"]) {
+            let text = format!(
+                "kpi: {{active: clv}}\nexperiments: [{{{test}, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]"
+            );
+            let files: PlaybookFiles = vec![("all.yaml".to_owned(), text)];
+            let playbook = playbooks.accept(files.into()).await.expect("valid").playbook;
+            let activation = Activation { playbook_id: playbook.id.to_string(), at_ms: 0 };
+            store.activate(activation, count).await.expect("recorded");
+            compiled.push(playbook);
+        }
+        let phases = playbooks.checkpoint_phases(None).await.expect("stored");
+        assert_eq!(&*phases.report_id(&"kept".into()), "kept");
+        let reused = with_playbook(phases, &compiled[0], Timestamp::from_ms(9));
+        assert_eq!(&*reused.report_id(&"gone".into()), "gone#phase2");
+    }
+}

@@ -1,0 +1,99 @@
+//! An experiment's counts, stop and budget belong to its definition.
+
+use crate::jobs::{Setup, start, wait_until};
+use serde_json::{Value as Json, json};
+use std::time::Duration;
+
+const BASE: &str = r#"
+tenant: {zone: UTC, currency: EUR}
+kpi: {active: clv}
+events: [{type: bought}]
+outcomes: [{id: purchase, on: bought}]
+offers: [{id: xl, purpose: service, value: {clv: "9"}, channels: [app], content: {app: {title: Old}}}]
+"#;
+const CUSTOMERS: u64 = 80;
+
+fn experiment(baseline_percent: u32, more: &str) -> String {
+    let [old, new] = [baseline_percent, 100 - baseline_percent].map(|percent| f64::from(percent) / 100.0);
+    let arms = json!([{"id": "old", "share": old}, {"id": "new", "share": new, "content": {"xl": {"app": {"title": "New"}}}}]);
+    format!("experiments: [{{id: wording, salt: w, kpi: purchase, {more} arms: {arms}}}]")
+}
+
+fn publish(setup: &Setup, experiments: &str) -> Json {
+    setup.clock.advance(Duration::from_secs(60));
+    let upload =
+        json!({"files": [{"name": "all.yaml", "text": format!("{BASE}{experiments}")}], "activate": true});
+    let answer = setup.clients[0].json("POST", "/v1/playbooks", &upload).json();
+    assert_eq!(answer["active"], true, "{answer}");
+    answer
+}
+
+/// Decides for everybody, lets the customers of these arms buy, and returns how many did.
+fn play(setup: &Setup, round: &str, buying_arms: &[&str]) -> u64 {
+    let (client, mut purchases) = (&setup.clients[0], 0);
+    for customer in (0..CUSTOMERS).map(|n| format!("c{n}")) {
+        let decision = client
+            .json("POST", &format!("/v1/customers/{customer}/decisions"), &json!({"channel": "app"}))
+            .json();
+        if buying_arms.iter().any(|arm| decision["experiment"]["arm"] == *arm) {
+            let event = json!({"specversion": "1.0", "id": round, "source": "shop", "type": "bought", "subject": customer});
+            assert_eq!(client.json("POST", "/v1/events", &event).json()["accepted"], 1);
+            purchases += 1;
+        }
+    }
+    purchases
+}
+
+fn report(setup: &Setup, query: &str) -> Json {
+    setup.cluster.catch_up().unwrap();
+    setup.clients.last().unwrap().get(&format!("/v1/reports/experiment/wording{query}")).json()
+}
+
+/// Customers and purchases of each arm.
+fn counts(report: &Json) -> Vec<[u64; 2]> {
+    let of = |arm: &Json| {
+        [&arm["customers"], &arm["outcomes"]["purchase"]["events"]].map(|count| count.as_u64().unwrap())
+    };
+    report["groups"].as_array().unwrap_or_else(|| panic!("{report}")).iter().map(of).collect()
+}
+
+#[test]
+fn changed_shares_start_a_phase_and_leave_the_earlier_one_as_it_was() {
+    let setup = start(2);
+    let has_phase =
+        |number: u32| wait_until("the other node follows", || report(&setup, "")["phase"] == number);
+    publish(&setup, &experiment(90, ""));
+    has_phase(1);
+    let few = play(&setup, "first", &["new"]);
+    publish(&setup, &experiment(50, ""));
+    has_phase(2);
+    let many = play(&setup, "second", &["new"]);
+    assert!(0 < few && few < many, "{few} {many}");
+    wait_until("all purchases are counted", || counts(&report(&setup, ""))[1] == [many, many]);
+    wait_until("the baseline is counted", || counts(&report(&setup, ""))[0] == [CUSTOMERS - many, 0]);
+    assert_eq!(counts(&report(&setup, "?phase=1")), [[CUSTOMERS - few, 0], [few, few]]);
+    assert_eq!(setup.clients[0].get("/v1/experiments/wording/report").json()["arms"][1]["customers"], many);
+    assert_eq!(report(&setup, "?phase=3")["code"], "unknown_report");
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn a_reused_name_inherits_neither_counts_nor_a_stop() {
+    let setup = start(1);
+    let test = experiment(50, "stop: decided,");
+    publish(&setup, &test);
+    let bought = play(&setup, "first", &["new"]);
+    wait_until("its rule stops it", || report(&setup, "")["stopped"].is_string());
+    publish(&setup, "");
+    publish(&setup, &test);
+    let again = report(&setup, "");
+    assert_eq!((counts(&again), &again["stopped"]), (vec![[0, 0]; 2], &Json::Null), "{again}");
+    assert_eq!(again["phases"][1]["reason"], "the name was used before");
+    assert_eq!(play(&setup, "second", &["old", "new"]), CUSTOMERS);
+    assert_eq!(counts(&report(&setup, "?phase=1"))[1], [bought, bought]);
+    wait_until("the old stop is released", || {
+        setup.cluster.catch_up().unwrap();
+        setup.clients[0].get("/v1/holds").json()["holds"] == json!([])
+    });
+    setup.cluster.stop().unwrap();
+}
