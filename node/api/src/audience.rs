@@ -1,5 +1,6 @@
 //! Named audiences, and changes of the members of those that are lists.
 
+use crate::time::Time;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,17 @@ pub struct AudienceAnswer {
     /// True if the console no longer lists it as a choice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub archived: bool,
+}
+
+/// The size of a list audience.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AudienceSizeAnswer {
+    /// Its members, whatever their consents; null until a count is complete.
+    pub size: Option<u64>,
+    /// When that count started.
+    pub counted_at: Option<Time>,
+    /// Whether a newer count is running.
+    pub counting: bool,
 }
 
 /// Customers to add to a list or to remove from it, by any of their ids. Safe to repeat.

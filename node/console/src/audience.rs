@@ -230,7 +230,7 @@ pub(super) struct PartPath {
 async fn part(visit: Visit, path: web::Path<PartPath>) -> Result<HttpResponse, ApiRefusal> {
     let PartPath { id, part } = path.into_inner();
     let markup = match part.as_str() {
-        "size" => html! { (reach::size(&visit, &membership(&id)).await?) },
+        "size" => html! { (reach::size(&visit, &id).await?) },
         _ => reach_of(&visit, &id).await,
     };
     Ok(visit.answer(&markup))

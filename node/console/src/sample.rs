@@ -4,6 +4,7 @@ use crate::formatting::grouped;
 use crate::own_api::ApiRefusal;
 
 use node_api::cursor::read_place;
+use node_web::sample::should_continue;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -34,7 +35,7 @@ impl Looked {
     }
 }
 
-/// Reads pages from `cursor` on until the last one, or until `patience` is over. `read_page` returns how many customers a page
+/// Reads pages from `cursor` on until the last one, or until `patience` is over and the end is far. `read_page` returns how many customers a page
 /// scanned, and its next cursor. The cursor in the result continues an unfinished scan.
 pub async fn scan(
     patience: Duration,
@@ -45,8 +46,8 @@ pub async fn scan(
     loop {
         let (scanned, next) = read_page(cursor).await?;
         (walked, cursor) = (walked + scanned as u64, next);
-        if cursor.is_none() || begun.elapsed() > patience {
-            let share = cursor.as_deref().map_or(Some(1.0), |cursor| read_place(cursor).ok()?.share());
+        let share = cursor.as_deref().map_or(Some(1.0), |cursor| read_place(cursor).ok()?.share());
+        if cursor.is_none() || !should_continue(begun.elapsed(), patience, share) {
             return Ok((Looked { walked, share }, cursor));
         }
     }

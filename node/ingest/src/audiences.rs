@@ -5,6 +5,7 @@
 
 use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
+use crate::list_sizes;
 use actix_web::http::StatusCode;
 use actix_web::web;
 use engine::command::audiences::{Membership, MembershipChange};
@@ -161,6 +162,9 @@ async fn apply(
     let queues = group_by_customer(numbered.collect()).into_iter().map(queue).collect();
     let mut replies = Vec::new();
     batches::run_queues(core, queues, |queue: MemberQueue<'_>| replies.extend(queue.replies)).await;
+    if !replies.is_empty() {
+        list_sizes::invalidate(core).await?;
+    }
     let mut answer = AudienceChangeAnswer::default();
     for (index, reply) in replies {
         match reply? {
@@ -201,7 +205,7 @@ impl CommandQueue for MemberQueue<'_> {
     }
 }
 
-fn find_list(id: &str, core: &Core) -> Result<Name, Problem> {
+pub(crate) fn find_list(id: &str, core: &Core) -> Result<Name, Problem> {
     let detail = match core.node.require_playbook()?.playbook.audiences.get(id) {
         Some(Audience::List(_)) => return Ok(id.into()),
         Some(Audience::Rule { .. }) => {

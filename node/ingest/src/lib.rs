@@ -15,6 +15,7 @@ mod import_rows;
 mod import_hold;
 mod import_relay;
 mod audiences;
+mod list_sizes;
 pub mod sources;
 mod metrics;
 
@@ -35,7 +36,7 @@ pub const FEATURE: Feature = Feature {
         sources::folder::start_job(core);
         import_relay::start_job(core);
     },
-    scans: &[audiences::SWEEP],
+    scans: &[audiences::SWEEP, list_sizes::SCAN],
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(recent_events::erase(core, ids))),
     ..Feature::NONE

@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::{audiences, event_sink, events, imports, recent_events, segment};
+use crate::{audiences, event_sink, events, imports, list_sizes, recent_events, segment};
 use node_api::event::CloudEvent;
 use node_api::import::{ConsentLine, ContactLine, TagLine};
 use node_web::limits::Limits;
@@ -85,6 +85,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/audiences", "listAudiences", SeePlaybooks, audiences::list)
         .summary("List the audiences of the active playbook.")
         .errors(&[503]),
+    route!(Get, "/v1/audiences/{id}/size", "getAudienceSize", Count, list_sizes::show)
+        .summary("Get the exact size of a list audience. Starts a count if the last one is outdated.")
+        .errors(&[400, 404, 503]),
     route!(Post, "/v1/audiences/{id}", "changeAudience", LoadAudiences, audiences::change)
         .summary(
             "Add customers to a list audience or to a load of it, or remove some. Returns once the data is \

@@ -205,6 +205,12 @@ fn a_list_audience_is_replaced_and_follows_its_customers() {
     assert_eq!(answer, json!({"matched": 4, "changed": 3, "unknown": 1, "unknown_indexes": [1]}));
     assert_eq!(members(), ["ann", "bob", "%2B491701234567"]);
     assert_eq!(setup.view("nobody")["revision"], 0);
+    let size = || {
+        let get = || setup.clients[1].get("/v1/audiences/vip/size").json();
+        wait_until("the list is counted", || get()["counting"] == false);
+        get()["size"].take()
+    };
+    assert_eq!(size(), 3);
     let segment = setup.clients[0].get("/v1/customers?segment=in_audience('vip')").json();
     assert_eq!(segment["customers"].as_array().map(Vec::len), Some(3), "{segment}");
 
@@ -216,14 +222,18 @@ fn a_list_audience_is_replaced_and_follows_its_customers() {
     let state = || setup.clients[0].get(&format!("/v1/audiences/vip/loads/{newest}")).json();
     wait_until("former members are removed", || state()["state"] == "complete");
     assert_eq!((members(), &state()["removed"]), (vec!["bob", "cat"], &json!(2)));
+    assert_eq!(size(), 2);
 
     post("audiences/vip", json!({"remove": ["bob"]}));
     post("customers/dan/merge", json!({"from": "cat", "merge_id": "m"}));
     assert_eq!(members(), ["cat", "dan"]);
+    assert_eq!(size(), 1);
     let export = String::from_utf8(setup.clients[0].get("/v1/customers/dan/export").body).unwrap();
     assert!(export.contains(r#""audiences":["vip"]"#), "{export}");
     setup.clients[0].send("DELETE", "/v1/customers/dan", &[], b"");
     assert_eq!(members(), [""; 0]);
+    setup.clock.advance(std::time::Duration::from_secs(11));
+    assert_eq!(size(), 0);
     assert_eq!(post("audiences/young", json!({"add": ["ann"]}))["code"], "unknown_audience");
     let listed = json!([{"id": "vip", "list": true, "match": null}, {"id": "young", "list": false, "match": "t.age < 30"}]);
     assert_eq!(setup.clients[0].get("/v1/audiences").json()["audiences"], listed);

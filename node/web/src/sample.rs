@@ -13,6 +13,8 @@ use tokio::time::Instant;
 
 /// How long customers are looked at.
 const LOOK_MAX: Duration = Duration::from_millis(600);
+/// A sample that would cover all customers within this time goes on, so that a small base gets exact figures.
+const FULL_COUNT_MAX: Duration = Duration::from_secs(3);
 /// Customers looked at between two looks at the clock.
 const PAGE: usize = 200;
 
@@ -36,7 +38,7 @@ pub async fn look_for<T: Send + 'static>(
 ) -> Result<(T, Option<f64>), Problem> {
     let (begun, now) = (Instant::now(), (core.clock)());
     let mut after: Option<ScanCursor> = None;
-    while begun.elapsed() < time {
+    while should_continue(begun.elapsed(), time, after.as_ref().and_then(ScanCursor::share)) {
         let playbook = Arc::clone(playbook);
         let visit = move |found: &mut T, mut customer: Customer| {
             customer.refresh(&playbook, now);
@@ -48,4 +50,21 @@ pub async fn look_for<T: Send + 'static>(
         after = Some(next.into());
     }
     Ok((found, after.and_then(|place| place.share())))
+}
+
+/// Whether a sample that has covered this share of all customers reads another page.
+pub fn should_continue(elapsed: Duration, sample_time: Duration, share: Option<f64>) -> bool {
+    elapsed < sample_time || share.is_some_and(|share| elapsed < FULL_COUNT_MAX.mul_f64(share))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_base_that_can_be_counted_in_time_is_counted() {
+        let goes_on = |(ms, share)| should_continue(Duration::from_millis(ms), LOOK_MAX, share);
+        let cases = [(100, None), (700, Some(0.3)), (700, Some(0.1)), (700, None), (3_000, Some(0.99))];
+        assert_eq!(cases.map(goes_on), [true, true, false, false, false]);
+    }
 }

@@ -1,4 +1,4 @@
-//! How many customers a rule selects and how many of them a message would reach, from a sample that takes under a second.
+//! How many customers a rule selects and how many of them a message would reach: counted in a small base, else sampled.
 
 use crate::campaigns::plan::channels;
 use crate::formatting::{grouped, many, percent, sentence};
@@ -7,12 +7,14 @@ use crate::sample::{Looked, scan};
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use maud::{Markup, html};
+use node_api::audience::AudienceSizeAnswer;
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
 use node_api::plain_words::reason;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
 use node_web::page_session::PAGES;
 use playbook::channels::PREFERRED;
+use playbook::statistics::Z_95;
 use playbook::statistics::shares::Share;
 use std::time::Duration;
 
@@ -31,12 +33,19 @@ pub struct Sample {
     pub found: ReachPage,
     looked: Looked,
     rule: Option<String>,
+    /// The exact size of the audience, if it is a list and the sample is partial.
+    list_size: Option<u64>,
 }
 
 impl Sample {
     /// Whether every customer was evaluated.
     pub fn is_all(&self) -> bool {
         self.looked.is_all()
+    }
+
+    /// Whether its counts can be extrapolated: the sampled share is known, and it has not missed a whole list.
+    pub fn is_scalable(&self) -> bool {
+        self.share().is_some() && (self.found.customers > 0 || self.list_size.is_none_or(|size| size == 0))
     }
 
     /// The estimate for all customers of what the sample has so often.
@@ -50,8 +59,15 @@ impl Sample {
         self.count(seen) + &bounds.unwrap_or_default()
     }
 
+    /// The [`figure`](Self::figure) of the audience itself.
+    pub fn audience(&self) -> String {
+        self.list_size.map_or_else(|| self.figure(self.found.customers), grouped)
+    }
+
+    /// The sampled share of the audience. No estimate exceeds the size of a list.
     fn share(&self) -> Option<f64> {
-        self.looked.share.filter(|share| *share > 0.0)
+        let least = self.list_size.map_or(0.0, |size| self.found.customers as f64 / size.max(1) as f64);
+        self.looked.share.filter(|share| *share > 0.0).map(|share| share.max(least))
     }
 
     fn count(&self, seen: u64) -> String {
@@ -64,9 +80,13 @@ impl Sample {
 
     /// The 95 % confidence interval, rounded outwards so that it loses no coverage.
     fn bounds(&self, seen: u64) -> Option<String> {
-        let everybody = self.looked.walked as f64 / self.share().filter(|_| !self.is_all())?;
-        let interval = Share { count: seen, all: self.looked.walked }.interval();
-        let (low, high) = (interval.low * everybody, interval.high * everybody);
+        // The size of the base is unknown too. Each of N customers is sampled with this probability: the score interval of N.
+        let share = self.looked.share.filter(|share| *share > 0.0 && !self.is_all())?;
+        let (seen, spread) = (seen as f64, Z_95 * Z_95 * (1.0 - share) / 2.0);
+        let margin = (2.0 * seen * spread + spread * spread).sqrt();
+        let most = self.list_size.map_or(f64::INFINITY, |size| size as f64);
+        let [low, high] =
+            [-margin, margin].map(|margin| ((seen + spread + margin) / share).min(most).max(seen));
         Some(format!("{} to {}", two_digits(low, f64::floor), two_digits(high, f64::ceil)))
     }
 }
@@ -93,19 +113,41 @@ pub async fn estimate(visit: &Visit, question: &ReachBody) -> Result<Sample, Api
         Ok((page.walked, page.next_cursor))
     })
     .await?;
+    let list_size =
+        match question.audience.as_deref().filter(|_| question.segment.is_none() && !looked.is_all()) {
+            Some(id) => {
+                size_of_list(visit, id).await?.filter(|list| !list.counting).and_then(|list| list.size)
+            }
+            None => None,
+        };
     Ok(Sample {
         found,
+        list_size,
         looked,
         rule: audience_rule(question.audience.as_deref(), question.segment.as_deref()),
     })
 }
 
-/// How many customers a rule selects, without evaluating offers for them.
-pub(super) async fn size(visit: &Visit, rule: &str) -> Result<String, ApiRefusal> {
+/// `None` for an audience that is defined by a rule.
+async fn size_of_list(visit: &Visit, id: &str) -> Result<Option<AudienceSizeAnswer>, ApiRefusal> {
+    match visit.formatter.playbook().and_then(|playbook| playbook.audiences.get(id)?.list_tag()) {
+        Some(_) => visit.api.get(&format!("/v1/audiences/{}/size", encode(id))).await.map(Some),
+        None => Ok(None),
+    }
+}
+
+/// The size of an audience, without evaluating offers for its members.
+pub(super) async fn size(visit: &Visit, id: &str) -> Result<String, ApiRefusal> {
+    if let Some(list) = size_of_list(visit, id).await? {
+        return Ok(match list.size.map(grouped) {
+            Some(size) if list.counting => format!("{size}, being recounted"),
+            size => size.unwrap_or_else(|| "Being counted".to_owned()),
+        });
+    }
     let mut count = 0;
     let (looked, _) = scan(SIZE_PATIENCE, None, async |cursor| {
         let query = SegmentQuery {
-            segment: Some(rule.to_owned()),
+            segment: audience_rule(Some(id), None),
             limit: Some(1_000),
             cursor,
             ..SegmentQuery::default()
@@ -128,7 +170,7 @@ pub async fn section(visit: &Visit, question: &ReachBody) -> Markup {
 
 /// Who matches, who is reachable now, and why the others are not.
 pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
-    let Sample { found, looked, rule } = sample;
+    let Sample { found, looked, rule, list_size } = sample;
     let figure = |label: &str, seen: u64, all: u64, of: &str| {
         let share = (all > 0).then(|| format!("{} of {of}", percent(Share { count: seen, all }.rate())));
         let note: Vec<String> = sample.bounds(seen).into_iter().chain(share).collect();
@@ -141,7 +183,8 @@ pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
     html! {
         div.reach {
             div.figures {
-                (figure("Matching customers", found.customers, looked.walked, "all"))
+                @if list_size.is_some() { (ui::figure("Customers on the list", sample.audience(), "")) }
+                @else { (figure("Matching customers", found.customers, looked.walked, "all")) }
                 (figure("Reachable now", found.gets_now, found.customers, "those matching"))
             }
             @if !reasons.is_empty() { div { p { strong { "Why the others get no message now" } } (ui::bars(&reasons)) } }
@@ -181,10 +224,24 @@ mod tests {
     #[test]
     fn the_bounds_of_an_estimate_are_rounded_outwards() {
         let sample = |share| Sample { looked: Looked { walked: 1_000, share }, ..Sample::default() };
-        // Wilson's intervals are 829.1 to 1,201.5, and 0 to 38.3.
-        assert_eq!(sample(Some(0.1)).figure(100), "about 1,000 (820 to 1,300)");
-        assert_eq!(sample(Some(0.1)).figure(0), "about 0 (0 to 39)");
+        // The intervals are 830.5 to 1,204.0, and 0 to 34.6.
+        assert_eq!(sample(Some(0.1)).figure(100), "about 1,000 (830 to 1,300)");
+        assert_eq!(sample(Some(0.1)).figure(0), "about 0 (0 to 35)");
         assert_eq!(sample(Some(1.0)).figure(987), "987");
         assert_eq!(sample(None).figure(500), "50\u{a0}% of all");
+    }
+
+    #[test]
+    fn the_bounds_allow_for_the_unknown_size_of_the_base() {
+        let sample = Sample { looked: Looked { walked: 1_000, share: Some(0.316) }, ..Sample::default() };
+        assert_eq!(sample.figure(1_000), "about 3,200 (3,000 to 3,400)");
+    }
+
+    #[test]
+    fn a_list_shows_its_exact_size_and_no_estimate_exceeds_it() {
+        let (found, looked) =
+            (ReachPage { customers: 2, ..ReachPage::default() }, Looked { walked: 300, share: Some(0.1) });
+        let sample = Sample { found, looked, rule: None, list_size: Some(4) };
+        assert_eq!([sample.audience(), sample.figure(1)], ["4", "about 2 (1 to 4)"]);
     }
 }

@@ -153,10 +153,8 @@ fn forecast(
     texts: &[MessagePreviewAnswer],
 ) -> Markup {
     let (found, body) = (&sample.found, &plan.body);
-    let audience = ui::figure("Audience", sample.figure(found.customers), "customers");
-    // Counts stay unscaled if the store does not report the sampled fraction.
-    let is_scalable = sample.is_all() || sample.scaled(1_000_000) > 1_000_000;
-    let Some(by) = body.channel.as_ref().filter(|_| is_scalable) else {
+    let audience = ui::figure("Audience", sample.audience(), "customers");
+    let Some(by) = body.channel.as_ref().filter(|_| sample.is_scalable()) else {
         return html! { div.figures { (audience) } };
     };
     // Quiet hours only defer a message. The sample does not count its parts, so the longest text stands in.

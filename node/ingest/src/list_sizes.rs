@@ -1,0 +1,121 @@
+//! The exact sizes of list audiences. One scan counts all lists, and its result serves until a list changes or it is too old.
+//!
+//! A counter would drift: members also leave by erasure and merge, and a change may be applied although its reply is lost.
+
+use crate::audiences::{AudiencePath, find_list};
+use actix_web::web;
+use engine::customer::Customer;
+use node_api::audience::AudienceSizeAnswer;
+use node_api::job::ScanState;
+use node_api::time::Time;
+use node_runtime::jobs::JobResult;
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use node_web::reply::{self, ApiResult};
+use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::StoreError;
+use tokio::time::sleep;
+
+pub(crate) const SCAN: ScanKind = ScanKind {
+    name: "list_sizes",
+    is_read_only: true,
+    run: |core, part| Box::pin(count(core, part)),
+    on_end: None,
+};
+/// Customers of a page: a few milliseconds of a processor.
+const PAGE_ROWS: usize = 500;
+/// The pauses before a running count is read again. A request waits for their sum at most.
+const PAUSES_MS: [u64; 6] = [25, 75, 200, 400, 500, 800];
+/// A count serves for a millisecond per customer, within these bounds, so that a large base is scanned seldom.
+const VALID_MS: (i64, i64) = (10_000, DAY_MS);
+
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct LatestCount {
+    number: u64,
+    /// No list has changed since it started.
+    is_current: bool,
+}
+
+/// `GET /v1/audiences/{id}/size`
+pub async fn show(core: web::Data<Core>, AudiencePath(id): AudiencePath) -> ApiResult<AudienceSizeAnswer> {
+    find_list(&id, &core)?;
+    let (mut number, mut current) = current_or_start(&core).await?;
+    for pause_ms in PAUSES_MS {
+        if current.is_none() {
+            sleep(Duration::from_millis(pause_ms)).await;
+            (number, current) = current_or_start(&core).await?;
+        }
+    }
+    let counting = current.is_none();
+    let shown = if counting { scan::get(&core, &scan_id(number.saturating_sub(1))).await? } else { current };
+    let shown = shown.filter(|scan| scan.state == ScanState::Complete);
+    Ok(reply::json(&AudienceSizeAnswer {
+        size: shown.as_ref().map(|scan| scan.sums.get(&id).copied().unwrap_or(0)),
+        counted_at: shown.map(|scan| Time(Timestamp::from_ms(scan.started_at_ms))),
+        counting,
+    }))
+}
+
+/// Marks the sizes as outdated. Call it after members have changed. Only the first call after a count writes.
+pub(crate) async fn invalidate(core: &Core) -> Result<(), StoreError> {
+    if latest(core).peek_or_default().await?.is_current {
+        latest(core).update(|latest| latest.is_current = false).await?;
+    }
+    Ok(())
+}
+
+/// The number of the latest count, and its scan if that is complete and current. Otherwise makes sure that one is running.
+async fn current_or_start(core: &Core) -> Result<(u64, Option<Scan>), StoreError> {
+    let LatestCount { mut number, is_current } = latest(core).peek_or_default().await?;
+    let known = scan::get(core, &scan_id(number)).await?;
+    if known.as_ref().is_some_and(|scan| is_current && is_valid(scan, (core.clock)())) {
+        return Ok((number, known));
+    }
+    if known.map_or(!is_current, |scan| scan.state != ScanState::Running) {
+        let next = number + 1;
+        let advance = |latest: &mut LatestCount| {
+            if latest.number < next {
+                *latest = LatestCount { number: next, is_current: true };
+            }
+            latest.number
+        };
+        number = latest(core).update(advance).await?;
+    }
+    // Also for a running one, whose start may have been interrupted.
+    scan::start(core, NewScan { id: &scan_id(number), kind: SCAN.name, params: Json::Null, after: None })
+        .await?;
+    Ok((number, None))
+}
+
+fn is_valid(scan: &Scan, now: Timestamp) -> bool {
+    let valid_ms = (scan.walked as i64).clamp(VALID_MS.0, VALID_MS.1);
+    scan.state == ScanState::Complete && scan.ended_at_ms.is_some_and(|end_ms| now.ms() - end_ms <= valid_ms)
+}
+
+async fn count(core: &Core, part: &mut Part) -> JobResult {
+    let playbook = core.node.require_playbook()?.playbook;
+    loop {
+        let playbook = Arc::clone(&playbook);
+        let page = part.read(PAGE_ROWS, move |customer: Customer| Some(customer.lists(&playbook))).await?;
+        let Some(page) = page else { return Ok(()) };
+        let mut sums = Sums::new();
+        for list in page.found.iter().flatten() {
+            *sums.entry(list.to_string()).or_default() += 1;
+        }
+        part.commit(page.end, &sums).await?;
+    }
+}
+
+fn latest(core: &Core) -> Document<'_, LatestCount> {
+    Document::new(&*core.store, "list sizes")
+}
+
+fn scan_id(number: u64) -> String {
+    format!("list-sizes:{number}")
+}
