@@ -6,6 +6,7 @@
 
 pub mod counts;
 pub mod rows;
+mod rounding;
 pub mod report;
 pub mod summary;
 pub mod query;

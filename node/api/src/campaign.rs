@@ -346,6 +346,9 @@ pub struct CampaignAnswer {
     pub asked_per_minute: u64,
     /// Customer counts across all rounds.
     pub counts: CampaignCounts,
+    /// True if the run selects by a private tag that the caller may not see: its figures are rounded, and small ones are 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rounded: bool,
     /// Its messages across all rounds, with their receipts, responses and cost. For a journey: those to the customers that it entered.
     #[serde(default)]
     pub messages: MessageTotals,
@@ -361,6 +364,9 @@ pub struct CampaignAnswer {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<CampaignWarning>,
 }
+
+/// Explains `rounded` in a run and its report.
+pub const ROUNDED: &str = "Some figures are rounded, and small ones show as 0, because the campaign selects by a private attribute.";
 
 /// Customer counts of a campaign, by result.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

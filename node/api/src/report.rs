@@ -73,6 +73,9 @@ pub struct ResultsAnswer {
     /// All phases of an experiment, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub phases: Vec<PhaseAnswer>,
+    /// True if the run selects by a private tag that the caller may not see: its figures are rounded, and small ones are 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rounded: bool,
     /// The KPI that `value` is in.
     pub kpi: Option<Name>,
     /// The unit of costs and net values.

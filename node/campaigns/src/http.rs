@@ -2,6 +2,7 @@
 
 use crate::registry::RunError;
 use crate::rejects::RejectedCustomer;
+use crate::rounding::{round_answer, rounding_of};
 use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
 use crate::schedule::Interval;
@@ -32,6 +33,7 @@ use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::masks::runs::private_tags;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::scan::{self, Scan, compile_segment, read_segment, scan_page};
@@ -75,7 +77,8 @@ pub async fn begin(
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
     let segment = ask.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
-    TagMask::of_request(&request, &core).count(&request, segment.as_ref(), None)?;
+    let mask = TagMask::of_request(&request, &core);
+    mask.count(&request, segment.as_ref(), None)?;
     let pace = pace(&body, &active.playbook)?;
     let journeys = &active.playbook.journeys;
     if let Some(id) = body.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
@@ -102,6 +105,7 @@ pub async fn begin(
     };
     let mut run = CampaignRun::new(body.run, question, pace.clone(), now);
     run.title = body.title;
+    run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
     if let Some(after) = &body.after {
         let place = read_place(after)
             .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
@@ -126,27 +130,43 @@ pub async fn begin(
         begun
     };
     let warnings = warnings(&begun, has_control_group, &active.playbook);
-    Ok(reply::json(&CampaignAnswer { warnings, ..answer(&core, &active, begun).await? }))
+    Ok(reply::json(&CampaignAnswer { warnings, ..answer(&core, &active, &mask, begun).await? }))
 }
 
 /// `GET /v1/campaigns`
-pub async fn list(core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
     let active = core.node.require_playbook()?;
+    let mask = TagMask::of_request(&request, &core);
     let runs = registry(&core).all().await?;
-    let campaigns = try_join_all(runs.into_iter().map(|run| answer(&core, &active, run))).await?;
+    let campaigns = try_join_all(runs.into_iter().map(|run| answer(&core, &active, &mask, run))).await?;
     Ok(reply::json(&CampaignsAnswer { campaigns }))
 }
 
 /// `GET /v1/campaigns/{run}`
-pub async fn show(core: web::Data<Core>, run: Result<RunPath, Problem>) -> ApiResult<CampaignAnswer> {
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    run: Result<RunPath, Problem>,
+) -> ApiResult<CampaignAnswer> {
     let active = core.node.require_playbook()?;
+    let mask = TagMask::of_request(&request, &core);
     let run = registry(&core).get(&run?.0).await?;
-    Ok(reply::json(&answer(&core, &active, run).await?))
+    Ok(reply::json(&answer(&core, &active, &mask, run).await?))
 }
 
 /// `GET /v1/campaigns/{run}/rejects`: customers for whom nothing was decided, and why.
-pub async fn rejects(core: web::Data<Core>, RunPath(name): RunPath) -> ApiResult<CampaignRejects> {
-    registry(&core).get(&name).await?;
+pub async fn rejects(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    RunPath(name): RunPath,
+) -> ApiResult<CampaignRejects> {
+    let run = registry(&core).get(&name).await?;
+    if rounding_of(&run, &TagMask::of_request(&request, &core)).is_rounded() {
+        let detail = format!(
+            "run {name} selects by a private tag that this token may not see; use a token of the tag's team"
+        );
+        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+    }
     let told = |RejectedCustomer { customer, code, detail }| CampaignReject { customer, code, detail };
     let rejects = crate::rejects::of_run(&core, &name).await?.into_iter().map(told).collect();
     Ok(reply::json(&CampaignRejects { rejects }))
@@ -154,6 +174,7 @@ pub async fn rejects(core: web::Data<Core>, RunPath(name): RunPath) -> ApiResult
 
 /// `POST /v1/campaigns/{run}/{verb}`: pause, resume, end, cancel, archive, unarchive.
 pub async fn change(
+    request: HttpRequest,
     core: web::Data<Core>,
     RunPath(name): RunPath,
     VerbPath(verb): VerbPath,
@@ -178,8 +199,9 @@ pub async fn change(
         }
         Ok(())
     };
+    let mask = TagMask::of_request(&request, &core);
     let changed = rounds::change(&core, &name, &edit).await?;
-    Ok(reply::json(&answer(&core, &active, changed).await?))
+    Ok(reply::json(&answer(&core, &active, &mask, changed).await?))
 }
 
 /// `POST /v1/reach`: whom a campaign would reach, page by page, and why the others are out.
@@ -401,7 +423,13 @@ fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> 
     warnings
 }
 
-async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<CampaignAnswer, RunError> {
+async fn answer(
+    core: &Core,
+    active: &Active,
+    mask: &TagMask,
+    mut run: CampaignRun,
+) -> Result<CampaignAnswer, RunError> {
+    let rounding = rounding_of(&run, mask);
     let (now, scan) = ((core.clock)(), count_pass(core, &mut run).await?);
     let state = match (run.state, rounds::step(core, &run)) {
         // Its counts are complete when its scan has ended, a moment later.
@@ -439,7 +467,8 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
     };
     let counts = run.counts;
     let node = jobs::owner(&run_key(&run.run), core.node.ownership()).node.to_string();
-    Ok(CampaignAnswer {
+    let exact = CampaignAnswer {
+        rounded: false,
         run: run.run,
         title: run.title,
         archived: run.is_archived,
@@ -492,7 +521,8 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
         control_share: f64::from(run.pace.control_buckets.unwrap_or(0)) / BUCKETS as f64,
         waiting,
         warnings: Vec::new(),
-    })
+    };
+    Ok(round_answer(exact, rounding))
 }
 
 impl From<RunError> for Problem {

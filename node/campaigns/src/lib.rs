@@ -14,6 +14,7 @@ mod audience;
 mod schedule;
 mod ranking;
 mod rounds;
+mod rounding;
 mod pass;
 mod http;
 mod routes;

@@ -18,6 +18,8 @@ use node_delivery::gateway::Gateway;
 use node_runtime::jobs::{JobContext, JobResult};
 use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
+use node_web::masks::TagAccess;
+use node_web::masks::runs::private_tags;
 use node_web::scan::{Part, PartPage, ScanKind, Sums};
 use playbook::base::timestamp::DAY_MS;
 use std::cell::RefCell;
@@ -150,8 +152,24 @@ impl<'a> Worker<'a> {
     async fn read(&self, part: &Part, rows: usize) -> JobResult<Option<PartPage<Finding>>> {
         let active = self.core.node.require_playbook()?;
         let rule = check_question(&self.run().question, &active)?;
+        self.record_private_tags(private_tags(rule.as_deref(), &active.playbook)).await?;
         let selector = self.selector(active, rule);
         part.read(rows, move |customer| selector.examine(customer)).await
+    }
+
+    /// Its audience may come to read a private tag while it runs. That is stored before anybody is counted by it.
+    async fn record_private_tags(&self, tags: Vec<TagAccess>) -> JobResult {
+        let run = self.run();
+        if tags.iter().any(|tag| run.private_tags.as_ref().is_none_or(|known| !known.contains(tag))) {
+            let add = |run: &mut CampaignRun| {
+                let known = run.private_tags.get_or_insert_default();
+                known.retain(|tag| !tags.contains(tag));
+                known.extend_from_slice(&tags);
+                Ok(())
+            };
+            self.run.replace(Arc::new(registry(self.core).change(&run.run, add).await?));
+        }
+        Ok(())
     }
 
     fn selector(&self, active: Active, rule: Option<Arc<playbook::Rule>>) -> Selector {

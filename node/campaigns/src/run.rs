@@ -10,6 +10,7 @@ use engine::command::journey::entry::RunEntry;
 use engine::decision::place::{is_open, opens_at};
 use jiff::tz::TimeZone;
 use node_api::job::ScanState;
+use node_web::masks::TagAccess;
 use node_web::scan::{Scan, Sums};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
 use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds, RunDeadline};
@@ -294,6 +295,9 @@ pub struct CampaignRun {
     /// Whether lists for people hide it.
     #[serde(default)]
     pub is_archived: bool,
+    /// The private tags that its rule has ever read; `None`: not recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private_tags: Option<Vec<TagAccess>>,
     /// False if it evaluated customers before origins were recorded.
     #[serde(default)]
     pub has_origins: bool,
@@ -340,6 +344,7 @@ impl CampaignRun {
             revision: 0,
             title: None,
             is_archived: false,
+            private_tags: None,
             has_origins: true,
         }
     }
@@ -372,7 +377,7 @@ impl CampaignRun {
             (has_new_start, "its start".to_owned()),
             (pace.best_first != before.best_first, "best_first".to_owned()),
             (has_new_budget && pace.best_first.is_some(), "the budget of a best_first run".to_owned()),
-            (has_new_budget && pace.budget < Some(spent), format!("its budget to below {spent}")),
+            (has_new_budget && pace.budget < Some(spent), "its budget to below what it has spent".to_owned()),
         ];
         if let Some((_, what)) = fixed.into_iter().find(|(is_changed, _)| *is_changed && self.has_begun()) {
             return Err(RunError::UnderWay { run: self.run.clone(), what });

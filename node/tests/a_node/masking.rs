@@ -305,3 +305,44 @@ fn a_preflight_shows_the_groups_of_a_private_tag_only_to_those_who_may_see_it() 
     assert_eq!(masked[0]["tag"], "age");
     assert!(!masked.to_string().contains("income") && !masked.to_string().contains("gold"), "{masked}");
 }
+
+#[test]
+fn a_run_over_a_private_tag_has_rounded_counts_cost_and_report() {
+    let setup = start();
+    let marketer = setup.token("marketer", None);
+    let publish = |rule: &str| {
+        let counted = "events: [{type: bought}]\noutcomes: [{id: purchase, on: bought}]\nkpi:";
+        let files =
+            draft(&[("kpi:", counted), ("sms.ndjson", "sms.ndjson, cost: 0.5"), ("t.income > 4710", rule)]);
+        text(&setup.post(ADMIN, "/v1/playbooks", &json!({"files": files, "activate": true})));
+    };
+    let show = |token: &str, run: &str| setup.get(token, &format!("/v1/campaigns/{run}")).json();
+    let report = |run: &str| setup.get(&marketer, &format!("/v1/reports/campaign/{run}")).json();
+    let runs =
+        [("none", "t.income > 9000", 0), ("one", "t.income > 4710", 1), ("many", "t.income < 4230", 23)];
+    for (run, rule, size) in runs {
+        publish(rule);
+        let body = json!({"run": run, "audience": "rich", "channel": "sms", "purpose": "service"});
+        text(&setup.post(ADMIN, "/v1/campaigns", &body));
+        crate::jobs::wait_until("the run has ended", || show(ADMIN, run)["state"] == "ended");
+        assert_eq!(show(ADMIN, run)["counts"]["asked"], size);
+    }
+    crate::jobs::wait_until("its messages are counted", || {
+        let exact = setup.get(ADMIN, "/v1/reports/campaign/many").json();
+        show(ADMIN, "many")["messages"]["sent"] == 23 && exact["groups"][0]["cost"] == 11.5
+    });
+    // The runs remember what the audience has read.
+    publish("t.age > 5");
+    for field in ["counts", "messages", "asked_per_minute"] {
+        assert_eq!(show(&marketer, "one")[field], show(&marketer, "none")[field], "{field}");
+    }
+    assert_eq!([report("one")["groups"].take(), report("none")["groups"].take()], [json!([]), json!([])]);
+    let (many, group) = (show(&marketer, "many"), report("many")["groups"][0].take());
+    let asked = many["counts"]["asked"].as_f64().unwrap();
+    assert!([20.0, 30.0].contains(&asked) && many["rounded"] == true, "{many}");
+    let figures = [&many["counts"]["parts"], &group["customers"], &many["messages"]["cost"], &group["cost"]];
+    assert_eq!(figures.map(Json::as_f64), [asked, asked, asked / 2.0, asked / 2.0].map(Some));
+    assert!(!text(&setup.get(&marketer, "/v1/campaigns")).contains(r#""asked":23"#));
+    let has_row = |token: &str| text(&setup.get(token, "/v1/kpis?by=origin")).contains("campaign:one");
+    assert_eq!((has_row(ADMIN), has_row(&marketer)), (true, false));
+}

@@ -6,6 +6,7 @@
 
 pub mod counts;
 pub mod drafts;
+pub mod runs;
 mod scores;
 
 use crate::Core;
@@ -28,7 +29,7 @@ pub struct TagMask {
 }
 
 /// The part of a tag's declaration that determines who may see it. Stored with results that outlive their draft.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TagAccess {
     number: TagNumber,
     private: bool,

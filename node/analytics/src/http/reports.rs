@@ -6,21 +6,25 @@ use crate::results::overview::overview_of;
 use crate::results::query::report_of;
 use crate::results::watch::{days_of, drifts_until};
 use actix_web::http::StatusCode;
-use actix_web::web;
+use actix_web::{HttpRequest, web};
 use engine::customer::results::ReportKind;
 use learning::active::Active;
 use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
-    KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery, ResultsAnswer,
-    ResultsQuery, read_day,
+    KpiAnswer, KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery,
+    ResultsAnswer, ResultsQuery, read_day,
 };
+use node_delivery::gateway::holds::run_key;
 use node_playbooks::Playbooks;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::masks::counts::Rounding;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, path_parameter};
 use playbook::base::day::{Day, TimeZone};
+use playbook::base::origin::campaign_key;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -40,6 +44,7 @@ const LEADS_STEP: u64 = 10;
 /// # Errors
 /// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
 pub async fn report(
+    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ResultsQuery>,
     KindPath(word): KindPath,
@@ -51,13 +56,19 @@ pub async fn report(
     })?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
+    let rounding = match kind {
+        ReportKind::Campaign => {
+            TagMask::of_request(&request, &core).count_stored_run(&*core.store, &run_key(&id)).await?
+        }
+        _ => Rounding::default(),
+    };
     let report =
         match active.as_ref().filter(|active| kind == ReportKind::Experiment && has_phases(active, &id)) {
             Some(active) => phase_report(&core, active, &id, &query).await?,
             None if query.phase.is_some() => {
                 return Err(Problem::missing("unknown_report", format!("{id} has no phases; omit phase")));
             }
-            None => report_of(&*core.store, (kind, &id), &query, playbook, today(&core)).await?,
+            None => report_of(&*core.store, (kind, &id), &query, playbook, today(&core), rounding).await?,
         };
     Ok(reply::json(&report))
 }
@@ -89,8 +100,15 @@ async fn phase_report(
         None => Arc::clone(&active.playbook),
     };
     let query = ResultsQuery { phase: Some(phase.number), ..query.clone() };
-    let mut report =
-        report_of(&*core.store, (ReportKind::Experiment, id), &query, Some(&*playbook), today(core)).await?;
+    let mut report = report_of(
+        &*core.store,
+        (ReportKind::Experiment, id),
+        &query,
+        Some(&*playbook),
+        today(core),
+        Rounding::default(),
+    )
+    .await?;
     report.phases = phases.iter().map(PhaseAnswer::of).collect();
     let stop = active.experiment_stop(id).filter(|_| phase.ended_at.is_none());
     report.stopped = stop.map(|hold| hold.reason.clone());
@@ -105,7 +123,11 @@ async fn phase_report(
 }
 
 /// `GET /v1/kpis`
-pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> ApiResult<KpisAnswer> {
+pub async fn kpis(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<KpisQuery>,
+) -> ApiResult<KpisAnswer> {
     let by = query.by.as_deref().unwrap_or(KpisBy::Day.word());
     let by = KpisBy::ALL.into_iter().find(|one| one.word() == by).ok_or_else(|| {
         let known = KpisBy::ALL.map(KpisBy::word).join(", ");
@@ -116,7 +138,10 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> ApiRes
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
-    let ((total, items), all) = (figures(&days, by, playbook), kpis::total_of(&days));
+    let ((total, mut items), all) = (figures(&days, by, playbook), kpis::total_of(&days));
+    if by == KpisBy::Origin {
+        items = without_rounded_runs(&core, &TagMask::of_request(&request, &core), items).await?;
+    }
     Ok(reply::json(&KpisAnswer {
         from: from.to_string(),
         to: to.to_string(),
@@ -129,6 +154,24 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> ApiRes
         withheld: all.withheld,
         drifts: drifts_until(&*core.store, to).await?,
     }))
+}
+
+/// Leaves out the runs whose figures the caller sees rounded. Even the presence of a row reveals that somebody was selected.
+async fn without_rounded_runs(
+    core: &Core,
+    mask: &TagMask,
+    items: Vec<KpiAnswer>,
+) -> Result<Vec<KpiAnswer>, Problem> {
+    let (prefix, mut shown) = (campaign_key(""), Vec::new());
+    for item in items {
+        if let Some(run) = item.id.strip_prefix(&prefix)
+            && mask.count_stored_run(&*core.store, &run_key(run)).await?.is_rounded()
+        {
+            continue;
+        }
+        shown.push(item);
+    }
+    Ok(shown)
 }
 
 /// `GET /v1/overview`

@@ -3,12 +3,15 @@
 use crate::counting::progress::Progress;
 use crate::results::counts::GroupCounts;
 use crate::results::report::{Filter, Groups, Reported, Span, add_up};
+use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, groups_of};
 use crate::results::summary::sentences;
 use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
+use node_api::campaign::ROUNDED;
 use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
 use node_api::time::Time;
 use node_web::error::Problem;
+use node_web::masks::counts::Rounding;
 use playbook::Playbook;
 use playbook::base::day::{Day, Period};
 use playbook::phases::report_id;
@@ -24,6 +27,7 @@ pub async fn report_of(
     query: &ResultsQuery,
     playbook: Option<&Playbook>,
     today: Day,
+    rounding: Rounding,
 ) -> Result<ResultsAnswer, Problem> {
     let (from, to) = (read_day("from", query.from.as_deref())?, read_day("to", query.to.as_deref())?);
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
@@ -34,7 +38,11 @@ pub async fn report_of(
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
     let counted_as = report_id(&id.into(), query.phase.unwrap_or(1));
     let counted = groups_of(store, kind.word(), &counted_as, &span).await?;
-    if counted.is_empty() && !playbook.is_some_and(|playbook| has(playbook, kind, id)) {
+    // A 404 would reveal that a rounded run has selected nobody.
+    if counted.is_empty()
+        && !rounding.is_rounded()
+        && !playbook.is_some_and(|playbook| has(playbook, kind, id))
+    {
         let detail = format!(
             "the active playbook has no {} {id}, and nothing was counted for one in these days",
             kind.word()
@@ -47,6 +55,10 @@ pub async fn report_of(
     let is_open = !is_programme && to.is_none_or(|to| to >= today);
     let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
     let mut notes = Vec::new();
+    if rounding.is_rounded() {
+        groups = round_groups(&groups, rounding);
+        notes.push(ROUNDED.to_owned());
+    }
     if is_programme {
         // The shortest calendar period that contains both days.
         let mut periods = from.or(to).into_iter().flat_map(Period::around);
@@ -121,6 +133,7 @@ pub async fn report_of(
         stopped: None,
         phase: query.phase,
         phases: Vec::new(),
+        rounded: rounding.is_rounded(),
         kpi: playbook.map(|playbook| playbook.kpi.clone()),
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
         legacy: legacy || has_legacy_messages,

@@ -20,6 +20,7 @@ use node_analytics::results::query::report_of;
 use node_analytics::results::{counts::Activity, watch};
 use node_api::report::{GroupAnswer, KpiAnswer, OverviewAnswer, ResultsAnswer, ResultsQuery};
 use node_runtime::consumer::Consumer;
+use node_web::masks::counts::Rounding;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::day::{Day, TimeZone};
@@ -267,7 +268,15 @@ impl Tenant {
     pub async fn report_for(&mut self, kind: ReportKind, id: &str, query: &ResultsQuery) -> ResultsAnswer {
         self.count().await;
         let today = Day::of(self.now, &TimeZone::UTC);
-        let report = report_of(&*self.store, (kind, id), query, Some(&self.active.playbook), today).await;
+        let report = report_of(
+            &*self.store,
+            (kind, id),
+            query,
+            Some(&self.active.playbook),
+            today,
+            Rounding::default(),
+        )
+        .await;
         report.unwrap_or_else(|problem| panic!("{problem}"))
     }
 

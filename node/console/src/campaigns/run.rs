@@ -57,6 +57,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
             @if let Some(trouble) = &run.trouble {
                 (ui::notice(Tone::Bad, html! { "Failing since " (visit.formatter.moment(trouble.since)) ": " (trouble.why) }))
             }
+            @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDED)) }
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (PAGES) "/operations" } { "Operations" } ", so the campaign waits." }))
             }

@@ -29,12 +29,19 @@ static SECRET: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 pub struct Rounding {
     /// Below [`STEP`]. Added before rounding down, so that sums over many pages have no bias.
     offset: Option<u64>,
+    /// How often one person may be counted again.
+    repeats: u64,
 }
 
 impl Rounding {
     /// The same `question` has the same offset, so repeating it reveals nothing more.
     pub(super) fn of(question: impl Hash) -> Rounding {
-        Rounding { offset: Some(SECRET.hash_one(question) % STEP) }
+        Rounding { offset: Some(SECRET.hash_one(question) % STEP), repeats: 0 }
+    }
+
+    /// For sums over the rounds of a run. The steps grow with them, or repetition would make one person visible.
+    pub(super) fn over_rounds(self, rounds: u32) -> Rounding {
+        Rounding { repeats: u64::from(rounds.saturating_sub(1)), ..self }
     }
 
     /// Whether counts are rounded.
@@ -44,10 +51,20 @@ impl Rounding {
 
     /// A count as the caller may see it.
     pub fn apply(self, count: u64) -> u64 {
-        match self.offset.map(|offset| count + offset) {
+        let rounds = self.repeats + 1;
+        match self.offset.map(|offset| count / rounds + offset) {
             None => count,
             Some(..SHOWN_MIN) => 0,
-            Some(shifted) => shifted - shifted % STEP,
+            Some(shifted) => (shifted - shifted % STEP) * rounds,
+        }
+    }
+
+    /// A sum over `count` items, as if there were as many as the caller may see.
+    pub fn scale(self, sum: f64, count: u64) -> f64 {
+        match self.apply(count) {
+            _ if !self.is_rounded() => sum,
+            0 => 0.0,
+            shown => sum / count as f64 * shown as f64,
         }
     }
 
@@ -136,9 +153,12 @@ mod tests {
 
     #[test]
     fn small_counts_are_hidden_and_others_have_no_bias() {
-        let sum = |count| (0..STEP).map(|offset| Rounding { offset: Some(offset) }.apply(count)).sum::<u64>();
+        let sum = |count| {
+            (0..STEP).map(|offset| Rounding { offset: Some(offset), repeats: 0 }.apply(count)).sum::<u64>()
+        };
         assert!((0..=5).all(|count| sum(count) == 0));
         assert!((15..200).all(|count| sum(count) == count * STEP));
         assert!((0..200).all(|count| sum(count + 1) - sum(count) <= STEP * 2), "no step is sharp");
+        assert_eq!([40, 1_200].map(|count| Rounding::of(0).over_rounds(40).apply(count)), [0, 1_200]);
     }
 }

@@ -3,7 +3,7 @@
 use super::follow::RunCounts;
 use crate::cmd::customer::words;
 use crate::output::{Show, Table, format_count};
-use node_api::campaign::{CampaignAnswer, CampaignTrouble, audience_rule};
+use node_api::campaign::{CampaignAnswer, CampaignTrouble, ROUNDED, audience_rule};
 use std::collections::BTreeMap;
 
 /// Maximum reasons on one line.
@@ -80,6 +80,7 @@ pub fn in_full(run: &CampaignAnswer) -> String {
         "  {sent} sent, {delivered} delivered, {accepted} accepted; cost {:.2}{legacy}",
         run.messages.cost
     ));
+    lines.extend(run.rounded.then(|| format!("  {ROUNDED}")));
     if run.waiting > 0 {
         lines.push(format!(
             "  {} messages wait for the gateway of {channel}",

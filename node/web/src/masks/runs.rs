@@ -1,0 +1,59 @@
+//! The figures of a campaign run whose rule reads a hidden tag. They count a segment, so they are rounded like any such count.
+
+use super::counts::Rounding;
+use super::{TagAccess, TagMask};
+use node_api::campaign::audience_rule;
+use node_runtime::store::kv::Document;
+use playbook::{Name, Playbook, Rule};
+use serde::{Deserialize, Serialize};
+use storage::{Store, StoreError};
+
+/// The fields of a run's record that decide about rounding.
+#[derive(Serialize, Deserialize)]
+pub struct RunSelection {
+    pub question: RunRule,
+    pub round: u32,
+    /// The private tags that its rule has ever read: its audience may have changed since. `None`: not recorded.
+    pub private_tags: Option<Vec<TagAccess>>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct RunRule {
+    pub segment: Option<String>,
+    pub audience: Option<Name>,
+}
+
+/// The private tags that a rule reads.
+pub fn private_tags(rule: Option<&Rule>, playbook: &Playbook) -> Vec<TagAccess> {
+    let read = rule.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
+    read.filter(|tag| tag.private).map(TagAccess::of).collect()
+}
+
+impl TagMask {
+    /// How to report the figures of a run.
+    pub fn count_run(&self, run: &RunSelection) -> Rounding {
+        let has_read_hidden = run.private_tags.iter().flatten().any(|tag| self.hides_in_draft(tag));
+        match has_read_hidden || self.reads_hidden_now(run) {
+            true => Rounding::of((&run.question.segment, &run.question.audience)).over_rounds(run.round),
+            false => Rounding::default(),
+        }
+    }
+
+    /// The same for the run that is stored under `key`, if there is one.
+    pub async fn count_stored_run(&self, store: &dyn Store, key: &str) -> Result<Rounding, StoreError> {
+        let run = Document::<RunSelection>::new(store, key).peek().await?;
+        Ok(run.map_or_else(Rounding::default, |run| self.count_run(&run)))
+    }
+
+    fn reads_hidden_now(&self, run: &RunSelection) -> bool {
+        let text = audience_rule(run.question.audience.as_deref(), run.question.segment.as_deref());
+        let Some((text, playbook)) = text.zip(self.playbook.as_ref()).filter(|_| self.hides_something())
+        else {
+            return false;
+        };
+        match Rule::compile(&text, &playbook.scope()) {
+            Ok(rule) => self.declared(rule.reads_tags()).any(|tag| self.hides(tag)),
+            Err(_) => run.private_tags.is_none(),
+        }
+    }
+}
