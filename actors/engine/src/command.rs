@@ -32,7 +32,10 @@ mod sending_order;
 mod active_wording;
 pub mod dispatch_report;
 mod manual_resend;
+mod unit_reuse;
+mod not_sent;
 pub mod waiting;
+mod waiting_counts;
 pub mod journey;
 pub mod journal;
 mod timer;
@@ -322,7 +325,7 @@ pub struct Receipt {
 impl Customer {
     /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
-        let swept_on = *self.swept_on;
+        let (swept_on, queue) = (*self.swept_on, self.queue_state());
         match command {
             // An event refreshes what it reads, and leaves alone what it does not. A model may read anything.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
@@ -352,6 +355,11 @@ impl Customer {
         if outcome.changed && (swept_on != *self.swept_on || matches!(command, Command::PatchTags(_))) {
             let counts = self.assign_to_programme(turn);
             outcome.facts.extend(facts::of_assignment(counts, turn.now));
+        }
+        // A merge only moves messages between customers.
+        if !matches!(command, Command::Identity(step) if !matches!(**step, IdentityStep::RetireAlias { .. }))
+        {
+            self.count_waiting(&queue, turn.now, &mut outcome);
         }
         self.complete_journal(turn, &mut outcome);
         self.mark_facts(turn, &mut outcome);

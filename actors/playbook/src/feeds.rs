@@ -6,7 +6,7 @@ use super::Destination;
 use crate::base::value::Name;
 
 /// The kinds of facts that a feed may choose: the words of `engine::customer::fact::FactKind`, which stands above this folder.
-pub const FACT_KINDS: [&str; 15] = [
+pub const FACT_KINDS: [&str; 16] = [
     "decision",
     "contact",
     "response",
@@ -17,6 +17,7 @@ pub const FACT_KINDS: [&str; 15] = [
     "order",
     "outcome",
     "assignment",
+    "delivery",
     "erasure",
     "revocation",
     "blocklist",

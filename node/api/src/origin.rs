@@ -6,6 +6,7 @@ use playbook::Name;
 use playbook::base::origin::Origin;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// What caused a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -45,6 +46,12 @@ impl From<&Origin> for OriginAnswer {
 pub struct MessageTotals {
     /// Decisions with an offer.
     pub offered: u64,
+    /// Messages that a journey step did not queue, by code; `holdout` is the control group.
+    pub withheld: BTreeMap<String, u64>,
+    /// Messages that are queued or deferred now.
+    pub waiting: u64,
+    /// Messages that were queued or deferred and then abandoned, by code. Those under `doubtful` may have been sent.
+    pub not_sent: BTreeMap<String, u64>,
     /// Messages that a gateway has taken.
     pub sent: u64,
     /// Messages with a delivery receipt, or a response that proves delivery.
@@ -71,7 +78,22 @@ impl MessageTotals {
         ShareAnswer::of(self.accepted, self.offered.max(self.accepted))
     }
 
+    /// Makes stored sums fit to be read: none is negative, and no code has a count of zero.
+    pub fn settle(&mut self) {
+        self.waiting = (self.waiting as i64).max(0) as u64;
+        self.withheld.retain(|_, count| *count as i64 > 0);
+        self.not_sent.retain(|_, count| *count as i64 > 0);
+    }
+
+    /// Adds others. A decrease may arrive before its increase, so sums wrap below zero until they are settled.
     pub fn absorb(&mut self, other: &MessageTotals) {
+        self.waiting = self.waiting.wrapping_add(other.waiting);
+        for (sums, added) in [(&mut self.withheld, &other.withheld), (&mut self.not_sent, &other.not_sent)] {
+            for (code, count) in added {
+                let sum = sums.entry(code.clone()).or_default();
+                *sum = sum.wrapping_add(*count);
+            }
+        }
         self.offered += other.offered;
         self.sent += other.sent;
         self.delivered += other.delivered;

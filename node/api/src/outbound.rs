@@ -1,5 +1,6 @@
 //! What a channel's gateway is sent, and what waits to be.
 
+use crate::origin::OriginAnswer;
 use crate::plan::LedgerEntryAnswer;
 use crate::time::Time;
 use crate::value;
@@ -165,6 +166,9 @@ pub struct UnsentAnswer {
     pub attempts: u32,
     /// Whether it may have been sent all the same; it counts then.
     pub doubtful: bool,
+    /// What caused it; absent for orders, billing events and messages of earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<OriginAnswer>,
 }
 
 impl OutboxAnswer {
@@ -202,6 +206,7 @@ impl UnsentAnswer {
             at: Time(one.at),
             attempts: one.attempts,
             doubtful: one.doubtful,
+            origin: one.origin.as_ref().map(OriginAnswer::from),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Messages that were decided and have not left, of all customers, page by page.
 
+use crate::origin::OriginAnswer;
 use crate::strict;
 use crate::time::Time;
 use crate::words::{WaitWord, Word};
@@ -49,6 +50,9 @@ pub struct WaitingDispatch {
     pub offer: Option<Name>,
     /// The journey that writes, or whose step offers this.
     pub journey: Option<Name>,
+    /// What caused it; absent for orders, billing events and messages of earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<OriginAnswer>,
     /// When it was decided.
     pub since: Time,
     /// Why it waits: gateway_down, retry, in_hand, queue_full, quiet_hours, best_hour, in_order or held.
@@ -74,6 +78,7 @@ impl WaitingDispatch {
             purpose: pending.purpose,
             offer: pending.offer,
             journey: pending.journey,
+            origin: pending.origin.as_ref().map(OriginAnswer::from),
             since: Time(pending.since),
             reason: pending.reason.word().into(),
             attempts: pending.attempts,

@@ -176,7 +176,6 @@ fn describe_message(core: &Core, customer: &Customer, contact: &Contact) -> Trac
         let waits = waits.map(|one| one.held_by(&holds, &active.playbook));
         message.waiting = waits.map(|one| waiting_answer(customer.id(), one, &gateways));
     }
-    let unsent = customer.outbox.unsent().iter().find(|one| one.contact_id.as_ref() == Some(&contact.id));
-    message.given_up = unsent.map(UnsentAnswer::of);
+    message.given_up = customer.outbox.abandoned(&contact.id).map(UnsentAnswer::of);
     message
 }

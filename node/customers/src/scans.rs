@@ -110,7 +110,8 @@ pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> A
     let found = page.read(&core, move |customer: Customer| {
         let of_customer =
             |one| UnsentMessage { customer: customer.id().to_owned(), unsent: UnsentAnswer::of(one) };
-        let given_up: Vec<UnsentMessage> = customer.outbox.unsent().iter().map(of_customer).collect();
+        let given_up: Vec<UnsentMessage> =
+            customer.outbox.unsent().iter().filter(|one| one.needs_attention()).map(of_customer).collect();
         (!given_up.is_empty()).then_some(given_up)
     });
     let (unsent, walked, next_cursor) = found.await?;

@@ -14,6 +14,8 @@ pub async fn read(store: &dyn Store, key: &str) -> Result<MessageTotals, StoreEr
     let Some(row) = store.rows(RowRange::one(PARTITION, key), ANY_AGE).await?.pop() else {
         return Ok(MessageTotals::default());
     };
-    msgpack::from_slice(&row.value)
-        .map_err(|error| StoreError::Corrupt(format!("the totals of {key} can't be read: {error}")))
+    let mut totals: MessageTotals = msgpack::from_slice(&row.value)
+        .map_err(|error| StoreError::Corrupt(format!("the totals of {key} can't be read: {error}")))?;
+    totals.settle();
+    Ok(totals)
 }

@@ -6,6 +6,7 @@
 use crate::command::journey::message::Unwritten;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::MessageToSend;
+use crate::command::unit_reuse::unit_limits;
 use crate::customer::Customer;
 use crate::customer::outbox::drafts::{MessageDraft, WritingStep};
 use crate::decision::clearance::Objection;
@@ -23,7 +24,8 @@ impl Customer {
         if let Some(step) = step {
             for contact in &sent.contacts {
                 let (contact_id, playbook) = (contact.id.clone(), Name::clone(&turn.active.playbook.id));
-                self.outbox.keep_draft(MessageDraft { contact_id, playbook, step: Some(step.clone()) });
+                let (step, unit_limits) = (Some(step.clone()), unit_limits(contact, &turn.active.playbook));
+                self.outbox.keep_draft(MessageDraft { contact_id, playbook, step, unit_limits });
             }
         }
         Ok(sent)
@@ -39,7 +41,9 @@ impl Customer {
                 return true;
             }
             if let Some(deferred) = self.take_request_back(contact_id, turn.now, turn, outcome) {
-                self.decide_again(deferred, turn, outcome);
+                self.reusing_units_of(contact_id, turn, outcome, |customer, turn, outcome| {
+                    customer.decide_again(deferred, turn, outcome);
+                });
             }
             return false;
         };

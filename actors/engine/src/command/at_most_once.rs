@@ -67,23 +67,14 @@ impl Customer {
             attempts: order.attempts,
             doubtful: true,
             letter: None,
+            origin: None,
         };
         self.outbox.give_up(unsent);
     }
 
-    /// Takes an attempt off the list of doubtful ones, if it is on it.
+    /// Takes an order off the list of doubtful ones, if it is on it.
     pub(super) fn take_doubtful(&mut self, id: &str) -> Option<UnsentMessage> {
         let is_it = |one: &UnsentMessage| *one.code == *DOUBTFUL && one.contact_id.as_deref() == Some(id);
         if self.outbox.unsent().iter().any(is_it) { self.outbox.take_unsent(id) } else { None }
-    }
-
-    /// A status report resolves the doubt. An undelivered message stays listed and can be resent.
-    pub(super) fn settle_doubt(&mut self, contact_id: &str, state: &str) {
-        if let Some(unsent) = self.take_doubtful(contact_id)
-            && matches!(state, "failed" | "expired" | "cancelled")
-        {
-            let detail = format!("it was in doubt, and then reported as {state}");
-            self.outbox.give_up(UnsentMessage { code: "failed".into(), detail, doubtful: false, ..unsent });
-        }
     }
 }

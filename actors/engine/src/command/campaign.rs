@@ -3,7 +3,7 @@
 //! A budget is a global cap: the turn that decides or defers a message takes one unit per part, or is discarded
 //! ([`crate::decision::totals`]). For scheduling, see `node_campaigns`.
 
-use crate::command::outcome::Turn;
+use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::outbox::Deferred;
@@ -118,11 +118,16 @@ impl Customer {
     }
 
     /// Cancels a deferred request whose run has ended, defers one whose run is held, and returns any other.
-    pub(super) fn unless_stopped_by_run(&mut self, deferred: Deferred, turn: Turn<'_>) -> Option<Deferred> {
+    pub(super) fn unless_stopped_by_run(
+        &mut self,
+        deferred: Deferred,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Option<Deferred> {
         let Some(terms) = &deferred.question.run else { return Some(deferred) };
         let holds = &turn.active.holds;
         if holds.deadline(&terms.run).is_some_and(|deadline| deadline.at <= turn.now) {
-            self.give_up_request(&deferred.question, RUN_ENDED, RUN_HAS_ENDED, turn);
+            self.give_up_request(&deferred.question, RUN_ENDED, RUN_HAS_ENDED, turn, outcome);
             return None;
         }
         let Some(hold) = holds.on_run(&terms.run).filter(|_| turn.now < deferred.give_up_at) else {

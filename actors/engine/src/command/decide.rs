@@ -106,8 +106,9 @@ impl Customer {
             Ok(charged) => charged,
             Err(refusal) if terms.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
-                self.give_up_request(asked.question, refusal.code, &refusal.detail, turn);
-                return Outcome::changed(Reply::Refused(refusal));
+                let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
+                self.give_up_request(asked.question, refusal.code, &refusal.detail, turn, &mut outcome);
+                return outcome;
             }
         };
         let (parts, run) = (terms.parts_paid, Some(Box::new(terms)));
@@ -186,7 +187,7 @@ impl Customer {
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
         if asked.question.delivery.leaves() {
-            self.put_into_outbox(asked, &decision, decided.rest, turn);
+            self.put_into_outbox(asked, &decision, decided.rest, turn, &mut outcome);
         } else if let Some(contact) =
             outcome.contacts.first().filter(|one| one.direction == Direction::Outbound).cloned()
         {

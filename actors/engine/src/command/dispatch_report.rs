@@ -26,7 +26,7 @@ impl Customer {
         }
         let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
         let id = &report.contact_id;
-        if report.result == DispatchResult::Sent && self.take_doubtful(id).is_some() {
+        if report.result == DispatchResult::Sent && self.outbox.abandoned(id).is_some() {
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
             return Outcome { changed: true, reply: Reply::Dispatched { noted: true }, ..outcome };
         }
@@ -94,30 +94,14 @@ impl Customer {
     ) {
         let Some(message) = self.outbox.take(contact_id) else { return };
         self.move_up(turn.now);
-        let Some(contact) = self.contacts.get(contact_id) else { return };
+        let Some(contact) = self.contacts.get(contact_id).filter(|one| one.sent_at.is_none()) else { return };
         let others = match code {
             "failed" | "expired" | "no_adapter" | NO_ADDRESS | BLOCKLISTED if !message.is_doubtful() => {
                 message.others.clone()
             }
             _ => Vec::new(),
         };
-        let unsent = UnsentMessage {
-            contact_id: Some(contact_id.to_owned()),
-            channel: Name::clone(&contact.channel),
-            code: code.into(),
-            detail,
-            at: turn.now,
-            attempts: message.attempts,
-            doubtful: message.is_doubtful(),
-            letter: Some(Box::new(match message.question {
-                Some(question) => OutboundContent::Answer(*question),
-                None => OutboundContent::Message {
-                    content: message.content,
-                    purpose: Name::clone(&contact.purpose),
-                    about: Name::clone(&contact.offer),
-                },
-            })),
-        };
+        let unsent = UnsentMessage::of_message(message, contact, code, detail, turn.now);
         if !unsent.doubtful {
             let kind = match code {
                 "expired" => ResponseKind::Expired,
@@ -126,8 +110,11 @@ impl Customer {
             };
             self.record_contact_status(contact_id, kind, turn.now, turn, outcome);
         }
-        if !self.send_instead(&unsent, &others, turn, outcome) {
-            self.outbox.give_up(unsent);
+        let is_replaced = self.reusing_units_of(contact_id, turn, outcome, |customer, turn, outcome| {
+            customer.send_instead(&unsent, &others, turn, outcome)
+        });
+        if !is_replaced {
+            self.record_not_sent(unsent, outcome);
         }
     }
 

@@ -115,9 +115,9 @@ fn apply_to_customer(
         return (Outcome::unchanged(Reply::Elsewhere(elsewhere)), EntryAfter::Same);
     }
     let outcome = match command {
-        Command::Erase => customer.on_erase(&[]),
+        Command::Erase => customer.on_erase(&[], turn.now),
         Command::Identity(step) => match &**step {
-            IdentityStep::EraseWithout { links } => customer.on_erase(links),
+            IdentityStep::EraseWithout { links } => customer.on_erase(links, turn.now),
             IdentityStep::Freeze(merge) => return freeze(customer, merge, turn),
             IdentityStep::BecomeAlias(pointer) if turn.before.is_empty() => {
                 return become_alias(pointer, turn);

@@ -65,21 +65,24 @@ impl Customer {
     }
 
     /// Why the customer can't be erased yet; `None` when it can. From the first time on no id is added.
-    pub(super) fn on_erase(&mut self, gone: &[u64]) -> Option<Outcome> {
+    pub(super) fn on_erase(&mut self, gone: &[u64], now: Timestamp) -> Option<Outcome> {
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
             return Some(Outcome::unchanged(Reply::Elsewhere(unfinished)));
         }
         let links = self.identity.links(&self.id);
         let left: Vec<Link> = links.filter(|link| !gone.contains(&link.pointer.proof)).collect();
-        if left.is_empty() {
+        let begun = self.identity.erasing;
+        // Only a saved turn has facts, so waiting messages are counted in a round of their own.
+        if left.is_empty() && (begun || !self.has_counted_waiting()) {
             return None;
         }
-        let begun = self.identity.erasing;
         self.identity.erasing = true;
         for listed in &mut self.identity.aliases {
             listed.state = LinkState::Ending;
         }
-        Some(Outcome { changed: !begun, ..said(IdentityReply::Linked(left)) })
+        let mut outcome = Outcome { changed: !begun, ..said(IdentityReply::Linked(left)) };
+        self.abandon_queue(now, &mut outcome);
+        Some(outcome)
     }
 
     /// Listed again, an alias keeps its number, unless it was about to end.

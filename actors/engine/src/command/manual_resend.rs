@@ -14,8 +14,7 @@ use playbook::base::value::Name;
 impl Customer {
     /// Resends as a new contact. A request is decided again; a message is cleared again.
     pub(super) fn resend_message(&mut self, contact_id: &str, turn: Turn<'_>) -> Outcome {
-        let found = self.outbox.unsent().iter().find(|one| one.contact_id.as_deref() == Some(contact_id));
-        let Some(unsent) = found.cloned() else {
+        let Some(unsent) = self.outbox.abandoned(contact_id).cloned() else {
             let detail = format!("there is no unsent message {contact_id}, or it was already resent");
             return Outcome::refused("unknown_message", detail);
         };

@@ -14,7 +14,7 @@ use crate::command::targets::NEEDS_EVENT;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
 use crate::customer::dedupe::{IdHash, UsedFor};
-use crate::customer::fact::Fact;
+use crate::customer::fact::{Fact, FactKind};
 use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
 use crate::customer::plans::{Acceptance, LedgerEntry};
@@ -166,12 +166,7 @@ impl Customer {
             plan,
             order: order.as_ref().map(OrderReceipt::from),
         });
-        if let Some(contact) = &moved {
-            Outbox::await_answer(&mut self.outbox, &contact.id, contact.silent_at());
-            self.settle_doubt(&contact.id, contact.state(turn.now));
-        }
         let mut outcome = Outcome {
-            contacts: moved.into_iter().collect(),
             changed: news || by_id.or(by_content).is_some() || entered.is_some(),
             evidence: evidence.into_iter().collect(),
             plans: entered.into_iter().collect(),
@@ -179,6 +174,11 @@ impl Customer {
             units,
             ..Outcome::unchanged(reply)
         };
+        if let Some(contact) = moved {
+            Outbox::await_answer(&mut self.outbox, &contact.id, contact.silent_at());
+            self.revise_not_sent(&contact, turn.now, &mut outcome);
+            outcome.contacts.push(contact);
+        }
         self.instruct_billing(turn, &mut outcome);
         if hearing == ReceiptEffect::First {
             let offer = &target.subject.offer;
@@ -217,7 +217,7 @@ impl Customer {
         };
         // That it was seen is no news beside the yes, unless nothing has shown it so far.
         let is_news = |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
-        outcome.facts.retain(is_news);
+        outcome.facts.retain(|fact| is_news(fact) || fact.kind == FactKind::Delivery);
         let late = contact.filter(|_| flaw == EXPIRED).and_then(|id| self.contacts.get_mut(id));
         if let Some(late) = late
             && late.record_late_acceptance()

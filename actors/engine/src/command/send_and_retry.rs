@@ -11,20 +11,22 @@ use crate::command::at_most_once::{self, DOUBTFUL};
 use crate::command::campaign::RUN_ENDED;
 use crate::command::dispatch_report::shortened;
 use crate::command::facts;
+use crate::command::not_sent::DECIDED_AGAIN;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
+use crate::command::unit_reuse::unit_limits;
 use crate::command::waiting::KeptBack;
 use crate::customer::Customer;
 use crate::customer::billing::Instruction;
 use crate::customer::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
 use crate::customer::orders::Order;
 use crate::customer::outbox::drafts::MessageDraft;
-use crate::customer::outbox::{
-    AwaitedAnswer, Deferred, DeliveryState, OutboundContent, UnsentMessage, WaitingMessage,
-};
+use crate::customer::outbox::{AwaitedAnswer, Deferred, DeliveryState, UnsentMessage, WaitingMessage};
+use crate::customer::trace::TraceEvent;
 use crate::decision::blocklists::retry_after_ms;
 use crate::decision::clearance::{Objection, arrives_by, caps_matched, may_send, units_shared};
 use crate::decision::holds::{hold_against, keys_of, marks_of_contact};
+use crate::decision::obstacle::main_reason;
 use crate::decision::reason::CONTACTS_FULL;
 use crate::decision::totals::{TakenUnit, UnitsLeft};
 use crate::decision::{Decision, QuietHold};
@@ -101,19 +103,29 @@ impl Customer {
         decision: &Decision,
         rest: Option<QuietHold>,
         turn: Turn<'_>,
+        outcome: &mut Outcome,
     ) {
         let playbook = &turn.active.playbook;
         let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
         let Some((item, contact_id)) = first else {
             if let Some(rest) = rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
-                self.defer(asked, rest, QuietHold::for_blocklist(decision).is_some(), turn);
+                self.defer(asked, rest, QuietHold::for_blocklist(decision).is_some(), turn, outcome);
+            } else if asked.give_up_at.is_some() {
+                // The first decision's caller was told that a message is on its way.
+                let code = main_reason(&decision.withheld, decision.basis);
+                let why = "when it was decided again after waiting, no offer could be sent";
+                self.give_up_request(asked.question, code, why, turn, outcome);
             }
             return;
         };
         let Some(adapter) = playbook.adapter(&decision.channel) else { return };
         let Some(contact) = self.contacts.get(&contact_id) else { return };
-        let draft =
-            MessageDraft { contact_id: contact_id.clone(), playbook: Name::clone(&playbook.id), step: None };
+        let draft = MessageDraft {
+            contact_id: contact_id.clone(),
+            playbook: Name::clone(&playbook.id),
+            step: None,
+            unit_limits: unit_limits(contact, playbook),
+        };
         let message = WaitingMessage {
             give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
             contact_id,
@@ -130,7 +142,14 @@ impl Customer {
         self.outbox.keep_draft(draft);
     }
 
-    fn defer(&mut self, asked: &PendingRequest<'_>, rest: QuietHold, awaits_blocklist: bool, turn: Turn<'_>) {
+    fn defer(
+        &mut self,
+        asked: &PendingRequest<'_>,
+        rest: QuietHold,
+        awaits_blocklist: bool,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
         let delivery = Delivery::OutboxNow;
         let question = DecisionRequest { request_id: None, delivery, ..asked.question.clone() };
         let give_up_at = asked.give_up_at.unwrap_or_else(|| turn.now.plus_ms(rest.expire_ms));
@@ -140,6 +159,7 @@ impl Customer {
                 "expired",
                 "quiet hours last longer than it may wait",
                 turn,
+                outcome,
             );
         }
         self.outbox.defer(Deferred {
@@ -149,26 +169,6 @@ impl Customer {
             give_up_at,
             awaits_blocklist,
         });
-    }
-
-    pub(super) fn give_up_request(
-        &mut self,
-        question: &DecisionRequest,
-        code: &str,
-        why: &str,
-        turn: Turn<'_>,
-    ) {
-        let unsent = UnsentMessage {
-            contact_id: None,
-            channel: Name::clone(&question.channel),
-            code: code.into(),
-            detail: why.to_owned(),
-            at: turn.now,
-            attempts: 0,
-            doubtful: false,
-            letter: Some(Box::new(OutboundContent::Answer(question.clone()))),
-        };
-        self.outbox.give_up(unsent);
     }
 
     /// Puts a message that no decision chose into the outbox. The contact takes its slot now; when it rests in quiet hours that defer,
@@ -305,7 +305,7 @@ impl Customer {
         }
         outcome.changed = true;
         for deferred in self.outbox.take_due_requests(turn.now) {
-            if let Some(deferred) = self.unless_stopped_by_run(deferred, turn) {
+            if let Some(deferred) = self.unless_stopped_by_run(deferred, turn, outcome) {
                 self.decide_again(deferred, turn, outcome);
             }
         }
@@ -324,7 +324,12 @@ impl Customer {
         };
         if !matches!(contact.state(turn.now), "reserved" | "expired") {
             // A receipt came before the adapter's word.
-            self.outbox.take(contact_id);
+            if let Some(message) = self.outbox.take(contact_id).filter(|_| contact.sent_at.is_none()) {
+                let state = contact.state(turn.now);
+                let detail = format!("it was reported as {state} while it was queued");
+                let unsent = UnsentMessage::of_message(message, contact, state, detail, turn.now);
+                self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, outcome);
+            }
             return;
         }
         if message.is_doubtful() && at_most_once::applies(playbook, &contact.channel) {
@@ -420,6 +425,8 @@ impl Customer {
         let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
         let message = self.outbox.take(contact_id)?;
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
+        let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
+        self.feedback.trace.note(contact_id, TraceEvent::GivenUp, turn.now, Some(&note));
         let question = *message.question?;
         Some(Deferred { question, since, next_at, give_up_at: message.give_up_at, awaits_blocklist: false })
     }
@@ -427,10 +434,10 @@ impl Customer {
     pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
         let Deferred { question, since, give_up_at, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.give_up_request(&question, "expired", "it waited too long", turn);
+            return self.give_up_request(&question, "expired", "it waited too long", turn, outcome);
         }
         if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
-            return self.give_up_request(&question, refusal.code, &refusal.detail, turn);
+            return self.give_up_request(&question, refusal.code, &refusal.detail, turn, outcome);
         }
         self.free_contact_capacity(turn);
         let before = self.encode();

@@ -14,6 +14,7 @@ use crate::decision::holds::CODE;
 use crate::decision::windows::quiet_until;
 use playbook::Playbook;
 use playbook::base::hold::{HoldMarks, Holds};
+use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -131,6 +132,8 @@ pub struct PendingDispatch {
     pub journey: Option<Name>,
     /// The campaign run that decided or deferred it.
     pub run: Option<Name>,
+    /// `None` for orders, instructions to billing and contacts of earlier releases.
+    pub origin: Option<Origin>,
     /// When it was decided.
     pub since: Timestamp,
     /// Why it waits.
@@ -192,6 +195,7 @@ impl Customer {
             offer,
             journey,
             run: message.run().cloned(),
+            origin: contact.origin.clone(),
             since: contact.reserved_at,
             reason,
             attempts: message.attempts,
@@ -218,6 +222,7 @@ impl Customer {
             offer: None,
             journey: None,
             run: deferred.question.run.as_ref().map(|terms| Name::clone(&terms.run)),
+            origin: Some(deferred.question.origin()),
             since: deferred.since,
             reason: match is_quiet {
                 _ if deferred.awaits_blocklist => WaitReason::Blocklist,
@@ -276,6 +281,7 @@ impl PendingDispatch {
             offer: order.offer.clone(),
             journey: order.journey.as_ref().map(|way| Name::clone(&way.journey)),
             run: None,
+            origin: None,
             since: order.made_at,
             reason,
             attempts: order.attempts,
@@ -299,6 +305,7 @@ impl PendingDispatch {
             offer: None,
             journey: None,
             run: None,
+            origin: None,
             since: pending.instruction.entry.at(),
             reason,
             attempts: pending.attempts,

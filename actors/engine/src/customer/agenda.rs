@@ -23,7 +23,11 @@ impl Agenda {
     /// Whether the customer has gained an unsent message since.
     pub fn lacks_unsent_of(&self, customer: &Customer) -> bool {
         !Section::is_untouched(&customer.outbox)
-            && customer.outbox.unsent().iter().any(|one| !self.outbox.unsent().contains(one))
+            && customer
+                .outbox
+                .unsent()
+                .iter()
+                .any(|one| one.needs_attention() && !self.outbox.unsent().contains(one))
     }
 }
 

@@ -38,6 +38,8 @@ pub enum FactKind {
     Outcome,
     /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
     Assignment,
+    /// A message was withheld or abandoned.
+    Delivery,
     /// A customer was erased.
     Erasure,
     /// A token was revoked or replaced.
@@ -51,7 +53,7 @@ pub enum FactKind {
 }
 
 impl FactKind {
-    pub const ALL: [FactKind; 15] = [
+    pub const ALL: [FactKind; 16] = [
         FactKind::Decision,
         FactKind::Contact,
         FactKind::Response,
@@ -62,6 +64,7 @@ impl FactKind {
         FactKind::Order,
         FactKind::Outcome,
         FactKind::Assignment,
+        FactKind::Delivery,
         FactKind::Erasure,
         FactKind::Revocation,
         FactKind::Blocklist,
@@ -82,6 +85,7 @@ impl FactKind {
             FactKind::Order => "order",
             FactKind::Outcome => "outcome",
             FactKind::Assignment => "assignment",
+            FactKind::Delivery => "delivery",
             FactKind::Erasure => "erasure",
             FactKind::Revocation => "revocation",
             FactKind::Blocklist => "blocklist",

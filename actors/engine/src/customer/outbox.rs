@@ -11,6 +11,7 @@ use drafts::OutboxWithDrafts;
 use playbook::Adapter;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::{AWAITED_ANSWERS_MAX, OUTBOX_MAX, UNSENT_KEPT_MS, UNSENT_MAX};
+use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
@@ -105,6 +106,25 @@ pub struct UnsentMessage {
     /// The content, for resending.
     #[serde(default)]
     pub letter: Option<Box<OutboundContent>>,
+    /// `None` for an order, and for a message of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+}
+
+impl UnsentMessage {
+    /// Whether a journey step withheld it, so that it was never queued.
+    pub fn is_withheld(&self) -> bool {
+        self.contact_id.is_none() && self.letter.is_none()
+    }
+
+    /// False if a step withheld it by the playbook's rules. That is routine, and too frequent for the index of unsent messages.
+    pub fn needs_attention(&self) -> bool {
+        !self.is_withheld()
+            || matches!(
+                &*self.code,
+                "no_text" | "no_address" | "no_adapter" | "outbox_full" | "contacts_full"
+            )
+    }
 }
 
 /// What was to be sent.
@@ -174,10 +194,21 @@ impl Outbox {
         Some(self.unsent.remove(place))
     }
 
+    /// Removes what a journey step has withheld since a time.
+    pub fn take_withheld(&mut self, origin: &Origin, since: Timestamp) -> Option<UnsentMessage> {
+        let is_it =
+            |one: &UnsentMessage| one.is_withheld() && one.at >= since && one.origin.as_ref() == Some(origin);
+        let place = self.unsent.iter().rposition(is_it)?;
+        Some(self.unsent.remove(place))
+    }
+
+    pub fn abandoned(&self, contact_id: &str) -> Option<&UnsentMessage> {
+        self.unsent.iter().find(|one| one.contact_id.as_deref() == Some(contact_id))
+    }
+
     /// Whether the message is queued, or abandoned and available for resending.
     pub fn knows(&self, contact_id: &str) -> bool {
-        let given_up = |one: &UnsentMessage| one.contact_id.as_deref() == Some(contact_id);
-        self.message(contact_id).is_some() || self.unsent.iter().any(given_up)
+        self.message(contact_id).is_some() || self.abandoned(contact_id).is_some()
     }
 
     pub fn message(&self, contact_id: &str) -> Option<&WaitingMessage> {
@@ -242,23 +273,24 @@ impl Outbox {
         taken
     }
 
-    /// Remembers what was given up.
+    /// Lists a message as unsent. Withheld ones are evicted first, since the others may be resent.
     pub fn give_up(&mut self, unsent: UnsentMessage) {
         if self.unsent.len() >= UNSENT_MAX {
-            self.unsent.remove(0);
+            let oldest = self.unsent.iter().position(UnsentMessage::is_withheld).unwrap_or(0);
+            self.unsent.remove(oldest);
         }
         self.unsent.push(unsent);
     }
 
-    /// Adopts a merged customer's queue, up to the limit. The contact of a message that does not fit is left to expire.
+    /// Adopts a merged customer's queue. The result may exceed the limit, and takes no new message until it has drained.
     pub fn absorb(&mut self, other: &Outbox) {
         for message in &other.waiting {
-            if self.message(&message.contact_id).is_none() && !self.is_full() {
+            if self.message(&message.contact_id).is_none() {
                 self.waiting.push(message.clone());
             }
         }
         for deferred in &other.deferred {
-            if !self.deferred.contains(deferred) && !self.is_full() {
+            if !self.deferred.contains(deferred) {
                 self.deferred.push(deferred.clone());
             }
         }

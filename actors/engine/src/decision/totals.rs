@@ -57,6 +57,15 @@ impl UnitMoves {
         self.given_back.extend(other.given_back);
         self.owed.extend(other.owed);
     }
+
+    /// Keeps a unit that the turn both gives back and takes, so that it need not be leased.
+    pub fn reuse(&mut self, unit: &Unit) {
+        let taken = self.taken.iter().position(|one| one.unit == *unit);
+        if let Some((taken, given)) = taken.zip(self.given_back.iter().position(|one| one == unit)) {
+            self.taken.remove(taken);
+            self.given_back.remove(given);
+        }
+    }
 }
 
 /// Whether a cap is counted across customers.

@@ -39,6 +39,10 @@ pub struct CountedBody {
     /// `None` for a contact that was made before origins were recorded.
     pub origin: Option<Name>,
     campaign: Option<Name>,
+    /// The change in the number of its origin's waiting messages.
+    waiting: f64,
+    code: Option<Name>,
+    retracted: bool,
     partner: Option<Name>,
     partner_pays: Option<f64>,
     /// The stages of a message that the fact is the first to prove; `None`: its state alone says how far it came.
@@ -75,7 +79,16 @@ impl CountedBody {
             cost,
             ..
         } = self.activity(kind);
+        let change = if self.retracted { 1_u64.wrapping_neg() } else { 1 };
+        let by_code = |state: &str| {
+            let code =
+                self.code.as_deref().filter(|_| kind == "delivery" && self.state.as_deref() == Some(state));
+            BTreeMap::from_iter(code.map(|code| (code.to_owned(), change)))
+        };
         MessageTotals {
+            withheld: by_code("withheld"),
+            waiting: self.waiting as i64 as u64,
+            not_sent: by_code("not_sent"),
             offered,
             sent,
             delivered,

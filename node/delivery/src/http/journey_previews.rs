@@ -9,11 +9,11 @@ use engine::command::journey::entry::RunEntry;
 use engine::command::orders::OrderReport;
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::respond::Response;
-use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::command::send_and_retry::OutboundMessage;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
-use engine::customer::fact::FactKind;
+use engine::customer::fact::{Fact, FactFields, FactKind};
 use engine::customer::journey::Journeys;
 use learning::active::Active;
 use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, PreviewedStep};
@@ -35,9 +35,10 @@ use playbook::arms::is_in;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
-use playbook::journeys::{Action, Awaits, MessageStep, OfferStep, Wait};
+use playbook::journeys::{Action, Awaits, OfferStep, Wait};
 use playbook::vocabulary::PURPOSES;
 use playbook::{Journey, Name, Playbook, TagKind, Timestamp, Value};
 use std::collections::{BTreeMap, VecDeque};
@@ -305,9 +306,13 @@ impl DryRun {
     }
 
     fn record_steps(&mut self, outcome: &Outcome) {
-        let (journey, first) = (Arc::clone(&self.journey), self.answer.steps.len());
-        let facts = outcome.facts.iter().filter(|fact| matches!(fact.kind, FactKind::Journey));
-        for body in facts.map(|fact| &fact.body).filter(|body| body.text("journey") == Some(&journey.id)) {
+        for Fact { kind, body, .. } in &outcome.facts {
+            if *kind == FactKind::Delivery {
+                self.record_withheld(body);
+            }
+            if *kind != FactKind::Journey || body.text("journey") != Some(&self.journey.id) {
+                continue;
+            }
             match (body.text("event").map(|event| &**event), body.text("step").cloned()) {
                 _ if self.answer.end.is_some() => {}
                 (Some("entered" | "step"), Some(step)) => {
@@ -319,36 +324,17 @@ impl DryRun {
                 _ => {}
             }
         }
-        // The engine does not report a message that it skips: there are fewer new contacts than message steps.
-        let messages = (first..self.answer.steps.len()).filter_map(|at| {
-            match &journey.step(&self.answer.steps[at].step)?.action {
-                Action::Message(message) => Some((at, message)),
-                _ => None,
-            }
-        });
-        let messages = Vec::from_iter(messages);
-        let written =
-            outcome.contacts.iter().filter(|it| it.offer == journey.id && it.reserved_at == self.now);
-        let skipped = messages.len().saturating_sub(written.count());
-        let obstacles = messages.iter().rev().filter_map(|(at, step)| Some((*at, self.obstacle_to(step)?)));
-        for (at, code) in Vec::from_iter(obstacles.take(skipped)) {
-            self.answer.steps[at].obstacle = Some(code);
-        }
     }
 
-    fn obstacle_to(&self, step: &MessageStep) -> Option<String> {
-        let message = MessageToSend {
-            key: "preview".to_owned(),
-            channel: step.channel.clone(),
-            purpose: Name::clone(&step.purpose),
-            about: Name::clone(&self.journey.id),
-            content: step.content.clone(),
-            origin: None,
-        };
-        let refused = self.customer.clone().send_message(&message, turn(&self.active, self.now, &[])).err();
-        let unsent = self.customer.outbox.unsent().iter().find(|unsent| unsent.at == self.now);
-        let code = refused.map(|objection| objection.code).or(unsent.map(|unsent| &*unsent.code));
-        code.or(step.only_while.as_ref().map(|_| "not_applicable")).map(str::to_owned)
+    /// A message step is followed at once by the fact that withholds its message.
+    fn record_withheld(&mut self, body: &FactFields) {
+        let Some(last) = self.answer.steps.last_mut() else { return };
+        let (journey, step) = (Name::clone(&self.journey.id), Name::clone(&last.step));
+        let is_message = self.journey.step(&step).is_some_and(|it| matches!(it.action, Action::Message(_)));
+        let origin = Name::from(Origin::Journey { journey, step, entered_by: None }.to_string());
+        if is_message && body.text("origin") == Some(&origin) {
+            last.obstacle = body.text("code").map(|code| code.to_string());
+        }
     }
 
     fn record_message(&mut self, message: &OutboundMessage) {

@@ -81,7 +81,7 @@ impl Customer {
         if self.outbox.deferred().any(|one| may_go_there(one.question.line.as_ref())) {
             outcome.changed = true;
             for deferred in self.outbox.take_requests(|question| may_go_there(question.line.as_ref())) {
-                self.give_up_request(&deferred.question, CODE, &detail(), turn);
+                self.give_up_request(&deferred.question, CODE, &detail(), turn, outcome);
             }
         }
     }

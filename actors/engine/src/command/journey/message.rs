@@ -60,7 +60,7 @@ impl Unwritten {
 }
 
 impl Customer {
-    /// The contact id derives from the instance and its step count, so repeating a step after a crash yields the same contact.
+    /// Queues the step's message, or records why it is withheld.
     pub(super) fn send(
         &mut self,
         instance: &JourneyInstance,
@@ -68,19 +68,39 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) -> MessageOutcome {
+        match self.queue_step_message(instance, step, turn) {
+            Ok(queued) => {
+                outcome.absorb(queued);
+                MessageOutcome::Yes
+            }
+            Err((code, detail)) => {
+                let channel = self.channel_of_step(step, turn);
+                let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
+                self.record_not_sent(withheld, outcome);
+                if matches!(code, "cap" | CONTACTS_FULL) {
+                    MessageOutcome::Capped
+                } else {
+                    MessageOutcome::No
+                }
+            }
+        }
+    }
+
+    /// The contact id derives from the instance and its step count, so repeating a step after a crash yields the same contact.
+    fn queue_step_message(
+        &mut self,
+        instance: &JourneyInstance,
+        step: &MessageStep,
+        turn: Turn<'_>,
+    ) -> Result<Outcome, (Word, String)> {
         let writer = WritingStep {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),
             event: instance.event.clone(),
         };
-        let content = match self.text_of_step(&instance.journey, &writer, &step.purpose, turn) {
-            Ok(content) => content,
-            Err(Unwritten::Pointless(_)) => return MessageOutcome::No,
-            Err(untold) => {
-                self.record_unsent(step, &untold, turn);
-                return MessageOutcome::No;
-            }
-        };
+        let content = self
+            .text_of_step(&instance.journey, &writer, &step.purpose, turn)
+            .map_err(|why| (why.code(), why.detail()))?;
         let message = MessageToSend {
             key: message_key(instance, instance.step_count),
             channel: step.channel.clone(),
@@ -89,14 +109,8 @@ impl Customer {
             about: Name::clone(&instance.journey),
             origin: Some(instance.origin()),
         };
-        match self.write_message(&message, Some(&writer), turn) {
-            Ok(sent) => {
-                outcome.absorb(sent);
-                MessageOutcome::Yes
-            }
-            Err(objection) if matches!(objection.code, "cap" | CONTACTS_FULL) => MessageOutcome::Capped,
-            Err(_) => MessageOutcome::No,
-        }
+        self.write_message(&message, Some(&writer), turn)
+            .map_err(|objection| (objection.code, objection.detail))
     }
 
     /// Renders a step's text. A service journey may use the customer's tags whatever the message's purpose.
@@ -130,20 +144,10 @@ impl Customer {
         }
     }
 
-    /// Lists the message as unsent, with the reason. It takes no cap slot.
-    fn record_unsent(&mut self, step: &MessageStep, untold: &Unwritten, turn: Turn<'_>) {
+    /// The step's channel, or the customer's first choice.
+    fn channel_of_step(&self, step: &MessageStep, turn: Turn<'_>) -> Name {
         let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
-        let channel = step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into());
-        self.outbox.give_up(UnsentMessage {
-            contact_id: None,
-            channel,
-            code: untold.code().into(),
-            detail: untold.detail(),
-            at: turn.now,
-            attempts: 0,
-            doubtful: false,
-            letter: None,
-        });
+        step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into())
     }
 
     /// The journey and the step that sent a message, while the customer is in the journey and remembers the step.

@@ -7,9 +7,12 @@
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::PendingRequest;
 use crate::customer::Customer;
-use crate::decision::holds::marks_of_offer;
+use crate::customer::journey::JourneyInstance;
+use crate::customer::outbox::UnsentMessage;
+use crate::decision::holds::{self, marks_of_offer};
+use crate::decision::obstacle::main_reason;
 use crate::decision::{Arm, DecisionEffects};
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
@@ -36,10 +39,19 @@ impl Customer {
             // The steps are those of the customer's version; whether they send is up to the playbook in force.
             let in_force = turn.active.playbook.journeys.get(&instance.journey);
             let sends = in_force.is_some_and(|journey| journey.lets_in(self.id()));
-            let origin = instance.origin();
             let next = match step.map(|step| &step.action) {
-                Some(Action::Offer(_)) if !sends => NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS)),
-                Some(Action::Offer(step)) => self.reach(step, origin, turn, outcome),
+                Some(Action::Offer(step)) => {
+                    let instance = instance.clone();
+                    let (next, obstacle) = match sends {
+                        true => self.reach(step, instance.origin(), turn, outcome),
+                        false => {
+                            (NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS)), Some("not_rolled_out".into()))
+                        }
+                    };
+                    let withheld = obstacle.and_then(|code| withheld_offer(&instance, step, &code, turn.now));
+                    self.revise_withheld(&instance, withheld, turn.now, outcome);
+                    next
+                }
                 _ => NextAttempt::Never,
             };
             outcome.changed = true;
@@ -54,17 +66,17 @@ impl Customer {
         }
     }
 
-    /// Makes an outbound decision, and keeps it if it selects this offer.
+    /// Makes an outbound decision, and keeps it if it selects this offer. Otherwise also returns the code of the obstacle.
     fn reach(
         &mut self,
         step: &OfferStep,
         origin: Origin,
         turn: Turn<'_>,
         outcome: &mut Outcome,
-    ) -> NextAttempt {
+    ) -> (NextAttempt, Option<Name>) {
         let playbook = &turn.active.playbook;
         let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
-            return NextAttempt::Never;
+            return (NextAttempt::Never, Some("offer_gone".into()));
         };
         let question = DecisionRequest {
             purpose: Some(Name::clone(&offer.purpose)),
@@ -74,8 +86,8 @@ impl Customer {
             ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound)
         };
         let later = NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS));
-        if self.check_delivery_channel(&question, playbook).is_some() {
-            return later;
+        if let Some(refusal) = self.check_delivery_channel(&question, playbook) {
+            return (later, Some(refusal.code.into()));
         }
         let is_first = |decided: &DecisionEffects| {
             decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
@@ -96,20 +108,35 @@ impl Customer {
             let asked = PendingRequest { question: &question, since: turn.now, give_up_at: None };
             let sent = self.record_decision(&asked, request, decided, moment, &before, turn);
             outcome.absorb(sent);
-            return NextAttempt::Never;
+            return (NextAttempt::Never, None);
         }
         let marks = marks_of_offer(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.against(&marks) {
-            return NextAttempt::At(hold.next_check_at(self.id(), turn.now));
+            return (NextAttempt::At(hold.next_check_at(self.id(), turn.now)), Some(holds::CODE.into()));
         }
         if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
-            return NextAttempt::WhenThereIsRoom { goes_on_at: turn.now.plus_ms(capped.after_ms) };
+            let goes_on_at = turn.now.plus_ms(capped.after_ms);
+            return (NextAttempt::WhenThereIsRoom { goes_on_at }, Some("cap".into()));
         }
-        match decided.rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
-            Some(rest) => NextAttempt::At(rest.until),
-            None => later,
-        }
+        let rest = decided.rest.filter(|rest| rest.on_hit == OnQuiet::Defer);
+        // The decision's reasons are those of all offers.
+        let about = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
+        let alone = self.decide_in_turn(&DecisionRequest { about, ..question }, turn, &mut moment).1.decision;
+        let code =
+            if alone.items.is_empty() { main_reason(&alone.withheld, alone.basis) } else { "outranked" };
+        (rest.map_or(later, |rest| NextAttempt::At(rest.until)), Some(code.into()))
     }
+}
+
+/// The entry for an offer that a step does not send; `None` if the step only makes it a candidate.
+pub(super) fn withheld_offer(
+    instance: &JourneyInstance,
+    step: &OfferStep,
+    code: &str,
+    now: Timestamp,
+) -> Option<UnsentMessage> {
+    let detail = format!("the step has not sent offer {}", step.offer);
+    Some(UnsentMessage::withheld(instance.origin(), step.send.as_ref()?, code, &detail, now))
 }
 
 /// When the step asks again.

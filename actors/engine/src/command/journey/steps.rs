@@ -5,6 +5,7 @@
 
 use super::entry::CurrentEvent;
 use super::message::MessageOutcome;
+use super::reach::withheld_offer;
 use crate::command::event::AppliedEvent;
 use crate::command::facts::{self, JourneyEvent};
 use crate::command::outcome::{Outcome, Turn};
@@ -316,7 +317,7 @@ impl Customer {
                 let taken = ways.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
                 NextStep::To(taken.and_then(|(_, then)| *then))
             }
-            Action::Offer(step) => self.arrive_at_offer(instance, step, turn),
+            Action::Offer(step) => self.arrive_at_offer(instance, step, turn, outcome),
             Action::Message(step) => match self.send(instance, step, turn, outcome) {
                 MessageOutcome::Yes => NextStep::To(step.then),
                 MessageOutcome::Capped if step.capped.is_some() => {
@@ -361,10 +362,20 @@ impl Customer {
         instance: &mut JourneyInstance,
         step: &OfferStep,
         turn: Turn<'_>,
+        outcome: &mut Outcome,
     ) -> NextStep {
         let playbook = &turn.active.playbook;
-        let Some(offer) = playbook.offer(&step.offer) else { return NextStep::End("offer_gone".into()) };
+        let mut withhold = |customer: &mut Customer, instance: &JourneyInstance, code: &str| {
+            if let Some(withheld) = withheld_offer(instance, step, code, turn.now) {
+                customer.record_not_sent(withheld, outcome);
+            }
+        };
+        let Some(offer) = playbook.offer(&step.offer) else {
+            withhold(self, instance, "offer_gone");
+            return NextStep::End("offer_gone".into());
+        };
         if self.has_refused(offer, playbook, turn.now) {
+            withhold(self, instance, "refused");
             return NextStep::To(step.reject);
         }
         let mut silent_at = instance.since.plus_ms(step.ignore.after_ms);
@@ -380,6 +391,7 @@ impl Customer {
         let alone = Marketing::offer(offer, playbook, turn.now);
         let is_held_out = |marketing: Marketing<'_>| marketing.holdout_of(self.id()).is_some();
         if is_held_out(alone.in_journey(&instance.journey)) && !is_held_out(alone) {
+            withhold(self, instance, "holdout");
             return NextStep::Stay;
         }
         instance.offer = Some(Name::clone(&step.offer));
@@ -388,6 +400,7 @@ impl Customer {
             instance.is_capped = true;
             instance.due_at = Some(turn.now.plus_ms(later.after_ms));
             instance.asks_at = None;
+            withhold(self, instance, "cap");
         }
         self.changed_for_decisions();
         NextStep::Stay

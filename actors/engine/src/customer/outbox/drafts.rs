@@ -18,6 +18,9 @@ pub struct MessageDraft {
     pub playbook: Name,
     /// The journey step that defines the text; `None` if the offer does.
     pub step: Option<WritingStep>,
+    /// The limit under which each of the contact's units was taken.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unit_limits: Vec<u32>,
 }
 
 /// A journey's message step, with its event data.
@@ -130,7 +133,12 @@ mod tests {
         });
         let draft = |contact_id: &str| {
             let step = WritingStep { version: "v".into(), step: "tell".into(), event: Vec::new() };
-            MessageDraft { contact_id: contact_id.into(), playbook: "p".into(), step: Some(step) }
+            MessageDraft {
+                contact_id: contact_id.into(),
+                playbook: "p".into(),
+                step: Some(step),
+                unit_limits: vec![9],
+            }
         };
         outbox.keep_draft(draft("m-1"));
         let mut written = Vec::new();

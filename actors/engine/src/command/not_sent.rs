@@ -1,0 +1,163 @@
+//! Records messages that are not sent: in the customer's list, and as `delivery` facts, which reports count by origin and code.
+//!
+//! An entry that turns out to be wrong, such as a doubtful message that arrives after all, is retracted by another fact.
+
+use crate::command::at_most_once::DOUBTFUL;
+use crate::command::facts::with_origin;
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::contact_history::Contact;
+use crate::customer::fact::{Fact, FactFields, FactKind};
+use crate::customer::journey::JourneyInstance;
+use crate::customer::outbox::{OutboundContent, UnsentMessage, WaitingMessage};
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::origin::Origin;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+
+/// The code of a contact that was cancelled so that its request could be decided again.
+pub(super) const DECIDED_AGAIN: &str = "decided_again";
+/// The code of messages that were waiting when their customer was erased.
+const ERASED: &str = "erased";
+
+impl Customer {
+    pub(super) fn record_not_sent(&mut self, unsent: UnsentMessage, outcome: &mut Outcome) {
+        outcome.emit(unsent.fact());
+        self.outbox.give_up(unsent);
+    }
+
+    /// Abandons a request that has no contact.
+    pub(super) fn give_up_request(
+        &mut self,
+        question: &DecisionRequest,
+        code: &str,
+        why: &str,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        self.record_not_sent(UnsentMessage::of_request(question, code, why, turn.now), outcome);
+    }
+
+    /// Corrects the entry of an abandoned message after a receipt. An undelivered message stays listed and can be resent.
+    pub(super) fn revise_not_sent(&mut self, contact: &Contact, now: Timestamp, outcome: &mut Outcome) {
+        let is_outdated = |listed: &UnsentMessage| contact.sent_at.is_some() || listed.doubtful;
+        if !self.outbox.abandoned(&contact.id).is_some_and(is_outdated) {
+            return;
+        }
+        let Some(listed) = self.outbox.take_unsent(&contact.id) else { return };
+        outcome.emit(listed.retraction(now));
+        if contact.sent_at.is_none() {
+            let detail = format!("it was in doubt, and then reported as {}", contact.state(now));
+            let failed = UnsentMessage { code: "failed".into(), detail, doubtful: false, ..listed };
+            self.record_not_sent(failed, outcome);
+        }
+    }
+
+    /// Replaces the result of an offer step's earlier attempt, so that a visit to the step counts once. `None`: it has sent.
+    pub(super) fn revise_withheld(
+        &mut self,
+        instance: &JourneyInstance,
+        latest: Option<UnsentMessage>,
+        now: Timestamp,
+        outcome: &mut Outcome,
+    ) {
+        let earlier = self.outbox.take_withheld(&instance.origin(), instance.since);
+        if earlier.as_ref().map(|one| &one.code) != latest.as_ref().map(|one| &one.code) {
+            outcome.facts.extend(earlier.map(|one| one.retraction(now)));
+            outcome.facts.extend(latest.as_ref().map(UnsentMessage::fact));
+        }
+        if let Some(latest) = latest {
+            self.outbox.give_up(latest);
+        }
+    }
+
+    /// Empties the queue before an erasure. Only the facts remain, without their customer.
+    pub(super) fn abandon_queue(&mut self, now: Timestamp, outcome: &mut Outcome) {
+        let before = self.queue_state();
+        let requests =
+            self.outbox.deferred().map(|one| UnsentMessage::of_request(&one.question, ERASED, "", now));
+        let messages = self.outbox.waiting().filter_map(|message| {
+            let contact = self.contacts.get(&message.contact_id).filter(|one| one.sent_at.is_none())?;
+            Some(UnsentMessage::of_message(message.clone(), contact, ERASED, String::new(), now))
+        });
+        requests.chain(messages).for_each(|unsent| outcome.emit(unsent.fact()));
+        self.outbox.leave_to_other();
+        self.count_waiting(&before, now, outcome);
+    }
+}
+
+impl UnsentMessage {
+    /// The code under which it is counted. Doubt takes precedence over why it was abandoned.
+    pub fn counted_code(&self) -> &str {
+        if self.doubtful { DOUBTFUL } else { &self.code }
+    }
+
+    pub(super) fn of_message(
+        message: WaitingMessage,
+        contact: &Contact,
+        code: &str,
+        detail: String,
+        at: Timestamp,
+    ) -> Self {
+        UnsentMessage {
+            contact_id: Some(contact.id.clone()),
+            channel: Name::clone(&contact.channel),
+            code: code.into(),
+            detail,
+            at,
+            attempts: message.attempts,
+            doubtful: message.is_doubtful(),
+            letter: Some(Box::new(match message.question {
+                Some(question) => OutboundContent::Answer(*question),
+                None => OutboundContent::Message {
+                    content: message.content,
+                    purpose: Name::clone(&contact.purpose),
+                    about: Name::clone(&contact.offer),
+                },
+            })),
+            origin: contact.origin.clone(),
+        }
+    }
+
+    /// A message that was never queued, and took no cap slot.
+    pub(super) fn withheld(origin: Origin, channel: &Name, code: &str, detail: &str, at: Timestamp) -> Self {
+        UnsentMessage {
+            contact_id: None,
+            channel: Name::clone(channel),
+            code: code.into(),
+            detail: detail.to_owned(),
+            at,
+            attempts: 0,
+            doubtful: false,
+            letter: None,
+            origin: Some(origin),
+        }
+    }
+
+    fn of_request(question: &DecisionRequest, code: &str, detail: &str, at: Timestamp) -> Self {
+        let letter = Some(Box::new(OutboundContent::Answer(question.clone())));
+        UnsentMessage {
+            letter,
+            ..UnsentMessage::withheld(question.origin(), &question.channel, code, detail, at)
+        }
+    }
+
+    fn fact(&self) -> Fact {
+        let body = FactFields::new()
+            .with("state", if self.is_withheld() { "withheld" } else { "not_sent" })
+            .with("code", self.counted_code())
+            .with("channel", &self.channel);
+        let personal = FactFields::new().with_some("contact_id", self.contact_id.as_ref());
+        Fact {
+            kind: FactKind::Delivery,
+            at: self.at,
+            body: with_origin(body, self.origin.as_ref()),
+            personal,
+        }
+    }
+
+    fn retraction(&self, at: Timestamp) -> Fact {
+        let Fact { kind, body, personal, .. } = self.fact();
+        Fact { kind, at, body: body.with("retracted", true), personal }
+    }
+}
