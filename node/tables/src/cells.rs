@@ -93,11 +93,25 @@ pub fn quoted(cell: &str, separator: char) -> String {
 pub fn csv_line(row: &Value) -> String {
     let cell = |value: &Value| match value {
         Value::Null => String::new(),
-        Value::String(text) if text.starts_with(['=', '+', '-', '@', '\t', '\r']) => format!("'{text}"),
-        Value::String(text) => text.clone(),
+        Value::String(text) => without_formulas(text),
         other => other.to_string(),
     };
     Vec::from_iter(row.as_array().into_iter().flatten().map(|value| quoted(&cell(value), ','))).join(",")
+}
+
+/// Puts `'` before every sign that could start a formula. A spreadsheet that expects another separator ignores our quotes, so a cell
+/// may also start after a semicolon, a tab or a line break.
+fn without_formulas(text: &str) -> String {
+    let (mut safe, mut is_cell_start) = (String::with_capacity(text.len()), true);
+    for letter in text.chars() {
+        if is_cell_start && "=+-@＝＋－＠".contains(letter) {
+            safe.push('\'');
+        }
+        safe.push(letter);
+        let is_skipped = letter.is_whitespace() || letter == '"';
+        is_cell_start = ";\t\r\n".contains(letter) || is_cell_start && is_skipped;
+    }
+    safe
 }
 
 #[cfg(test)]
@@ -125,6 +139,20 @@ mod tests {
         check("\"x,2", None);
         assert_eq!(Cells::after("3,\"a, b\",c,\"d\"", ',', 2), "c,\"d\"");
         assert_eq!(Cells::after("3", ',', 2), "");
+    }
+
+    #[test]
+    fn an_export_has_no_formula_whichever_separator_reads_it() {
+        for (title, expected) in [
+            ("=2+2", "'=2+2"),
+            ("x;=2+2", "x;'=2+2"),
+            ("x; @a\t-1", "x; '@a\t'-1"),
+            ("x;\"=2", "\"x;\"\"'=2\""),
+            ("x\n+2", "\"x\n'+2\""),
+            ("1+1; a-b", "1+1; a-b"),
+        ] {
+            assert_eq!(csv_line(&serde_json::json!([title, -1])), format!("{expected},-1"));
+        }
     }
 
     proptest! {

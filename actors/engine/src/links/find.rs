@@ -7,6 +7,7 @@ use html5gum::{Span, Tokenizer};
 use linkify::{LinkFinder, LinkKind};
 use playbook::base::value::Value;
 use playbook::escaping::TextFormat;
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// Fields whose links are followed by people.
@@ -14,6 +15,11 @@ const FOLLOWED: [&str; 6] = ["text", "body", "html", "link", "url", "href"];
 /// Fields whose `url` is that of a resource.
 const RESOURCES: [&str; 10] =
     ["image", "images", "icon", "logo", "thumbnail", "media", "audio", "video", "attachment", "attachments"];
+/// Quotation marks, brackets and sentence punctuation outside ASCII. They end a link, since many scripts put no space after them.
+const PUNCTUATION: &str = "«»‹›“”„‟‘‚‛「」『』〈〉《》【】〔〕〖〗〝〞〟｢｣（）［］｛｝＂＇\
+    。｡．、､，！？：；…‥‼⁉¡¿،؛؟۔״।॥։՝።፣፤፧။၊។៕།\u{37e}\u{387}";
+/// Punctuation that belongs to a link only inside a word: `l’été`, `2020–2021`.
+const INNER_PUNCTUATION: &str = "’–—·・～";
 
 /// A link in a text.
 pub struct FoundLink {
@@ -47,8 +53,8 @@ pub fn links_in(field: &str, text: &str) -> Vec<FoundLink> {
             vec![FoundLink { span: 0..text.len(), url: text.to_owned() }]
         }
         TextFormat::Url | TextFormat::Plain => {
-            let mut finder = LinkFinder::new();
-            let found = finder.kinds(&[LinkKind::Url]).links(text);
+            let (mut finder, text) = (LinkFinder::new(), blank_out_punctuation(text));
+            let found = finder.kinds(&[LinkKind::Url]).links(&text);
             found
                 .map(|link| FoundLink { span: link.start()..link.end(), url: link.as_str().to_owned() })
                 .collect()
@@ -59,6 +65,35 @@ pub fn links_in(field: &str, text: &str) -> Vec<FoundLink> {
         link.url.split_once("://").is_some_and(|(scheme, rest)| is_web(scheme) && !rest.is_empty())
     });
     links
+}
+
+/// Replaces what ends a link with as many spaces as it has bytes. The link finder knows only ASCII punctuation.
+fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || !text.contains("://") {
+        return text.into();
+    }
+    let (mut blanked, mut letters) = (String::with_capacity(text.len()), text.chars().peekable());
+    while let Some(letter) = letters.next() {
+        let ends_link = match letter {
+            _ if letter.is_ascii() => false,
+            // The zero-width space, and marks of writing direction.
+            '\u{200b}'
+            | '\u{200e}'
+            | '\u{200f}'
+            | '\u{61c}'
+            | '\u{202a}'..='\u{202e}'
+            | '\u{2066}'..='\u{2069}' => true,
+            _ if INNER_PUNCTUATION.contains(letter) => {
+                !letters.peek().is_some_and(|next| next.is_alphanumeric())
+            }
+            _ => letter.is_whitespace() || PUNCTUATION.contains(letter),
+        };
+        match ends_link {
+            true => blanked.extend(std::iter::repeat_n(' ', letter.len_utf8())),
+            false => blanked.push(letter),
+        }
+    }
+    blanked.into()
 }
 
 fn in_html(html: &str) -> Vec<FoundLink> {
@@ -89,4 +124,24 @@ fn value_at(html: &str, start: usize) -> Option<Range<usize>> {
         _ => value.find(|letter: char| letter.is_ascii_whitespace() || letter == '>'),
     };
     Some(start..start + length?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn punctuation_of_any_language_is_no_part_of_a_link() {
+        let texts = "„@“|“@”.|“@.”|‘@’|«@»|«\u{202f}@\u{202f}»|请访问@。谢谢|「@」を|（@）|@，@！|@।|@۔|@؟|@։|@።|@…|@\u{200f}.";
+        for url in
+            ["https://a.example", "https://a.example/x?y=1", "https://bücher.example/l’été–2/हिन्दी/優惠"]
+        {
+            for template in texts.split('|') {
+                let text = template.replace('@', url);
+                let links = links_in("text", &text);
+                let found = Vec::from_iter(links.iter().map(|link| (&*link.url, &text[link.span.clone()])));
+                assert_eq!(found, vec![(url, url); template.matches('@').count()], "{text}");
+            }
+        }
+    }
 }
