@@ -43,11 +43,14 @@ impl ShortenedUrls {
 pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Value {
     let mut content = content.clone();
     each_text(&mut content, "", &mut |field, text| {
-        for link in links_in(field, text).into_iter().rev() {
-            if let Some(short) = short_links.get(&link.url) {
-                text.replace_range(link.span, short);
+        let (mut shortened, mut copied) = (String::new(), 0);
+        for link in links_in(field, text) {
+            if let Some((before, short)) = text.get(copied..link.span.start).zip(short_links.get(&link.url)) {
+                shortened.extend([before, short.as_str()]);
+                copied = link.span.end;
             }
         }
+        text.replace_range(..copied, &shortened);
     });
     content
 }

@@ -2,6 +2,9 @@
 //!
 //! The context follows from the text before the placeholder. A value with which a URL begins is the URL itself, and is not encoded.
 
+mod context;
+
+use context::{Context, UrlPart};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Everything but the unreserved characters of RFC 3986.
@@ -37,23 +40,34 @@ impl TextFormat {
             _ => TextFormat::Plain,
         }
     }
+}
+
+/// Appends the values of placeholders to one growing text. It reads each character of the text once.
+#[derive(Clone, Copy, Debug)]
+pub struct Escaper {
+    format: TextFormat,
+    context: Context,
+}
+
+impl Escaper {
+    /// For a text that is still empty.
+    pub fn new(format: TextFormat) -> Self {
+        Escaper { format, context: Context::default() }
+    }
+
+    /// Reads what was appended since the last call. What it has read must not change.
+    pub fn catch_up(&mut self, text: &str) {
+        self.context.read(text, self.format);
+    }
 
     /// Appends a placeholder's value to the text before it.
-    pub fn push_value(self, text: &mut String, value: &str) {
-        let attribute = if self == TextFormat::Html { open_attribute(text) } else { None };
-        let is_unquoted = attribute.is_some_and(|attribute| !attribute.is_quoted);
-        let url = match attribute {
-            Some(attribute) if attribute.holds_url() => Some(attribute.value),
-            _ if self == TextFormat::Url && !text.trim_start().contains(' ') => Some(text.trim_start()),
-            _ => open_url(text),
-        };
-        let encoding = match url {
+    pub fn push_value(&mut self, text: &mut String, value: &str) {
+        self.catch_up(text);
+        let encoding = match self.context.url(text, self.format) {
             None => None,
-            Some("") => is_script(value).then_some(COMPONENT),
-            Some(url) if url.split_once("://").is_some_and(|(_, rest)| !rest.contains(['/', '?', '#'])) => {
-                Some(AFTER_HOST)
-            }
-            Some(_) => Some(COMPONENT),
+            Some(UrlPart::Empty) => is_script(value).then_some(COMPONENT),
+            Some(UrlPart::Host) => Some(AFTER_HOST),
+            Some(UrlPart::Start | UrlPart::Path) => Some(COMPONENT),
         };
         match encoding {
             // A full stop at the end of a URL would be taken for the end of the sentence.
@@ -61,54 +75,10 @@ impl TextFormat {
                 let (value, end) = value.strip_suffix('.').map_or((value, ""), |value| (value, "%2E"));
                 text.extend(utf8_percent_encode(value, encoding).chain([end]));
             }
-            None if self == TextFormat::Html => push_html(text, value, is_unquoted),
+            None if self.format == TextFormat::Html => push_html(text, value, self.context.is_unquoted()),
             None => text.push_str(value),
         }
     }
-}
-
-/// An attribute whose value has not ended yet.
-#[derive(Clone, Copy)]
-struct OpenAttribute<'a> {
-    name: &'a str,
-    value: &'a str,
-    is_quoted: bool,
-}
-
-impl OpenAttribute<'_> {
-    fn holds_url(self) -> bool {
-        ["href", "src", "action", "background"].iter().any(|name| name.eq_ignore_ascii_case(self.name))
-    }
-}
-
-/// The attribute in which a piece of HTML ends. Elsewhere in a tag it is one without a name.
-fn open_attribute(html: &str) -> Option<OpenAttribute<'_>> {
-    let (_, mut rest) = html.rsplit_once('<').filter(|(_, tag)| tag.starts_with(char::is_alphabetic))?;
-    while let Some(at) = rest.find(['=', '>']) {
-        let (before, after) = rest.split_at(at);
-        let value = after.strip_prefix('=')?.trim_start();
-        let name = before.split_whitespace().next_back().unwrap_or_default();
-        let quote = value.chars().next().filter(|first| matches!(first, '"' | '\''));
-        let value = &value[usize::from(quote.is_some())..];
-        let ends =
-            |letter: char| quote.map_or(letter.is_whitespace() || letter == '>', |quote| letter == quote);
-        match value.find(ends) {
-            Some(end) => rest = &value[end..],
-            None => return Some(OpenAttribute { name, value, is_quoted: quote.is_some() }),
-        }
-    }
-    Some(OpenAttribute { name: "", value: "", is_quoted: false })
-}
-
-/// The URL in which a text ends.
-fn open_url(text: &str) -> Option<&str> {
-    let separates = |letter: char| match letter.is_ascii() {
-        true => letter.is_whitespace() || matches!(letter, '"' | '<' | '>'),
-        false => !letter.is_alphanumeric(),
-    };
-    let word = text.rsplit(separates).next()?;
-    (word.contains("://") || word.starts_with("mailto:") && word.contains('?') || word.starts_with("www."))
-        .then_some(word)
 }
 
 /// Browsers skip blanks and control characters in a scheme.

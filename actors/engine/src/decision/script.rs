@@ -13,6 +13,7 @@ use playbook::base::value::{Name, Value};
 use playbook::contents::Content;
 use playbook::fields::{PRICE, TARGET};
 use playbook::offer::Offer;
+use playbook::placeholder::placeholders;
 use playbook::{Facts, Playbook, Tag, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::borrow::Cow;
@@ -81,22 +82,24 @@ pub fn content_with_gaps(
     let known = TemplateWords { facts: &case.facts, offer, plan };
     let content = voice.content(offer, &case.facts.request.channel)?;
     let mut gaps: Vec<String> = Vec::new();
-    loop {
-        let word = |name: &str| {
-            if !gaps.iter().any(|gap| gap == name) {
-                return known.of(name, voice);
+    content.filled(&mut |_, text| {
+        for name in placeholders(text).filter(|one| one.default.is_none()).map(|one| one.name) {
+            let is_new = gaps.len() < GAPS_MAX && !gaps.iter().any(|gap| gap == name);
+            if is_new && known.of(name, voice).is_none_or(|value| value.trim().is_empty()) {
+                gaps.push(name.to_owned());
             }
-            let tag = name.strip_prefix("t.").and_then(|id| case.facts.playbook.tag(id));
-            Some(format!("[{}]", tag.map_or(name, |tag| &tag.text)))
-        };
-        match fill_all(|mut each| content.filled(&mut each), GapPolicy::RenderNothing, &word) {
-            Ok(filled) => return Some((filled, gaps)),
-            Err(RenderError::Unknown(name)) if !gaps.contains(&name) && gaps.len() < GAPS_MAX => {
-                gaps.push(name);
-            }
-            Err(_) => return None,
         }
-    }
+        String::new()
+    });
+    let word = |name: &str| {
+        if !gaps.iter().any(|gap| gap == name) {
+            return known.of(name, voice);
+        }
+        let tag = name.strip_prefix("t.").and_then(|id| case.facts.playbook.tag(id));
+        Some(format!("[{}]", tag.map_or(name, |tag| &tag.text)))
+    };
+    let filled = fill_all(|mut each| content.filled(&mut each), GapPolicy::RenderNothing, &word).ok()?;
+    Some((filled, gaps))
 }
 
 /// The offer's title, filled.

@@ -7,7 +7,7 @@ use crate::decision::voice::Voice;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
-use playbook::escaping::TextFormat;
+use playbook::escaping::{Escaper, TextFormat};
 use playbook::placeholder::{Piece, pieces};
 use playbook::{Facts, Playbook};
 
@@ -70,7 +70,8 @@ fn fill_field(
     if !template.contains("{{") {
         return Ok(template.to_owned());
     }
-    let format = TextFormat::of(field, template);
+    let mut escaper = Escaper::new(TextFormat::of(field, template));
+    let mut before_sentence = escaper;
     let mut told = String::with_capacity(template.len());
     let mut unknown = None;
     // Where the sentence at hand begins in `told`, and whether something in it is not known.
@@ -83,7 +84,10 @@ fn fill_field(
                     told.push_str(last);
                     if lacks {
                         told.truncate(begins);
+                        escaper = before_sentence;
+                        escaper.catch_up(&told);
                     }
+                    before_sentence = escaper;
                     (begins, lacks, words) = (told.len(), false, after);
                 }
                 told.push_str(words);
@@ -92,7 +96,7 @@ fn fill_field(
             Piece::Placeholder(placeholder) => {
                 let known = word(placeholder.name).filter(|word| !word.trim().is_empty());
                 if let Some(word) = known.as_deref().or(placeholder.default) {
-                    format.push_value(&mut told, word);
+                    escaper.push_value(&mut told, word);
                     continue;
                 }
                 placeholder.name
@@ -197,6 +201,30 @@ mod tests {
     fn what_is_filled_in_stays_text() {
         let told = fill("{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}", GapPolicy::RenderNothing, &word);
         assert_eq!(told.as_deref(), Ok("{{ t.name }}. مريم 🙂 | {{ t.name }}"));
+    }
+
+    /// With a quadratic renderer, this test takes hours.
+    #[test]
+    fn rendering_is_linear_in_adjacent_placeholders() {
+        const COUNT: usize = 100_000;
+        let check = |field: &str, start: &str, repeated: &str, expected: &str| {
+            let template = format!("{start}{}", repeated.repeat(COUNT));
+            let text = fill_field(field, &template, GapPolicy::LeaveSentenceOut, &word).expect("a text");
+            assert!(text == format!("{start}{}", expected.repeat(COUNT)).trim_end(), "{field}: {text:.80}");
+        };
+        check("text", "", "{{t.name}}", "Ann");
+        check("url", "https://a.example/", "{{x|'&'}}", "%26");
+        check("html", "<a ", "b={{x|'1 2'}} ", "b=1&#32;2 ");
+        check("html", &"Hi. ".repeat(COUNT), "{{t.name}}{{x}}. ", "");
+    }
+
+    #[test]
+    fn an_omitted_sentence_does_not_affect_escaping() {
+        let template = "Hi. <a href='/{{t.name}}{{x}}. {{x|'a b'}}";
+        assert_eq!(
+            fill_field("html", template, GapPolicy::LeaveSentenceOut, &word).as_deref(),
+            Ok("Hi. a b")
+        );
     }
 
     #[test]

@@ -8,6 +8,7 @@ use learning::active::Active;
 use playbook::base::value::{Name, Value};
 use playbook::journeys::Action;
 use playbook::placeholder::{Piece, pieces};
+use std::collections::BTreeSet;
 
 /// Stands for a placeholder while URLs are looked for: valid in every part of one.
 const GAP: &str = "x0placeholder0x";
@@ -15,9 +16,9 @@ const GAP: &str = "x0placeholder0x";
 /// The URLs in the texts of one offer or journey.
 #[derive(Debug, Default)]
 pub struct AuthoredUrls {
-    whole: Vec<String>,
+    whole: BTreeSet<String>,
     /// What precedes the first placeholder of a URL, if that includes all of the host.
-    prefixes: Vec<String>,
+    prefixes: BTreeSet<String>,
 }
 
 impl AuthoredUrls {
@@ -42,7 +43,7 @@ impl AuthoredUrls {
 
     /// Whether the author wrote all of a URL.
     pub fn is_literal(&self, url: &str) -> bool {
-        self.whole.iter().any(|whole| whole == url)
+        self.whole.contains(url)
     }
 
     /// Whether the author wrote a URL's host and the start of its path. What was filled in must hold no URL of its own.
@@ -68,8 +69,8 @@ impl AuthoredUrls {
             }
             for link in links.into_iter().chain(links_in(field, &text)) {
                 match link.url.split_once(GAP) {
-                    None => self.whole.push(link.url),
-                    Some((prefix, _)) if ends_host(prefix) => self.prefixes.push(prefix.to_owned()),
+                    None => self.whole.extend([link.url]),
+                    Some((prefix, _)) if ends_host(prefix) => self.prefixes.extend([prefix.to_owned()]),
                     Some(_) => {}
                 }
             }
