@@ -14,11 +14,12 @@ pub struct DraftEdit {
     /// The draft's name. Left out: the name that it has, or else its id.
     #[schemars(length(min = 1, max = 256))]
     pub name: Option<String>,
-    /// Each replaces the draft's earlier edit of the same item. A draft holds 50 at most.
+    /// A draft holds one edit for each item, and 50 at most.
     #[schemars(length(min = 1, max = 50))]
     #[serde(deserialize_with = "strict::objects")]
     pub edits: Vec<ItemEdit>,
-    /// The version in which the author read the items. The edits are refused if one of these items has changed since.
+    /// The version in which the author read the items: the draft's `version`, or a published one. Later changes of other fields are
+    /// kept; one of the same field is a conflict. Omitted: the edits replace their items, whoever has changed them.
     #[schemars(length(min = 1, max = 256))]
     pub began_from: Option<String>,
 }
@@ -66,7 +67,7 @@ pub struct DraftAnswer {
     pub began_from: String,
     /// That playbook with the edits. Approvals and rejections name this id.
     pub version: String,
-    /// One for each item, as they were sent.
+    /// One for each item, with the changes of all authors.
     #[schemars(with = "Vec<serde_json::Value>")]
     pub edits: Vec<ItemEdit>,
     /// Who has approved this version.

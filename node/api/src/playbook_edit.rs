@@ -22,7 +22,7 @@ pub struct PlaybookEdit {
     #[schemars(length(min = 1, max = 50))]
     #[serde(deserialize_with = "strict::objects")]
     pub edits: Vec<ItemEdit>,
-    /// The version in which the author read the items. The edits are refused if one of these items has changed since.
+    /// The version in which the author read the items. Later changes of other fields are kept; one of the same field is a conflict.
     #[schemars(length(min = 1, max = 256))]
     pub began_from: Option<String>,
     /// What the change is, for the list of versions.
@@ -31,6 +31,14 @@ pub struct PlaybookEdit {
     /// Activate the new version as well.
     #[serde(default)]
     pub activate: bool,
+}
+
+/// Options for checking edits.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CheckQuery {
+    /// Check this draft as it would be with the edits.
+    pub draft: Option<String>,
 }
 
 /// A change of one item in a section that is a list of items with ids.

@@ -4,10 +4,12 @@
 //! (`yaml_edit`), and storing and activating the result, which is the same as for uploaded files.
 
 use crate::http::playbooks::{active_id, check_base};
+use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
-use crate::yaml_edit::{YamlFile, is_same, new_file};
+use crate::yaml_edit::{YamlFile, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::written_id};
 use actix_web::http::StatusCode;
+use node_api::limits::shortened;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::{EditAction, ItemChange, ItemEdit, check_edits};
 use node_api::value::plain_text;
@@ -62,10 +64,13 @@ pub(crate) async fn edit_files(
     check_sections(edits)?;
     core.node.require_playbook()?;
     let active = active_id(core).unwrap_or_default();
-    if let Some(known) = began_from {
-        check_unchanged_since(core, edits, known, &active).await?;
-    }
-    let (before, edits) = (files_of(core, &active).await?, edits.to_vec());
+    let before = files_of(core, &active).await?;
+    let edits = match began_from.filter(|known| written_id(known) != active) {
+        Some(known) => rebase(core, edits, known, before.clone())
+            .await?
+            .map_err(|detail| Problem::new(StatusCode::CONFLICT, "newer_playbook", detail))?,
+        None => edits.to_vec(),
+    };
     let edit = move || Ok(EditedFiles { active, after: apply_all(before.clone(), &edits)?, before });
     core.long_work.run(edit).await?
 }
@@ -84,27 +89,29 @@ pub(crate) fn check_sections(edits: &[ItemEdit]) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Refuses edits that would overwrite a change made after the version `known`.
-pub(crate) async fn check_unchanged_since(
+/// Turns edits that were made in the version `known` into edits of `current`, keeping what others have changed in between. The inner
+/// error describes a conflict.
+pub(crate) async fn rebase(
     core: &Core,
     edits: &[ItemEdit],
     known: &str,
-    active: &str,
-) -> Result<(), Problem> {
-    if written_id(known) == active {
-        return Ok(());
-    }
+    current: PlaybookFiles,
+) -> Result<Result<Vec<ItemEdit>, String>, Problem> {
     check_base(core, known).await?;
-    let (known, active, edits) =
-        (files_of(core, known).await?, files_of(core, active).await?, edits.to_vec());
+    let (known, edits) = (files_of(core, known).await?, edits.to_vec());
     core.long_work
-        .run(move || edits.iter().try_for_each(|edit| check_unchanged(edit, &known, &active)))
-        .await?
+        .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &known, &current)).collect())
+        .await
 }
 
-/// The edits that would, as `SECTION/ID`.
+/// The edits whose items were changed differently after the version `known`, as `SECTION/ID`. They are not merged, because approvals
+/// cover an item as its approvers saw it.
 pub(crate) fn conflicts(edits: &[ItemEdit], known: &PlaybookFiles, active: &PlaybookFiles) -> Vec<String> {
-    let conflicting = edits.iter().filter(|edit| check_unchanged(edit, known, active).is_err());
+    let conflicting = edits.iter().filter(|edit| {
+        let [known, active] = [known, active].map(|files| edited_item(edit, files));
+        !is_same_item(known.as_ref(), active.as_ref())
+            && !is_same_item(wanted(edit).as_ref(), active.as_ref())
+    });
     conflicting.map(|edit| format!("{}/{}", edit.section, edit.id)).collect()
 }
 
@@ -168,21 +175,28 @@ fn wanted(edit: &ItemEdit) -> Option<Json> {
     Some(item)
 }
 
-fn is_same_item(one: Option<&Json>, other: Option<&Json>) -> bool {
-    is_same(one.unwrap_or(&Json::Null), other.unwrap_or(&Json::Null))
+/// The item that an edit is about, as these files have it.
+fn edited_item(edit: &ItemEdit, files: &PlaybookFiles) -> Option<Json> {
+    Some(find_item(files, &edit.section, &edit.id)?.1)
 }
 
-/// Refuses an edit that would overwrite a change which its author has not seen.
-fn check_unchanged(edit: &ItemEdit, known: &PlaybookFiles, active: &PlaybookFiles) -> Result<(), Problem> {
-    let [known, active] = [known, active].map(|files| Some(find_item(files, &edit.section, &edit.id)?.1));
-    if is_same_item(known.as_ref(), active.as_ref()) || is_same_item(wanted(edit).as_ref(), active.as_ref()) {
-        return Ok(());
+fn rebase_edit(edit: ItemEdit, known: &PlaybookFiles, current: &PlaybookFiles) -> Result<ItemEdit, String> {
+    let (base, edited, current) = (edited_item(&edit, known), wanted(&edit), edited_item(&edit, current));
+    if is_same_item(base.as_ref(), current.as_ref()) {
+        return Ok(edit);
     }
-    let ItemEdit { section, id, .. } = edit;
-    let detail = format!(
-        "somebody else has changed {id} in {section} meanwhile; open it again and repeat your change"
-    );
-    Err(Problem::new(StatusCode::CONFLICT, "newer_playbook", detail))
+    let versions = Versions { base: base.as_ref(), edited: edited.as_ref(), current: current.as_ref() };
+    let item = merge(versions, &format!("{}.{}", edit.section, edit.id)).map_err(|field| {
+        shortened(format!(
+            "somebody else has changed {field} meanwhile; open it again and repeat your change"
+        ))
+    })?;
+    let action = match (&item, edit.action) {
+        (None, _) => EditAction::Remove,
+        (Some(_), EditAction::Create) => EditAction::Create,
+        (Some(_), _) => EditAction::Replace,
+    };
+    Ok(ItemEdit { action, item, ..edit })
 }
 
 fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {

@@ -3,7 +3,7 @@
 //! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
 //! (`succession`), [`approvals`], `former_journeys`, simulation on stored customers ([`preflight`], `activation_preflight`), id
 //! normalisation ([`spelling_links`]), original source files ([`sent_files`]), diffs ([`difference`], [`patch`]), `lineage`,
-//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, [`price_check`]), and catalogue offers ([`editions`]).
+//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), and catalogue offers ([`editions`]).
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
 
@@ -27,6 +27,7 @@ pub mod patch;
 mod lineage;
 pub mod named_drafts;
 mod yaml_edit;
+mod merge;
 pub mod edits;
 pub mod price_check;
 pub mod editions;

@@ -116,7 +116,7 @@ impl Playbooks {
     }
 
     /// Refuses a draft that has such conflicts.
-    pub(crate) async fn check_conflicts(&self, draft: &Draft, base: &str) -> Result<(), PlaybookError> {
+    async fn check_conflicts(&self, draft: &Draft, base: &str) -> Result<(), PlaybookError> {
         let conflicts = self.conflicts(draft, base).await?;
         if !conflicts.is_empty() {
             let detail = format!(

@@ -101,6 +101,44 @@ fn drafts_of_different_items_are_both_published_and_those_of_one_item_conflict()
 }
 
 #[test]
+fn two_editors_of_a_draft_merge_different_fields_and_conflict_on_the_same() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let admin = User::admin(&client);
+    let edit = |seen: &Json, key: &str, value: Json| {
+        let path = format!("playbooks/{}/items/offers/data-m", seen.as_str().unwrap());
+        let mut item = admin.call("GET", &path).json()["item"].take();
+        item[key] = value;
+        json!({"began_from": seen, "edits": [{"section": "offers", "id": "data-m", "action": "replace", "item": item}]})
+    };
+    let save = |edit: &Json| admin.send("POST", "drafts/sale/edits", edit).json();
+    let fields = |item: &Json| json!([item["title"], item["price"], item["lever"], item["family"]]);
+    let active = admin.call("GET", "playbooks").json()["active"].take();
+    let seen = save(&edit(&active, "price", json!(1.99)))["version"].take();
+    save(&edit(&seen, "price", json!(19.9)));
+
+    let rename = edit(&seen, "title", json!("Medium"));
+    let review = admin.send("POST", "playbooks/edits/check?draft=sale", &rename).json();
+    assert_eq!(fields(&review["items"][0]["after"]), json!(["Medium", 19.9, null, null]), "{review}");
+    for _repeat in 0..2 {
+        assert_eq!(fields(&save(&rename)["edits"][0]["item"]), json!(["Medium", 19.9, null, null]));
+    }
+    let refused = save(&edit(&seen, "price", json!(2.99)));
+    assert_eq!(refused["code"], "draft_conflict");
+    assert!(refused["detail"].as_str().unwrap().contains("offers.data-m.price"), "{refused}");
+
+    std::thread::scope(|scope| {
+        scope.spawn(|| save(&edit(&seen, "lever", json!(5))));
+        scope.spawn(|| save(&edit(&active, "family", json!("data"))));
+    });
+    admin.publish("sale");
+    assert_eq!(fields(&admin.offer("data-m")), json!(["Medium", 19.9, 5, "data"]));
+    let late = admin.send("POST", "playbooks/edits", &edit(&active, "group", json!("growth"))).json();
+    assert_eq!(fields(&late["items"][0]["after"]), json!(["Medium", 19.9, 5, "data"]), "{late}");
+    node.stop().unwrap();
+}
+
+#[test]
 fn an_approval_outlasts_other_drafts_but_no_edit_of_its_own() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = closed(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});

@@ -90,6 +90,13 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     browser.choose("Attribute 1", "Audience");
     browser.choose("Value 1", "Seniors");
     browser.picture("draft-editor");
+    // Somebody else changes another field of the offer while the form is open.
+    let (draft, mut offer) =
+        (sample.client.get("/v1/drafts").ok()["drafts"][0].take(), item(&sample, "offers/coup-coffee"));
+    offer["price"] = json!(3.5);
+    let edit = json!({"section": "offers", "id": "coup-coffee", "action": "replace", "item": offer});
+    let path = format!("/v1/drafts/{}/edits", draft["id"].as_str().unwrap());
+    sample.client.json("POST", &path, &json!({"edits": [edit], "began_from": draft["version"]})).ok();
     browser.press("Review");
     browser.press("Save to draft");
     // The third is the audience's report segment.
@@ -108,5 +115,6 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     browser.press("Cancel schedule");
     browser.press("Publish");
     browser.see("No drafts");
+    assert_eq!(item(&sample, "offers/coup-coffee")["price"], 3.5);
     assert_eq!(item(&sample, "offers/coup-coffee")["rules"]["eligible"], "in_audience('seniors')");
 }

@@ -15,12 +15,15 @@ use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState};
 use node_api::playbook::MistakeAnswer;
-use node_api::playbook_edit::{EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX};
-use node_api::url::encode;
+use node_api::playbook_edit::{
+    CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
+};
+use node_api::url::{encode, with_query};
 use node_playbooks::editions::written_id;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;
+use node_web::request::percent_decoded;
 use serde_json::Value as Json;
 
 /// The field with the version that a form was filled in for.
@@ -91,7 +94,21 @@ pub(super) fn active_id(visit: &Visit) -> String {
 fn base(visit: &Visit, form: Option<&Form>) -> String {
     form.map(|form| form.text(BASE))
         .filter(|id| !id.is_empty())
-        .map_or_else(|| active_id(visit), str::to_owned)
+        .map_or_else(|| version_to_edit(visit), str::to_owned)
+}
+
+/// The version that a new form shows. A draft that is behind the active playbook has outdated copies of the items that it does not edit.
+fn version_to_edit(visit: &Visit) -> String {
+    let (active, copied) = (active_id(visit), visit.query().text("from").to_owned());
+    let id = visit.request.match_info().get("id").and_then(percent_decoded).map_or(copied, String::from);
+    match working_draft::get(visit) {
+        Some(draft)
+            if draft.base == active || id.is_empty() || draft.edits.iter().any(|edit| edit.id == id) =>
+        {
+            draft.version.clone()
+        }
+        _ => active,
+    }
 }
 
 /// Belongs into every form that changes the playbook, so that it can't overwrite what somebody else changes meanwhile.
@@ -99,19 +116,13 @@ pub(crate) fn base_field(visit: &Visit, form: Option<&Form>) -> Markup {
     html! { input type="hidden" name=(BASE) value=(base(visit, form)); }
 }
 
-/// An item as the working draft has it, or else as its file has it in the version that the form was filled in for.
+/// An item as its file has it in the version that the form was filled in for.
 pub(crate) async fn item(
     visit: &Visit,
     form: Option<&Form>,
     section: &str,
     id: &str,
 ) -> Result<Json, ApiRefusal> {
-    let draft = working_draft::get(visit);
-    let edit =
-        draft.iter().flat_map(|draft| &draft.edits).find(|edit| edit.section == section && edit.id == id);
-    if let Some(item) = edit.and_then(|edit| edit.item.clone()) {
-        return Ok(item);
-    }
     let path = format!("/v1/playbooks/{}/items/{section}/{}", encode(&base(visit, form)), encode(id));
     Ok(visit.api.get::<ItemAnswer>(&path).await?.item)
 }
@@ -169,8 +180,9 @@ async fn send(visit: &Visit, form: &Form, change: Change) -> Result<HttpResponse
         visit.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
         return Ok(visit.done(&done, &format!("Published: {summary}")));
     }
-    let whole = PlaybookEdit { edits: working_draft::with_edits(visit, &edit.edits), ..edit.clone() };
-    let mut answer: EditAnswer = visit.api.post("/v1/playbooks/edits/check", &whole).await?;
+    let query = CheckQuery { draft: working_draft::get(visit).map(|draft| draft.id.clone()) };
+    let mut answer: EditAnswer =
+        visit.api.post(&with_query("/v1/playbooks/edits/check", &query), &edit).await?;
     answer.items.retain(|item| working_draft::touches(&edit.edits, &item.section, &item.id));
     if action == "patch" {
         return Ok(versions::file("playbook-change", &answer.patch));
@@ -178,13 +190,8 @@ async fn send(visit: &Visit, form: &Form, change: Change) -> Result<HttpResponse
     if answer.items.is_empty() {
         return Err(Problem::bad("bad_request", "nothing has been changed yet").into());
     }
-    // The form did not start from another draft's version of an item, and would overwrite it.
     let mut open = drafts::load(visit).await?;
-    open.retain(|draft| {
-        let overlaps =
-            draft.edits.iter().any(|own| working_draft::touches(&edit.edits, &own.section, &own.id));
-        draft.state != DraftState::Scheduled && !overlaps
-    });
+    open.retain(|draft| draft.state != DraftState::Scheduled);
     Ok(review_page(visit, form, &summary, &answer, &open))
 }
 

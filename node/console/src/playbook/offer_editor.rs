@@ -282,7 +282,7 @@ impl<'a> Editor<'a> {
             _ if !self.is_new && form.text("control") == form.text("control_before") => None,
             Some(group) if share == 0.0 => Some(ItemEdit::remove("holdouts", &group.id)),
             Some(group) => {
-                let mut item = change::item(self.visit, None, "holdouts", &group.id).await?;
+                let mut item = change::item(self.visit, Some(form), "holdouts", &group.id).await?;
                 item["share"] = share_json;
                 Some(ItemEdit::replace("holdouts", &group.id, item))
             }

@@ -2,7 +2,7 @@
 
 use super::playbooks::{active_id, after_activation, approvals, later, note_addresses, person};
 use crate::approvals::Approvals;
-use crate::edits::{check_sections, check_unchanged_since, locate_problem};
+use crate::edits::{check_sections, locate_problem, rebase};
 use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
 use crate::{Playbooks, ScheduledPlaybook};
@@ -10,7 +10,7 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, rt, web};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState, DraftsAnswer, PublishQuery};
 use node_api::limits::check_optional_name;
-use node_api::playbook_edit::{EDITS_MAX, Rejection, SUMMARY_BYTES_MAX};
+use node_api::playbook_edit::{EDITS_MAX, ItemEdit, Rejection, SUMMARY_BYTES_MAX};
 use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::admission::note_change;
@@ -27,6 +27,9 @@ path_parameter!(ItemPath, "item", "the item's id");
 const DRAFTS_MAX: usize = 200;
 /// The edits of one draft, as JSON.
 const EDITS_BYTES_MAX: usize = 128 << 10;
+/// How often edits are merged again because somebody else saved the draft at that moment.
+const TRIES_MAX: usize = 5;
+const CHANGED_MEANWHILE: &str = "somebody has just changed this draft; review it again";
 
 /// `GET /v1/drafts`
 pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
@@ -54,12 +57,28 @@ pub async fn edit(
     let DraftEdit { name, edits, began_from } = body.read(&core).await?;
     check_optional_name("name", name.as_deref(), SUMMARY_BYTES_MAX)?;
     check_optional_name("began_from", began_from.as_deref(), SUMMARY_BYTES_MAX)?;
-    check_sections(&edits)?;
-    core.node.require_playbook()?;
-    let (active, all) = (active_id(&core).unwrap_or_default(), core.state::<Playbooks>().drafts().await?);
-    if let Some(began_from) = &began_from {
-        check_unchanged_since(&core, &edits, began_from, &active).await?;
+    let mut tries = 1;
+    loop {
+        let mut draft = with_edits(&core, &id, &edits, began_from.as_deref()).await?;
+        draft.name = name.clone().unwrap_or(draft.name);
+        let base = draft.base.clone();
+        match Box::pin(rebuild(&request, &core, &caller, draft, base)).await {
+            Err(problem) if problem.answer().detail == CHANGED_MEANWHILE && tries < TRIES_MAX => tries += 1,
+            saved => return saved,
+        }
     }
+}
+
+/// A stored or new draft on the active playbook, with edits that were made in the version `began_from`. Stores nothing.
+pub(super) async fn with_edits(
+    core: &Core,
+    id: &str,
+    edits: &[ItemEdit],
+    began_from: Option<&str>,
+) -> Result<Draft, Problem> {
+    check_sections(edits)?;
+    core.node.require_playbook()?;
+    let (active, all) = (active_id(core).unwrap_or_default(), core.state::<Playbooks>().drafts().await?);
     let is_full = all.len() >= DRAFTS_MAX;
     let mut draft = match all.into_iter().find(|draft| draft.id == id) {
         Some(draft) => draft,
@@ -70,8 +89,8 @@ pub async fn edit(
             ));
         }
         None => Draft {
-            name: id.clone(),
-            id,
+            name: id.to_owned(),
+            id: id.to_owned(),
             base: active.clone(),
             version: String::new(),
             edits: Vec::new(),
@@ -80,10 +99,18 @@ pub async fn edit(
             is_submitted: false,
         },
     };
-    // Only earlier edits can conflict: the new ones were made from the active playbook.
-    core.state::<Playbooks>().check_conflicts(&draft, &active).await?;
-    draft.base.clone_from(&active);
-    draft.name = name.unwrap_or(draft.name);
+    let current = core.state::<Playbooks>().draft_files(&draft, &active).await?;
+    let is_in_draft =
+        |edit: &ItemEdit| draft.edits.iter().any(|own| own.section == edit.section && own.id == edit.id);
+    let conflict = |detail: String| match edits.iter().any(is_in_draft) {
+        true => Problem::new(StatusCode::CONFLICT, "draft_conflict", detail),
+        false => Problem::new(StatusCode::CONFLICT, "newer_playbook", detail),
+    };
+    let edits = match began_from {
+        Some(known) => rebase(core, edits, known, current).await?.map_err(conflict)?,
+        None => edits.to_vec(),
+    };
+    draft.base = active;
     edits.into_iter().try_for_each(|edit| draft.add(edit))?;
     let bytes = serde_json::to_vec(&draft.edits).map_or(0, |json| json.len());
     if draft.edits.len() > EDITS_MAX || bytes > EDITS_BYTES_MAX {
@@ -91,7 +118,7 @@ pub async fn edit(
             format!("a draft holds {EDITS_MAX} items and {EDITS_BYTES_MAX} bytes; start another draft");
         return Err(Problem::bad("bad_request", detail));
     }
-    Box::pin(rebuild(&request, &core, &caller, draft, active)).await
+    Ok(draft)
 }
 
 /// `DELETE /v1/drafts/{id}/items/{section}/{item}`
@@ -223,11 +250,7 @@ pub async fn publish(
 }
 
 fn changed_meanwhile() -> Problem {
-    Problem::new(
-        StatusCode::CONFLICT,
-        "draft_conflict",
-        "somebody has just changed this draft; review it again",
-    )
+    Problem::new(StatusCode::CONFLICT, "draft_conflict", CHANGED_MEANWHILE)
 }
 
 /// Otherwise an author could change what a publisher has scheduled. A schedule that has failed is removed.

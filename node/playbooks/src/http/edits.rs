@@ -6,7 +6,9 @@ use crate::patch::patch;
 use crate::sent_files::SentFiles;
 use actix_web::{HttpRequest, web};
 use node_api::limits::check_optional_name;
-use node_api::playbook_edit::{EditAnswer, ItemAnswer, ItemChange, PlaybookEdit, SUMMARY_BYTES_MAX};
+use node_api::playbook_edit::{
+    CheckQuery, EditAnswer, ItemAnswer, ItemChange, PlaybookEdit, SUMMARY_BYTES_MAX,
+};
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
@@ -47,6 +49,7 @@ pub async fn post(
     caller: Caller,
     body: Body<PlaybookEdit>,
 ) -> ApiResult<EditAnswer> {
+    let body = read(&core, body).await?;
     Box::pin(edit(request, core, caller, body, Effect::Store)).await
 }
 
@@ -54,10 +57,23 @@ pub async fn post(
 pub async fn check(
     request: HttpRequest,
     core: web::Data<Core>,
+    query: web::Query<CheckQuery>,
     caller: Caller,
     body: Body<PlaybookEdit>,
 ) -> ApiResult<EditAnswer> {
+    let mut body = read(&core, body).await?;
+    if let Some(draft) = &query.draft {
+        let began_from = body.began_from.take();
+        body.edits = super::drafts::with_edits(&core, draft, &body.edits, began_from.as_deref()).await?.edits;
+    }
     Box::pin(edit(request, core, caller, body, Effect::DryRun)).await
+}
+
+async fn read(core: &Core, body: Body<PlaybookEdit>) -> Result<PlaybookEdit, Problem> {
+    let body = body.read(core).await?;
+    check_optional_name("summary", body.summary.as_deref(), SUMMARY_BYTES_MAX)?;
+    check_optional_name("began_from", body.began_from.as_deref(), SUMMARY_BYTES_MAX)?;
+    Ok(body)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,12 +86,10 @@ async fn edit(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    body: Body<PlaybookEdit>,
+    body: PlaybookEdit,
     effect: Effect,
 ) -> ApiResult<EditAnswer> {
-    let PlaybookEdit { edits, began_from, summary, activate } = body.read(&core).await?;
-    check_optional_name("summary", summary.as_deref(), SUMMARY_BYTES_MAX)?;
-    check_optional_name("began_from", began_from.as_deref(), SUMMARY_BYTES_MAX)?;
+    let PlaybookEdit { edits, began_from, summary, activate } = body;
     if activate && effect == Effect::Store {
         require(&caller, Right::Publish)?;
     }
