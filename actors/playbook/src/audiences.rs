@@ -6,7 +6,8 @@
 use crate::base::value::Name;
 use crate::dictionary::{TagNumber, TagValue};
 use crate::rules::expr::Expr;
-use std::collections::BTreeMap;
+use crate::rules::parse::{RuleTree, parse};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What stands before a list's id in the id of its reserved tag.
 pub const TAG_PREFIX: &str = "audience:";
@@ -23,6 +24,8 @@ pub struct AudienceLabel {
     pub title: Option<Name>,
     /// No longer listed as a choice.
     pub archived: bool,
+    /// The audiences that its rule names.
+    pub uses: BTreeSet<Name>,
 }
 
 /// Who is in an audience.
@@ -47,4 +50,24 @@ impl Audience {
             Audience::List(tag) => Some(*tag),
         }
     }
+}
+
+/// The audiences that a rule names.
+pub fn named_in(rule: &str) -> BTreeSet<Name> {
+    let mut parts = Vec::from_iter(rule.contains("in_audience").then(|| parse(rule).ok()).flatten());
+    let mut named = BTreeSet::new();
+    while let Some(part) = parts.pop() {
+        match part {
+            RuleTree::Call(name, args) if name == "in_audience" => {
+                if let [RuleTree::Text(id)] = &args[..] {
+                    named.insert(Name::from(id.as_str()));
+                }
+            }
+            RuleTree::All(inner) | RuleTree::Any(inner) => parts.extend(inner),
+            RuleTree::Not(inner) => parts.push(*inner),
+            RuleTree::Compare(_, left, right) | RuleTree::In(left, right) => parts.extend([*left, *right]),
+            _ => {}
+        }
+    }
+    named
 }

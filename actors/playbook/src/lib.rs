@@ -15,6 +15,7 @@ mod updates;
 pub mod fences;
 pub mod life_cycle;
 pub mod offer;
+pub mod availability;
 pub mod layers;
 pub mod contact_rules;
 pub mod experiments;

@@ -360,7 +360,7 @@ pub struct CampaignAnswer {
     pub control_share: f64,
     /// Messages that wait for the channel's gateway, of whatever campaign, as far as this node knows.
     pub waiting: usize,
-    /// Warnings; returned only when it is started.
+    /// Its problems under the active playbook, until it has ended. Advice on its settings is returned only when it is started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<CampaignWarning>,
 }
@@ -408,10 +408,17 @@ pub struct CampaignTrouble {
 /// A warning about a campaign.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
-    /// `no_control_group`, `faster_than_gateway`.
+    /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`.
     pub code: Word,
     /// What it is, and what to do.
     pub text: String,
+}
+
+impl CampaignAnswer {
+    /// Whether the active playbook lacks something without which the run reaches nobody.
+    pub fn cannot_send(&self) -> bool {
+        self.warnings.iter().any(|warning| warning.code == "cannot_send")
+    }
 }
 
 /// All campaign runs.

@@ -3,6 +3,7 @@
 use crate::playbook_edit::{ItemEdit, Rejection};
 use crate::strict;
 use crate::time::Time;
+use crate::uses::Breakage;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -83,6 +84,9 @@ pub struct DraftAnswer {
     /// Only from `GET /v1/drafts/{id}`: the edits whose items were changed by a later version, as `SECTION/ID`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<String>,
+    /// From that route, with the right `report`, and from publishing: the campaigns and journeys that it breaks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub breaks: Vec<Breakage>,
 }
 
 /// All drafts.

@@ -81,6 +81,7 @@ pub mod draft;
 pub mod proposal;
 pub mod preflight;
 pub mod impact;
+pub mod uses;
 pub mod campaign;
 pub mod schema;
 pub mod node_status;

@@ -3,6 +3,7 @@
 use crate::playbook_edit::{ItemChange, Rejection};
 use crate::strict;
 use crate::time::Time;
+use crate::uses::Breakage;
 use crate::words::{MistakeWord, OfferKindWord, Word};
 use compiler::source::Source;
 use playbook::offer::Offer;
@@ -129,6 +130,9 @@ pub struct PlaybookAnswer {
     pub tags: usize,
     /// Warnings.
     pub warnings: Vec<MistakeAnswer>,
+    /// The campaigns and journeys that it breaks. They do not prevent its activation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub breaks: Vec<Breakage>,
     /// After an activation: the preflight that checks it in the background. `GET /v1/playbooks/preflight` has its findings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preflight: Option<String>,
@@ -297,6 +301,9 @@ pub struct PlaybookSummary<Document = Source> {
     /// What its author wrote, section by section.
     #[schemars(with = "Json")]
     pub document: Document,
+    /// After activating or scheduling it: the campaigns and journeys that it breaks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub breaks: Vec<Breakage>,
     /// After an activation: the preflight that checks it in the background. `GET /v1/playbooks/preflight` has its findings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preflight: Option<String>,
@@ -339,6 +346,7 @@ impl PlaybookSummary {
             caps: playbook.caps.iter().map(|cap| cap.id.to_string()).collect(),
             channels: playbook.channels.keys().map(ToString::to_string).collect(),
             document: written,
+            breaks: Vec::new(),
             preflight: None,
             scheduled: Vec::new(),
         }

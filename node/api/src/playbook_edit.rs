@@ -79,7 +79,7 @@ pub struct EditAnswer {
     pub items: Vec<ItemChange>,
     /// The change of the files, as `git apply` takes it.
     pub patch: String,
-    /// In a check that changes existing offers or journeys: whom that affects, if the caller may know.
+    /// In a check that changes offers or existing journeys: whom that affects, if the caller may know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub impact: Option<ImpactAnswer>,
 }
@@ -119,6 +119,13 @@ pub struct Rejection {
     pub who: Name,
     /// For the author.
     pub reason: Name,
+}
+
+impl ItemChange {
+    /// Whether an impact estimate counts the customers that it affects.
+    pub fn has_impact(&self) -> bool {
+        self.section == "offers" || self.section == "journeys" && self.before.is_some()
+    }
 }
 
 impl ItemEdit {

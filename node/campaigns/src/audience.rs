@@ -13,7 +13,8 @@ use node_api::campaign::audience_rule;
 use node_delivery::gateway::MessageLinks;
 use node_web::scan::compile_segment;
 use playbook::base::customer_id::CustomerId;
-use playbook::{Name, Rule, Timestamp};
+use playbook::offer::Offer;
+use playbook::{Playbook, Rule, Timestamp};
 use std::sync::Arc;
 
 /// The reason of customers whose priority was too low for the budget.
@@ -93,35 +94,32 @@ impl Selector {
 /// The compiled rule of a run's audience and segment.
 ///
 /// # Errors
-/// What the active playbook lacks for the run: every customer would refuse it.
-pub fn check_question(question: &RunQuestion, active: &Active) -> Result<Option<Arc<Rule>>, String> {
-    let playbook = &active.playbook;
+/// What the playbook lacks for the run: every customer would refuse it.
+pub fn check_question(question: &RunQuestion, playbook: &Playbook) -> Result<Option<Arc<Rule>>, String> {
     let rule = audience_rule(question.audience.as_deref(), question.segment.as_deref());
-    let rule = rule.map(|text| compile_segment(&text, active).map(Arc::new)).transpose()?;
+    let rule = rule.map(|text| compile_segment(&text, playbook).map(Arc::new)).transpose()?;
     if let Some(id) = &question.journey {
         return playbook
             .journeys
             .get(id)
             .map(|_| rule)
-            .ok_or_else(|| format!("the active playbook has no journey {id}"));
+            .ok_or_else(|| format!("the playbook has no journey {id}; add it again"));
     }
-    let is_preferred = *question.channel == *playbook::channels::PREFERRED;
-    let can_send = match is_preferred {
-        true => playbook.preferred_channel.order.iter().any(|channel| playbook.adapter(channel).is_some()),
-        false => playbook.adapter(&question.channel).is_some(),
-    };
-    if !can_send {
-        return Err(format!(
-            "the active playbook can't send by {}; choose an outbound channel",
-            question.channel
-        ));
+    if playbook.senders(&question.channel).next().is_none() {
+        return Err(format!("the playbook can't send by {}; choose an outbound channel", question.channel));
     }
-    let is_meant = |offer: &&playbook::offer::Offer| {
-        let use_case: Option<&Name> = offer.use_case().map(|it| &it.id);
-        question.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
-    };
-    if !playbook.offers.iter().any(|offer| is_meant(&offer)) {
-        return Err("the active playbook has none of the offers that the run is for".to_owned());
+    if offers_of(question, playbook).next().is_none() {
+        return Err("the playbook has none of the offers that the run is for".to_owned());
     }
     Ok(rule)
+}
+
+/// The offers that a run chooses from.
+pub fn offers_of<'a>(question: &'a RunQuestion, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
+    playbook.offers.iter().filter(|offer| {
+        question
+            .about
+            .as_ref()
+            .is_none_or(|about| about.includes(&offer.id, offer.use_case().map(|it| &it.id)))
+    })
 }

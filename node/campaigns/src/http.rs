@@ -130,7 +130,9 @@ pub async fn begin(
         begun
     };
     let warnings = warnings(&begun, has_control_group, &active.playbook);
-    Ok(reply::json(&CampaignAnswer { warnings, ..answer(&core, &active, &mask, begun).await? }))
+    let mut answer = answer(&core, &active, &mask, begun).await?;
+    answer.warnings.splice(..0, warnings);
+    Ok(reply::json(&answer))
 }
 
 /// `GET /v1/campaigns`
@@ -341,7 +343,7 @@ fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk, Problem> 
                 format!("audience {id}: {why}"),
             )
         };
-        compile_segment(&rule, active).map_err(unknown)?;
+        compile_segment(&rule, playbook).map_err(unknown)?;
     }
     if let Some(segment) = &ask.segment {
         read_segment(segment, active)?;
@@ -431,6 +433,7 @@ async fn answer(
 ) -> Result<CampaignAnswer, RunError> {
     let rounding = rounding_of(&run, mask);
     let (now, scan) = ((core.clock)(), count_pass(core, &mut run).await?);
+    let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
     let state = match (run.state, rounds::step(core, &run)) {
         // Its counts are complete when its scan has ended, a moment later.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
@@ -520,7 +523,7 @@ async fn answer(
         legacy,
         control_share: f64::from(run.pace.control_buckets.unwrap_or(0)) / BUCKETS as f64,
         waiting,
-        warnings: Vec::new(),
+        warnings,
     };
     Ok(round_answer(exact, rounding))
 }

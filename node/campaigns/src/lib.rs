@@ -11,6 +11,7 @@ mod registry;
 mod rejects;
 mod asking;
 mod audience;
+mod dependencies;
 mod schedule;
 mod ranking;
 mod rounds;
@@ -31,6 +32,7 @@ pub const FEATURE: Feature = Feature {
     },
     start_jobs: rounds::start_job,
     scans: &[pass::KIND],
+    dependents: Some(|core| Box::pin(dependencies::open_runs(core))),
     erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),
     export: Some(("campaign_rejects", |core, ids| Box::pin(rejects::export(core, ids)))),
     ..Feature::NONE

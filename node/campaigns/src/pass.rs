@@ -151,7 +151,7 @@ impl<'a> Worker<'a> {
 
     async fn read(&self, part: &Part, rows: usize) -> JobResult<Option<PartPage<Finding>>> {
         let active = self.core.node.require_playbook()?;
-        let rule = check_question(&self.run().question, &active)?;
+        let rule = check_question(&self.run().question, &active.playbook)?;
         self.record_private_tags(private_tags(rule.as_deref(), &active.playbook)).await?;
         let selector = self.selector(active, rule);
         part.read(rows, move |customer| selector.examine(customer)).await

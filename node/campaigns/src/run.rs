@@ -415,13 +415,27 @@ impl CampaignRun {
         if now < self.round_at {
             return RunStep::Wait(self.round_at);
         }
+        match self.next_opening(now, zone) {
+            Some(at) if at <= now => RunStep::Ask,
+            later => RunStep::Wait(later.unwrap_or(Timestamp::MAX)),
+        }
+    }
+
+    /// When its remaining rounds start to send, the current one included, if each takes no time.
+    pub fn sending_times(&self, now: Timestamp, zone: &TimeZone) -> impl Iterator<Item = Timestamp> {
+        let first = self.next_opening(now.max(self.round_at), zone);
+        let next = move |last: &Timestamp| {
+            self.next_opening(self.planned_after(*last, zone).filter(|at| *at < Timestamp::MAX)?, zone)
+        };
+        std::iter::successors(first, next).take_while(move |at| self.pace.ends_at.is_none_or(|end| *at < end))
+    }
+
+    /// The first moment from `at` on that is within its hours and days.
+    fn next_opening(&self, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         let whole_day = || vec![(0, 24 * 60)];
         let local = Some(self.pace.hours.clone()).filter(|hours| !hours.is_empty()).unwrap_or_else(whole_day);
         let hours = [OpenHours { local, days: self.pace.days.clone(), holidays: Vec::new() }];
-        match is_open(&hours, now, zone) {
-            true => RunStep::Ask,
-            false => RunStep::Wait(opens_at(&hours, now, zone).unwrap_or(Timestamp::MAX)),
-        }
+        if is_open(&hours, at, zone) { Some(at) } else { opens_at(&hours, at, zone) }
     }
 
     /// The hold that it waits for: on the run, on everything, on its channel, or on an offer that it names.

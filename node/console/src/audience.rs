@@ -7,25 +7,23 @@ mod exact;
 mod alike;
 
 use crate::form::Form;
-use crate::formatting::many;
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
-use crate::playbook::offer_path;
 use crate::results::recent::{self, Listed};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
-use crate::{campaigns, rules};
+use crate::{rules, used_by};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::audience::{AudienceAnswer, AudiencesAnswer};
-use node_api::campaign::{CampaignsAnswer, ReachBody};
+use node_api::campaign::ReachBody;
 use node_api::url::encode;
+use node_api::uses::UsedSection;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
 use playbook::Playbook;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Registers the pages of audiences.
 pub fn configure(pages: &mut web::ServiceConfig) {
@@ -94,8 +92,9 @@ async fn find(visit: &Visit, id: &str) -> Result<AudienceAnswer, ApiRefusal> {
 async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let mut audiences = all(&visit).await?;
     audiences.sort_by_cached_key(|audience| title(&visit, &audience.id).to_lowercase());
-    let (figures, uses) = (recent::figures(&visit, Listed::Audiences, &[]).await, uses(&visit).await);
-    let use_count = |one: &AudienceAnswer| uses.get(&*one.id).map_or(0, BTreeSet::len) as u64;
+    let figures = recent::figures(&visit, Listed::Audiences, &[]).await;
+    let uses = used_by::load(&visit, UsedSection::Audiences, None).await?;
+    let use_count = |one: &AudienceAnswer| uses.of(&one.id).map_or(0, |uses| uses.count);
     let new = html! {
         @if visit.may(Right::Draft) { (ui::link_button(&format!("{PAGES}/audiences/new"), "New audience", "primary")) }
     };
@@ -163,8 +162,9 @@ async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRe
 /// The page of an audience. `form` is that of an upload, and `outcome` what came of it.
 async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<HttpResponse, ApiRefusal> {
     let audience = find(visit, id).await?;
-    let (title, path, uses) = (title(visit, id), path(id), uses(visit).await.remove(id).unwrap_or_default());
-    let (status, tone) = status(&audience, !uses.is_empty());
+    let (title, path) = (title(visit, id), path(id));
+    let uses = used_by::load(visit, UsedSection::Audiences, Some(id)).await?;
+    let (status, tone) = status(&audience, uses.of(id).is_some());
     let with_audience = |page: &str| format!("{PAGES}/{page}/new?audience={}", encode(id));
     let buttons = html! {
         (ui::menu("More", actions(visit, &audience)))
@@ -181,15 +181,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
             }
         }
     };
-    let used = html! {
-        @if uses.is_empty() { p.quiet { "No offer, campaign, journey or other audience uses it yet." } }
-        ul.plain {
-            @for (kind, title, href) in uses.iter().take(USES_SHOWN_MAX) {
-                li.row { a href=(href) { bdi { (title) } } (ui::badge(kind, Tone::Neutral)) }
-            }
-        }
-        @if uses.len() > USES_SHOWN_MAX { p.quiet { "And " (many((uses.len() - USES_SHOWN_MAX) as u64, "other")) "." } }
-    };
+    let used = used_by::list(uses.of(id));
     let report = html! {
         @if is_tracked(visit, id) {
             p.quiet { "Reports break their figures down by this audience." }
@@ -234,41 +226,4 @@ async fn part(visit: Visit, path: web::Path<PartPath>) -> Result<HttpResponse, A
         _ => reach_of(&visit, &id).await,
     };
     Ok(visit.answer(&markup))
-}
-
-/// Uses that an audience's page lists. A catalogue may have thousands.
-const USES_SHOWN_MAX: usize = 20;
-
-/// By audience: the kind, title and address of everything that names it.
-type Uses = BTreeMap<String, BTreeSet<(&'static str, String, String)>>;
-
-async fn uses(visit: &Visit) -> Uses {
-    let mut uses = Uses::new();
-    let Some(playbook) = visit.formatter.playbook() else { return uses };
-    let mut note = |rule: &str, user: &dyn Fn() -> (&'static str, String, String)| {
-        for id in rule.split("in_audience(").skip(1).filter_map(|rest| rest.split(['\'', '"']).nth(1)) {
-            uses.entry(id.to_owned()).or_default().insert(user());
-        }
-    };
-    for offer in &playbook.offers {
-        for rule in [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten() {
-            note(rule.text(), &|| ("Offer", offer.title.to_string(), offer_path(&offer.id)));
-        }
-    }
-    for journey in playbook.journeys.iter() {
-        let user = || ("Journey", journey.id.to_string(), crate::playbook::journey_path(&journey.id));
-        note(journey.entry.when.as_ref().map_or("", |rule| rule.text()), &user);
-    }
-    for (id, audience) in &playbook.audiences {
-        if let playbook::audiences::Audience::Rule { public_text, .. } = audience {
-            note(public_text, &|| ("Audience", title_in(playbook, id), path(id)));
-        }
-    }
-    // A role that may not list campaigns sees the rest.
-    for run in visit.api.get::<CampaignsAnswer>("/v1/campaigns").await.iter().flat_map(|all| &all.campaigns) {
-        let user = || ("Campaign", campaigns::title(run), campaigns::path(&run.run));
-        note(&run.audience.as_deref().map(membership).unwrap_or_default(), &user);
-        note(run.segment.as_deref().unwrap_or_default(), &user);
-    }
-    uses
 }

@@ -99,6 +99,7 @@ fn status(run: &CampaignAnswer) -> (&'static str, Tone) {
         (_, Some("budget")) => ("Budget spent", Tone::Neutral),
         ("ended", _) => ("Ended", Tone::Neutral),
         ("paused", _) => ("Paused", Tone::Warn),
+        _ if run.cannot_send() => ("Can't send", Tone::Bad),
         _ if run.trouble.is_some() => ("Failing", Tone::Bad),
         _ if run.held_by.is_some() => ("On hold", Tone::Warn),
         ("waiting", _) if run.job.is_none() => ("Scheduled", Tone::Info),

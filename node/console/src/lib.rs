@@ -26,6 +26,7 @@ mod results;
 mod numbers;
 mod rules;
 mod audience;
+mod used_by;
 mod playbook;
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};

@@ -2,15 +2,17 @@
 
 pub mod first_run;
 
-use crate::formatting::{channel, sentence};
+use crate::formatting::{channel, many, sentence};
 use crate::layout::{Place, refusal};
 use crate::own_api::ApiRefusal;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
+use crate::used_by;
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::access::TokensAnswer;
+use node_api::uses::{UsedSection, UsesAnswer};
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
 use playbook::Playbook;
@@ -28,6 +30,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 
 async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
+    let uses = used_by::load(&visit, UsedSection::Channels, None).await?;
     let actions = html! { @if visit.formatter.playbook().is_some() {
         @if visit.may(Right::Report) { (ui::link_button(first_run::PATH, "Setup checklist", "")) }
         @if visit.may(Right::Draft) { (ui::link_button(&format!("{}/channel", first_run::PATH), "Add a channel", "")) }
@@ -40,7 +43,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             }
         }
         @match visit.formatter.playbook() {
-            Some(playbook) => { (general(playbook)) (channels(&visit, playbook)) }
+            Some(playbook) => { (general(playbook)) (channels(&visit, playbook, &uses)) }
             None => (first_run::no_playbook(&visit)),
         }
         @if visit.may(Right::Access) {
@@ -67,7 +70,7 @@ fn general(playbook: &Playbook) -> Markup {
     ui::card("General", ui::facts(&facts))
 }
 
-fn channels(visit: &Visit, playbook: &Playbook) -> Markup {
+fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
     let channels: Vec<_> = playbook.channels.iter().collect();
     Table::new("channels", &channels)
         .title("Channels")
@@ -77,6 +80,12 @@ fn channels(visit: &Visit, playbook: &Playbook) -> Markup {
                 (true, _) => "Shows offers on request",
                 (false, true) => "Fulfils orders",
                 (false, false) => "Sends messages",
+            })
+        })
+        .column("Used by", |(id, _)| {
+            uses.of(id).map_or_else(Cell::none, |uses| {
+                let count = many(uses.count, "item");
+                Cell::markup(&count, html! { details { summary { (count) } (used_by::list(Some(uses))) } })
             })
         })
         .column("Rate limit per second", |(id, _)| {

@@ -53,7 +53,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<AudiencesAnswer> {
             Audience::Rule { public_text, .. } => Some(Name::clone(public_text)),
             Audience::List(_) => None,
         };
-        let AudienceLabel { title, archived } = playbook.audience_labels[id].clone();
+        let AudienceLabel { title, archived, .. } = playbook.audience_labels[id].clone();
         AudienceAnswer { id: Name::clone(id), list: rule.is_none(), rule, title, archived }
     };
     Ok(reply::json(&AudiencesAnswer { audiences: playbook.audiences.iter().map(answer).collect() }))

@@ -33,12 +33,20 @@ impl Playbooks {
 
     /// Like [`Playbooks::check`], but adds the catalogue's offers, for dry runs.
     pub async fn try_out(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
-        let (checked, edition) = (self.check(files).await?, self.catalogue.latest().await?);
+        let checked = self.check(files).await?;
+        Ok(AcceptedPlaybook { playbook: self.with_offerings(&checked).await?, ..checked })
+    }
+
+    /// A playbook that need not be stored, with the latest edition.
+    pub(crate) async fn with_offerings(
+        &self,
+        accepted: &AcceptedPlaybook,
+    ) -> Result<Arc<Playbook>, PlaybookError> {
+        let edition = self.catalogue.latest().await?;
         if edition.offerings_on_sale() == 0 {
-            return Ok(checked);
+            return Ok(Arc::clone(&accepted.playbook));
         }
-        let playbook = self.join(&checked.playbook.id, Arc::clone(&checked.canonical), edition).await?;
-        Ok(AcceptedPlaybook { playbook, ..checked })
+        self.join(&accepted.playbook.id, Arc::clone(&accepted.canonical), edition).await
     }
 
     /// Has this node decide by the latest edition.

@@ -7,6 +7,7 @@ pub mod playbooks;
 pub(crate) mod preflights;
 pub(crate) mod proposals;
 mod partner_offers;
+mod uses;
 pub(crate) mod problem;
 
 use node_web::limits::Limits;
@@ -89,6 +90,11 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/playbooks/active", "showActivePlaybook", SeePlaybooks, playbooks::active)
         .summary("Get a summary of the active playbook.")
         .errors(&[404, 503]),
+    route!(Get, "/v1/playbooks/active/uses", "listPlaybookUses", SeePlaybooks, uses::list)
+        .summary(
+            "List what uses each offer, audience, journey or channel. Campaigns need the right `report`.",
+        )
+        .errors(&[400, 503]),
     route!(Get, "/v1/playbooks/scheduled", "listScheduledPlaybooks", SeePlaybooks, playbooks::scheduled)
         .summary("List scheduled activations.")
         .errors(&[503]),
@@ -123,6 +129,9 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/{id}/changes", "showPlaybookChanges", SeePlaybooks, playbooks::changes)
         .summary("Compare two playbooks, also as a patch of their files.")
+        .errors(&[404, 503]),
+    route!(Get, "/v1/playbooks/{id}/breaks", "listPlaybookBreaks", Report, uses::breaks)
+        .summary("List the campaigns and journeys that activating a stored playbook would break.")
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/{id}/files", "getPlaybookFiles", SeePlaybooks, playbooks::files)
         .summary(

@@ -3,6 +3,7 @@
 //! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
 //! (`succession`), [`approvals`], `former_journeys`, simulation on stored customers ([`preflight`], `activation_preflight`), id
 //! normalisation ([`spelling_links`]), original source files ([`sent_files`]), diffs ([`difference`], [`patch`]), `lineage`,
+//! what depends on a playbook (`uses`, `breaks`),
 //! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), and catalogue offers ([`editions`]).
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
@@ -25,6 +26,8 @@ pub mod sent_files;
 mod difference;
 pub mod patch;
 mod lineage;
+mod uses;
+mod breaks;
 pub mod named_drafts;
 mod yaml_edit;
 mod merge;

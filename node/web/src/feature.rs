@@ -1,6 +1,7 @@
 //! What a feature crate contributes to a node. The process lists the features, and joins them.
 
 use crate::Core;
+use crate::dependents::DependentsHook;
 use crate::error::Problem;
 use crate::routes::Route;
 use crate::scan::ScanKind;
@@ -39,6 +40,8 @@ pub struct Feature {
     pub start_jobs: fn(&Arc<Core>),
     /// The kinds of partitioned scan that it starts.
     pub scans: &'static [ScanKind],
+    /// Lists what it stores that a change of the playbook can break.
+    pub dependents: Option<DependentsHook>,
     /// Describes its metrics to the recorder.
     pub describe_metrics: fn(),
     /// Erases a customer's data that lies outside the customer and its [rows](crate::personal_rows). Called before and after those are erased.
@@ -61,6 +64,7 @@ impl Feature {
         init: |_| Ok(()),
         start_jobs: |_| {},
         scans: &[],
+        dependents: None,
         describe_metrics: || {},
         erase: None,
         export: None,

@@ -33,6 +33,7 @@ pub mod sample;
 mod openapi;
 pub mod access;
 pub mod feature;
+pub mod dependents;
 pub mod customer;
 pub mod scan;
 pub mod tasks;

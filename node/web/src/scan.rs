@@ -22,8 +22,8 @@ use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use learning::active::Active;
 use node_api::scan::ScanPage;
-use playbook::Rule;
 use playbook::base::customer_id::CustomerId;
+use playbook::{Playbook, Rule};
 use std::sync::Arc;
 use storage::{CustomerPage, ScanCursor, StoredCustomer};
 
@@ -98,15 +98,15 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
 pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
     let unclear =
         |why| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_segment", format!("segment: {why}"));
-    compile_segment(text, active).map_err(unclear)
+    compile_segment(text, &active.playbook).map_err(unclear)
 }
 
 /// A segment as a rule over the tags of a playbook.
 ///
 /// # Errors
 /// What is wrong with it, and what to do.
-pub fn compile_segment(text: &str, active: &Active) -> Result<Rule, String> {
-    Rule::compile(text, &active.playbook.scope()).map_err(|faults| {
+pub fn compile_segment(text: &str, playbook: &Playbook) -> Result<Rule, String> {
+    Rule::compile(text, &playbook.scope()).map_err(|faults| {
         let problems: Vec<String> =
             faults.into_iter().map(|fault| format!("{}; {}", fault.what, fault.fix)).collect();
         problems.join(". ")

@@ -3,6 +3,7 @@
 pub mod files;
 mod diff;
 mod preflight;
+mod uses;
 
 use crate::client::{Answer, CallError, Client, raw_items};
 use crate::cmd::flags::CallArgs;
@@ -41,6 +42,8 @@ pub enum PlaybookCommand {
         #[command(flatten)]
         call: CallArgs,
     },
+    /// List what uses an offer, an audience, a journey or a channel
+    Uses(uses::UsesArgs),
     /// Print the JSON Schema of a playbook's files
     Schema,
     /// Dry-run a playbook on the node's stored customers: reach per offer, unused offers and warnings
@@ -116,6 +119,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     match command {
         PlaybookCommand::Validate { dir, json } => validate(&dir, Shape::of(json)),
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
+        PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::Schema => {
             print(&node_api::schema::PLAYBOOK.trim_end());
             Ok(())
@@ -196,10 +200,20 @@ fn count_of_errors(findings: &[Diagnostic]) -> String {
 
 fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = open(call);
-    let changes = changes_at_node(&files::read(dir)?, &client)?;
+    let files = files::read(dir)?;
+    let changes = changes_at_node(&files, &client)?;
     match shape {
         Shape::Json => print_json(&changes.to_json()),
         Shape::Text => print(&changes),
+    }
+    let upload = PlaybookUpload { files: request_files(&files), ..PlaybookUpload::default() };
+    // A role that may only read playbooks still gets the difference.
+    match client.post::<PlaybookAnswer>("/v1/playbooks?dry_run=true", &upload) {
+        Ok(checked) => uses::warn_of(&checked.breaks),
+        Err(CallError::Refused(problem)) => {
+            say(&format_args!("campaigns and journeys were not checked: {problem}"))
+        }
+        Err(error) => return Err(error.into()),
     }
     Ok(())
 }
@@ -265,6 +279,7 @@ fn apply(
         Some(at) => format!("will be active from {}{unless}", at.show()),
     };
     outcome.print(shape, &format!("playbook {} {state}", outcome.id));
+    uses::warn_of(&outcome.breaks);
     say_scheduled(&outcome.scheduled);
     Ok(())
 }
@@ -408,6 +423,7 @@ fn rollback(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let outcome =
         client.post_empty::<PlaybookSummary<Value>>(&format!("/v1/playbooks/{}/activate", encode(&full)))?;
     outcome.print(shape, &format!("playbook {} is active again", outcome.id));
+    uses::warn_of(&outcome.breaks);
     say_scheduled(&outcome.scheduled);
     Ok(())
 }

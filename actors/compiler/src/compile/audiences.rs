@@ -3,10 +3,9 @@
 use super::look_up::LookUp;
 use crate::source::{Audience as Written, Source};
 use playbook::TagKind;
-use playbook::audiences::{Audience, AudienceLabel, Audiences, TAG_PREFIX};
+use playbook::audiences::{Audience, AudienceLabel, Audiences, TAG_PREFIX, named_in};
 use playbook::base::value::Name;
 use playbook::rules::expr::{Expr, Literal};
-use playbook::rules::parse::{RuleTree, parse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Audiences at most. Sorting them takes quadratic time at worst.
@@ -22,7 +21,7 @@ pub fn audiences(source: &Source, look_up: &mut LookUp<'_>) -> Audiences {
         look_up.error(written.id.at, what, format!("use at most {AUDIENCES_MAX}"));
     }
     let declared = source.audiences.iter().take(AUDIENCES_MAX);
-    let mut waiting: BTreeMap<&str, (&Written, BTreeSet<String>)> =
+    let mut waiting: BTreeMap<&str, (&Written, BTreeSet<Name>)> =
         declared.map(|written| (written.id.value.as_str(), (written, named_by(written)))).collect();
     let mut audiences = Audiences::new();
     while let Some(mut id) = waiting.keys().next().copied() {
@@ -30,8 +29,7 @@ pub fn audiences(source: &Source, look_up: &mut LookUp<'_>) -> Audiences {
         let mut way = Vec::new();
         let is_circle = loop {
             way.push(id);
-            let Some((next, _)) =
-                waiting[id].1.iter().find_map(|named| waiting.get_key_value(named.as_str()))
+            let Some((next, _)) = waiting[id].1.iter().find_map(|named| waiting.get_key_value(&**named))
             else {
                 break false;
             };
@@ -64,6 +62,7 @@ pub fn labels(source: &Source) -> BTreeMap<Name, AudienceLabel> {
     let label = |written: &Written| AudienceLabel {
         title: written.title.as_ref().map(|title| title.value.as_str().into()),
         archived: written.archived.as_ref().is_some_and(|archived| archived.value),
+        uses: named_by(written),
     };
     source.audiences.iter().map(|written| (written.id.value.as_str().into(), label(written))).collect()
 }
@@ -93,21 +92,6 @@ fn audience(written: &Written, look_up: &mut LookUp<'_>) -> Option<Audience> {
 }
 
 /// The audiences that an audience's rule names.
-fn named_by(written: &Written) -> BTreeSet<String> {
-    let mut parts = Vec::from_iter(written.matches.as_ref().and_then(|text| parse(&text.value).ok()));
-    let mut named = BTreeSet::new();
-    while let Some(part) = parts.pop() {
-        match part {
-            RuleTree::Call(name, args) if name == "in_audience" => {
-                if let [RuleTree::Text(id)] = &args[..] {
-                    named.insert(id.clone());
-                }
-            }
-            RuleTree::All(inner) | RuleTree::Any(inner) => parts.extend(inner),
-            RuleTree::Not(inner) => parts.push(*inner),
-            RuleTree::Compare(_, left, right) | RuleTree::In(left, right) => parts.extend([*left, *right]),
-            _ => {}
-        }
-    }
-    named
+fn named_by(written: &Written) -> BTreeSet<Name> {
+    written.matches.as_ref().map(|text| named_in(&text.value)).unwrap_or_default()
 }

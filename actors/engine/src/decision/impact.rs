@@ -61,7 +61,8 @@ impl Impact {
         let may_have = |playbook: &Playbook, id: &Name| {
             let request = &self.request;
             let facts = CaseFacts { customer, playbook, request, basis: Basis::Full, now, offer: None };
-            playbook.offer(id).is_some_and(|offer| rules_let_through(offer, &facts.with(offer)))
+            let offer = playbook.offer(id).filter(|offer| offer.valid.to().is_none_or(|end| now < end));
+            offer.is_some_and(|offer| rules_let_through(offer, &facts.with(offer)))
         };
         for one in &mut self.offers {
             let (now_too, from_then_on) =

@@ -5,6 +5,7 @@
 
 use crate::customer::Customer;
 use crate::decision::arbitration::value;
+use crate::decision::contact_policy::{binds, is_capped};
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::Marketing;
 use crate::decision::obstacle::main_reason;
@@ -17,10 +18,12 @@ use crate::decision::{Basis, Moment, decide, presented};
 use crate::links::parts_sent;
 use learning::active::Active;
 use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::channels::{Channel, PREFERRED};
+use playbook::contact_rules::Cap;
 use playbook::offer::Offer;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -214,6 +217,14 @@ pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: T
     let is_held_out =
         |offer: &Offer| Marketing::offer(offer, playbook, now).holdouts().any(|holdout| holdout.buckets > 0);
     sold.peek().is_none() || sold.any(is_held_out)
+}
+
+/// Whether a cap counts an offer that is sent by a channel, at least for some customers.
+pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbook, now: Timestamp) -> bool {
+    let customer = &Customer::new(&CustomerId::new("anybody").expect("a valid id"));
+    let request = &request_for(Name::clone(channel));
+    let facts = CaseFacts { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
+    is_capped(&offer.purpose) && binds(&cap.matches, &facts)
 }
 
 /// The moment of a decision that nobody takes.

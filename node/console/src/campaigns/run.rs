@@ -54,7 +54,10 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let body = html! {
         div #run data-refresh=[(run.state != "ended").then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&visit, &run)))
-            @if let Some(trouble) = &run.trouble {
+            @for warning in &run.warnings {
+                (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, sentence(&warning.text) + "."))
+            }
+            @if let Some(trouble) = run.trouble.as_ref().filter(|_| !run.cannot_send()) {
                 (ui::notice(Tone::Bad, html! { "Failing since " (visit.formatter.moment(trouble.since)) ": " (trouble.why) }))
             }
             @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDED)) }

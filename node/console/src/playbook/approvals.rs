@@ -9,6 +9,7 @@ use crate::layout::{Place, refusal};
 use crate::own_api::ApiRefusal;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
+use crate::used_by;
 use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
@@ -20,6 +21,7 @@ use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{ProposalState, ProposalsAnswer, RefusalBody};
 use node_api::time::Time;
 use node_api::url::{encode, with_query};
+use node_api::uses::BreaksAnswer;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
@@ -190,6 +192,10 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     let is_candidate = !matches!(state, State::Active | State::Outdated | State::Rejected);
     let affected =
         if is_candidate && visit.may(Right::Draft) { affected(visit, id).await.ok() } else { None };
+    let breaks = match is_candidate && visit.may(Right::Report) {
+        true => Some(visit.api.get::<BreaksAnswer>(&format!("/v1/playbooks/{}/breaks", encode(id))).await),
+        false => None,
+    };
     let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
     let (place, list, list_path) = match path.contains("/approvals/") {
         true => (Place::Approvals, "Approvals", "approvals"),
@@ -220,6 +226,8 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
                 }
             }))
         }
+        @if let Some(Ok(found)) = &breaks { (used_by::breaks(&found.breaks)) }
+        @if let Some(Err(why)) = &breaks { (refusal("The effect on campaigns and journeys", why)) }
         @if is_candidate { (review::warnings(visit, items, "")) }
         h2 { (heading) }
         @match &changes {

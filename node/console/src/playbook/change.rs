@@ -9,6 +9,7 @@ use crate::formatting::sentence;
 use crate::layout::{Place, lead_to};
 use crate::own_api::ApiRefusal;
 use crate::ui::{self, Header, Tone};
+use crate::used_by;
 use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -100,7 +101,7 @@ fn base(visit: &Visit, form: Option<&Form>) -> String {
 /// The version that a new form shows. A draft that is behind the active playbook has outdated copies of the items that it does not edit.
 fn version_to_edit(visit: &Visit) -> String {
     let (active, copied) = (active_id(visit), visit.query().text("from").to_owned());
-    let id = visit.request.match_info().get("id").and_then(percent_decoded).map_or(copied, String::from);
+    let id = visit.request.match_info().get("id").and_then(percent_decoded).unwrap_or(copied);
     match working_draft::get(visit) {
         Some(draft)
             if draft.base == active || id.is_empty() || draft.edits.iter().any(|edit| edit.id == id) =>
@@ -235,6 +236,7 @@ fn review_page(
             button hidden name="do" value="draft" { "Keep" }
             (form.hidden(&["do", "checked", "draft_id", "draft_name", BASE]))
             (base_field(visit, Some(form)))
+            (used_by::breaks(&answer.playbook.breaks))
             (review::warnings(visit, &answer.items, html! {
                 @if can_fix {
                     button.small name="do" value="placeholder" formnovalidate {

@@ -7,6 +7,7 @@ use crate::layout::{Place, lead_to};
 use crate::own_api::ApiRefusal;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
+use crate::used_by;
 use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
@@ -165,9 +166,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     let ChangesAnswer { items, patch, .. } = visit.api.get(&changes).await?;
     // Against a newer active version, the sample would count other people's changes as undone.
     let is_current = super::change::active_id(visit) == draft.began_from;
-    let affects =
-        |item: &ItemChange| item.before.is_some() && ["offers", "journeys"].contains(&&*item.section);
-    let affected = match is_current && items.iter().any(affects) {
+    let affected = match is_current && items.iter().any(ItemChange::has_impact) {
         true => approvals::affected(visit, &draft.version).await.ok(),
         false => None,
     };
@@ -195,6 +194,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         (header.about(about).actions(actions))
         (form.errors())
         (notices(visit, &draft))
+        (used_by::breaks(&draft.breaks))
         (review::warnings(visit, &items, ""))
         div.columns {
             div {

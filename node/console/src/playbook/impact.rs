@@ -15,6 +15,8 @@ pub(super) fn section(visit: &Visit, impact: &ImpactAnswer) -> Markup {
 fn describe(visit: &Visit, impact: &ImpactAnswer) -> Markup {
     let looked = Looked { walked: impact.walked, share: impact.share };
     let (offers, steps) = (&impact.offers, &impact.steps);
+    let active = visit.core.node.playbook();
+    let is_new = |id: &str| active.as_ref().is_none_or(|active| active.playbook.offer(id).is_none());
     let stand: u64 = steps.iter().map(|step| step.people).sum();
     html! {
         @if offers.is_empty() && steps.is_empty() { p.quiet { "It changes no offer, and no step of a journey." } }
@@ -23,7 +25,9 @@ fn describe(visit: &Visit, impact: &ImpactAnswer) -> Markup {
                 li {
                     strong {
                         bdi { (visit.formatter.offer(&one.offer)) }
-                    } ": " (who_may_have_it(one.gains, one.loses, looked))
+                    } ": "
+                    @if is_new(&one.offer) { "new, with an audience of " (looked.people(one.gains)) }
+                    @else { (who_may_have_it(one.gains, one.loses, looked)) }
                 }
             }
             @for one in steps {

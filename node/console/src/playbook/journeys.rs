@@ -19,12 +19,13 @@ use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
-use crate::{results, rules};
+use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use diagram::Diagram;
 use dry_run::DryRun;
 use maud::html;
 use node_api::journey::{JourneyPositionsPage, JourneyPositionsQuery};
+use node_api::uses::UsedSection;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
@@ -142,6 +143,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
             (ui::link_button(&format!("{path}/edit"), "Edit", "primary"))
         }
     };
+    let used = Box::pin(used_by::card(visit, UsedSection::Journeys, id)).await;
     let lift = Box::pin(results::lift_card(visit, "journey", id)).await;
     let body = html! {
         (Header::new(&title).back("Journeys", &format!("{PAGES}/journeys")).badge(ui::badge(state.0, state.1))
@@ -180,6 +182,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
             }
         }
         (lift)
+        (used)
     };
     Ok(visit.form_page(&title, Place::Journeys, &body, form))
 }

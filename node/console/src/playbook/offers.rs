@@ -11,11 +11,12 @@ use crate::results::recent::{self, Figures, Listed};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
-use crate::{results, rules};
+use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::time::Time;
+use node_api::uses::UsedSection;
 use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
@@ -126,6 +127,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
     let state = status(offer, visit.formatter.now().timestamp().as_millisecond());
     let figures = recent::figures(visit, Listed::Offers, &[]).await.remove(id);
     let lift = Box::pin(results::lift_card(visit, "offer", id)).await;
+    let used = Box::pin(used_by::card(visit, UsedSection::Offers, id)).await;
     let messages = match offer.kind {
         OfferKind::Nothing => html! { p.quiet { "This offer stands for silence, and has no messages." } },
         _ => {
@@ -178,7 +180,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
                 }
                 (lift)
             }
-            div { (details(visit, playbook, offer)) }
+            div { (details(visit, playbook, offer)) (used) }
         }
     };
     Ok(visit.page(&offer.title, Place::Offers, &body))

@@ -7,6 +7,7 @@ use crate::form::Form;
 use crate::layout::{Place, refusal};
 use crate::own_api::ApiRefusal;
 use crate::ui::{self, Header, Tone};
+use crate::used_by;
 use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
@@ -154,6 +155,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
     let body = html! {
         (Header::new(&proposal.title).back("Approvals", &inbox).badge(ui::badge("Waiting", Tone::Info)).about(about))
         (form.errors())
+        @if let Ok(answer) = &checked { (used_by::breaks(&answer.playbook.breaks)) }
         (review::warnings(visit, items, ""))
         div.columns {
             div {

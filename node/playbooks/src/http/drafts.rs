@@ -2,6 +2,7 @@
 
 use super::playbooks::{active_id, after_activation, approvals, later, note_addresses, person};
 use crate::approvals::Approvals;
+use crate::breaks::{Candidate, report_breaks};
 use crate::edits::{check_sections, locate_problem, rebase};
 use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
@@ -13,6 +14,7 @@ use node_api::limits::check_optional_name;
 use node_api::playbook_edit::{EDITS_MAX, ItemEdit, Rejection, SUMMARY_BYTES_MAX};
 use node_api::time::Time;
 use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -40,10 +42,14 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
 }
 
 /// `GET /v1/drafts/{id}`
-pub async fn show(core: web::Data<Core>, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
+pub async fn show(core: web::Data<Core>, caller: Caller, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
     let (draft, status) = (core.state::<Playbooks>().draft(&id).await?, Status::read(&core).await?);
     let conflicts = core.state::<Playbooks>().conflicts(&draft, &status.active).await?;
-    Ok(reply::json(&DraftAnswer { conflicts, ..status.answer(draft) }))
+    let breaks = match conflicts.is_empty() && caller.may(Right::Report) {
+        true => report_breaks(&core, Candidate::Draft(&draft)).await,
+        false => Vec::new(),
+    };
+    Ok(reply::json(&DraftAnswer { conflicts, breaks, ..status.answer(draft) }))
 }
 
 /// `POST /v1/drafts/{id}/edits`
@@ -227,10 +233,11 @@ pub async fn publish(
     }
     let (playbook, status) = (playbooks.by_id(&draft.version).await?, Status::read(&core).await?);
     note_addresses(&request, &core, &playbook);
+    let breaks = report_breaks(&core, Candidate::Draft(&draft)).await;
     if let Some(at) = later(&core, &playbook, query.at.as_deref())? {
         playbooks.draft_files(&draft, &status.active).await?;
         playbooks.schedule(&draft.version, Some(&draft.id), at, &core.node).await?;
-        return Ok(reply::json(&Status::read(&core).await?.answer(draft)));
+        return Ok(reply::json(&DraftAnswer { breaks, ..Status::read(&core).await?.answer(draft) }));
     }
     // A task of its own, so that a caller who disconnects can't stop it midway.
     let (core, published) = (core.clone(), draft.clone());
@@ -245,6 +252,7 @@ pub async fn publish(
         state: DraftState::Published,
         version,
         scheduled_at: None,
+        breaks,
         ..status.answer(draft)
     }))
 }
@@ -301,6 +309,7 @@ impl Status {
             scheduled_at: schedule.map(|one| Time(one.at)),
             error: schedule.and_then(|one| one.error.clone()),
             conflicts: Vec::new(),
+            breaks: Vec::new(),
             id: draft.id,
             name: draft.name,
             began_from: draft.base,

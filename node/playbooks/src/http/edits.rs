@@ -117,9 +117,7 @@ async fn edit(
         (EditAnswer { playbook, items, patch, impact: None }, after)
     };
     let (mut answer, files) = core.long_work.run(describe).await?;
-    let affects =
-        |item: &ItemChange| item.before.is_some() && ["offers", "journeys"].contains(&&*item.section);
-    if effect == Effect::DryRun && answer.items.iter().any(affects) {
+    if effect == Effect::DryRun && answer.items.iter().any(ItemChange::has_impact) {
         answer.impact = super::impact::estimate(&request, &core, files).await.ok();
     }
     Ok(reply::json(&answer))

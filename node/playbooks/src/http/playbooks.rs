@@ -2,6 +2,7 @@
 
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, Person, Submission};
+use crate::breaks::{Candidate, report_breaks};
 use crate::destinations::new_addresses;
 use crate::editions::written_id;
 use crate::lineage::Changes;
@@ -20,6 +21,7 @@ use node_api::playbook::{
 use node_api::playbook_edit::Rejection;
 use node_api::proposal::RefusalBody;
 use node_api::time::Time;
+use node_api::uses::Breakage;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::access::token::KnownToken;
@@ -89,12 +91,15 @@ pub async fn store(
     // An invalid time must leave nothing stored. Whether it is valid does not depend on the zone.
     check_time(&TimeZone::UTC, upload.at.as_deref())?;
     if upload.dry_run {
-        return Ok(playbook_answer(&playbooks.check(upload.sent.files).await?, false, false));
+        let checked = playbooks.check(upload.sent.files).await?;
+        let breaks = report_breaks(core, Candidate::Compiled(&checked)).await;
+        return Ok(PlaybookAnswer { breaks, ..playbook_answer(&checked, false, false) });
     }
     let began_from = upload.sent.began_from.as_deref().map(|id| written_id(id).to_owned());
     let accepted = playbooks.accept(upload.sent).await?;
     let (id, mut answer) = (&accepted.playbook.id, playbook_answer(&accepted, true, false));
     info!(playbook = %id, "stored a playbook");
+    answer.breaks = report_breaks(core, Candidate::Stored(id)).await;
     let (by, at) = (caller.token().map(|token| person(token)), Some((core.clock)()));
     let submission = Submission {
         id: id.to_string(),
@@ -112,7 +117,7 @@ pub async fn store(
         playbooks.schedule(id, None, at, &core.node).await?;
         answer.scheduled = others_scheduled(core, id).await;
     } else if upload.activate {
-        let Activated { preflight, scheduled } = activate_playbook(core, id).await?;
+        let Activated { preflight, scheduled, .. } = activate_playbook(core, id).await?;
         return Ok(PlaybookAnswer { active: true, preflight, scheduled, ..answer });
     }
     let approvals_missing = approvals(core).await?.missing(id);
@@ -174,10 +179,11 @@ pub async fn activate(
         None => None,
         Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
     };
+    let breaks = report_breaks(&core, Candidate::Stored(&id)).await;
     let activated = match later {
         Some(at) => {
             core.state::<Playbooks>().schedule(&id, None, at, &core.node).await?;
-            Activated { preflight: None, scheduled: others_scheduled(&core, &id).await }
+            Activated { scheduled: others_scheduled(&core, &id).await, ..Activated::default() }
         }
         None => {
             let before = active_id(&core);
@@ -186,7 +192,7 @@ pub async fn activate(
             activated
         }
     };
-    playbook_summary(&core, &id, activated).await
+    playbook_summary(&core, &id, Activated { breaks, ..activated }).await
 }
 
 /// What the caller of an activation should know.
@@ -196,6 +202,8 @@ pub struct Activated {
     pub preflight: Option<String>,
     /// Other playbooks that are scheduled.
     pub scheduled: Vec<ScheduledEntry>,
+    /// The campaigns and journeys that it breaks.
+    pub breaks: Vec<Breakage>,
 }
 
 /// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps.
@@ -204,7 +212,11 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
     let change = rt::spawn(async move {
         core.state::<Playbooks>().activate(&id, &core.node, None).await?;
         let preflight = after_activation(&core, &id).await;
-        Ok::<_, Problem>(Activated { preflight, scheduled: others_scheduled(&core, &id).await })
+        Ok::<_, Problem>(Activated {
+            preflight,
+            scheduled: others_scheduled(&core, &id).await,
+            breaks: Vec::new(),
+        })
     });
     change.await.map_err(|error| Problem::ours("internal", error.to_string()))?
 }
@@ -397,11 +409,12 @@ pub(crate) async fn sent_files(core: &Core, id: &str) -> Result<SentFiles, Probl
 async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> ApiResult<PlaybookSummary> {
     let playbook = core.state::<Playbooks>().by_id(id).await?;
     let in_force = active_id(core).is_some_and(|active| active == written_id(id));
-    let Activated { preflight, scheduled } = activated;
+    let Activated { preflight, scheduled, breaks } = activated;
     let summary = move |written| {
         serde_json::to_vec(&PlaybookSummary {
             preflight,
             scheduled,
+            breaks,
             ..PlaybookSummary::of(&playbook, written, in_force)
         })
     };
@@ -418,6 +431,7 @@ fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> P
         offers: accepted.playbook.offers.len(),
         tags: accepted.playbook.tags.len(),
         warnings: accepted.warnings.iter().map(MistakeAnswer::of).collect(),
+        breaks: Vec::new(),
         preflight: None,
         scheduled: Vec::new(),
     }

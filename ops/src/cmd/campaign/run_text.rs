@@ -64,6 +64,7 @@ pub fn in_full(run: &CampaignAnswer) -> String {
         lines.push(format!("  its own control group: {} %", (run.control_share * 10_000.0).round() / 100.0));
     }
     lines.extend(schedule(run).map(|schedule| format!("  {schedule}")));
+    lines.extend(run.warnings.iter().map(|warning| format!("  warning: {}", warning.text.show())));
     if let Some(CampaignTrouble { why, since }) = &run.trouble {
         lines.push(format!("  STALLED since {}: {why}", since.show()));
     }
@@ -119,6 +120,7 @@ fn state(run: &CampaignAnswer) -> String {
         Some("time") => ", its end time has passed",
         Some("budget") => ", its budget is used up",
         Some("stopped") => " manually",
+        _ if run.cannot_send() => ", can't send",
         _ if run.ranking => ", ranking the customers",
         _ => "",
     };

@@ -1,0 +1,74 @@
+//! Why no customer at all can get an offer. Campaigns and journeys are checked by this before they send; rules are left to decisions.
+
+use crate::channels::PREFERRED;
+use crate::offer::Offer;
+use crate::{Name, Playbook, Timestamp};
+use std::fmt;
+
+/// How and when an offer is to be presented.
+#[derive(Clone, Copy, Debug)]
+pub struct OfferUse<'a> {
+    /// The channel that sends it, or `preferred`; `None`: it is not sent.
+    pub channel: Option<&'a Name>,
+    /// `None`: any.
+    pub purpose: Option<&'a Name>,
+    pub at: Timestamp,
+}
+
+/// Displayed as the words that follow "offer ID".
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unavailable<'a> {
+    Missing,
+    Ended,
+    NotStarted,
+    NotRolledOut,
+    Channel(&'a Name),
+    Purpose(&'a Name),
+}
+
+impl<'a> OfferUse<'a> {
+    /// Checks the offer with this id.
+    pub fn check_id(self, id: &str, playbook: &Playbook) -> Result<(), Unavailable<'a>> {
+        self.check(playbook.offer(id).ok_or(Unavailable::Missing)?, playbook)
+    }
+
+    pub fn check(self, offer: &Offer, playbook: &Playbook) -> Result<(), Unavailable<'a>> {
+        let allows = |channel: &Name| offer.channels.is_empty() || offer.channels.contains(channel);
+        match (self.channel, self.purpose) {
+            _ if offer.valid.to().is_some_and(|end| end <= self.at) => Err(Unavailable::Ended),
+            (Some(channel), _) if !playbook.senders(channel).any(allows) => {
+                Err(Unavailable::Channel(channel))
+            }
+            (_, Some(purpose)) if *purpose != offer.purpose => Err(Unavailable::Purpose(purpose)),
+            _ if offer.valid.from().is_some_and(|start| start > self.at) => Err(Unavailable::NotStarted),
+            _ if offer.use_case().is_some_and(|it| it.upto_bucket == 0) => Err(Unavailable::NotRolledOut),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Playbook {
+    /// The channels that can send a message for this channel, or for `preferred`.
+    pub fn senders<'a>(&'a self, channel: &'a Name) -> impl Iterator<Item = &'a Name> {
+        let named = match **channel == *PREFERRED {
+            true => &self.preferred_channel.order[..],
+            false => std::slice::from_ref(channel),
+        };
+        named.iter().filter(|channel| self.adapter(channel).is_some())
+    }
+}
+
+impl fmt::Display for Unavailable<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Unavailable::Missing => f.write_str("is not in the playbook; add it again"),
+            Unavailable::Ended => f.write_str("is archived or has expired by then; restore or extend it"),
+            Unavailable::NotStarted => f.write_str("is not valid yet by then; let it start earlier"),
+            Unavailable::NotRolledOut => {
+                f.write_str("belongs to a use case that reaches nobody; roll that out")
+            }
+            Unavailable::Channel(channel) => write!(f, "can't be sent by {channel}; add that channel"),
+            Unavailable::Purpose(purpose) => write!(f, "is not for {purpose}; change its purpose"),
+        }
+    }
+}

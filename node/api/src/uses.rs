@@ -1,0 +1,107 @@
+//! What uses the items of a playbook, and what another version would break.
+
+use crate::words::Word;
+use playbook::Name;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A section whose items are used by others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum UsedSection {
+    /// Offers.
+    Offers,
+    /// Audiences.
+    Audiences,
+    /// Journeys.
+    Journeys,
+    /// Channels.
+    Channels,
+}
+
+/// Whose uses to list.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UsesQuery {
+    /// Default: offers.
+    pub section: Option<UsedSection>,
+    /// Only this item; default: all.
+    pub id: Option<String>,
+}
+
+/// The items of a section that are in use.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct UsesAnswer {
+    /// Sorted by id.
+    pub uses: Vec<ItemUses>,
+}
+
+/// What uses one item.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ItemUses {
+    /// The item's id.
+    pub id: Name,
+    /// How many use it.
+    pub count: u64,
+    /// The first 100 of them, starting with campaigns and journeys.
+    pub used_by: Vec<ItemUser>,
+}
+
+/// Something that uses an item.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ItemUser {
+    /// `campaign`, `journey`, `offer`, `audience`, `experiment`, `cap`, `calendar_entry` or `order`.
+    pub kind: Word,
+    /// Its id.
+    pub id: Name,
+    /// Its title, or else its id.
+    pub title: Name,
+}
+
+/// What activating a version would break.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BreaksAnswer {
+    /// Problems that the active playbook does not cause.
+    pub breaks: Vec<Breakage>,
+}
+
+/// A problem that a version causes for a campaign or a journey.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Breakage {
+    /// `campaign` or `journey`.
+    pub kind: Word,
+    /// Its id.
+    pub id: Name,
+    /// Its title, or else its id.
+    pub title: Name,
+    /// `cannot_send`, `offer_unavailable` or `cap_collision`.
+    pub code: Word,
+    /// What is wrong, and what to do.
+    pub text: String,
+}
+
+impl UsesAnswer {
+    /// `None`: nothing uses the item.
+    pub fn of(&self, id: &str) -> Option<&ItemUses> {
+        self.uses.get(self.uses.binary_search_by(|item| (*item.id).cmp(id)).ok()?)
+    }
+}
+
+impl ItemUser {
+    /// Without a title, the id stands in.
+    pub fn new(kind: &'static str, id: &str, title: Option<&str>) -> Self {
+        ItemUser { kind: kind.into(), id: id.into(), title: title.unwrap_or(id).into() }
+    }
+
+    /// A problem of this campaign or journey.
+    pub fn breakage(self, code: &'static str, text: String) -> Breakage {
+        Breakage { kind: self.kind, id: self.id, title: self.title, code: code.into(), text }
+    }
+}
+
+impl fmt::Display for Breakage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}: {}", self.kind, self.id, self.text)
+    }
+}

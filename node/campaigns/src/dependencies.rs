@@ -1,0 +1,166 @@
+//! What a run needs from the playbook, and what a version of the playbook would do to the run's remaining rounds.
+
+use crate::audience::{check_question, offers_of};
+use crate::rounds::registry;
+use crate::run::{CampaignRun, RunState};
+use actix_web::web;
+use engine::decision::reach::may_be_capped;
+use engine::decision::windows::calendar_window;
+use futures_util::future::try_join_all;
+use node_api::campaign::{CampaignWarning, audience_rule};
+use node_api::uses::{Breakage, ItemUser, UsedSection};
+use node_web::Core;
+use node_web::dependents::{Dependent, Dependents};
+use node_web::error::Problem;
+use playbook::audiences::named_in;
+use playbook::availability::OfferUse;
+use playbook::base::decision_request::OfferChoice;
+use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
+use playbook::offer::Offer;
+use playbook::{Name, Playbook, Timestamp};
+use std::sync::Arc;
+
+/// Rounds that are checked ahead: more than a quarter of daily ones.
+const ROUNDS_MAX: usize = 100;
+/// Offers that are matched against a cap. A run may choose from a whole catalogue.
+const OFFERS_MAX: usize = 100;
+
+/// The runs that are not over.
+pub(crate) async fn open_runs(core: &Core) -> Result<Dependents, Problem> {
+    let registry = registry(core);
+    let names = registry.open().await?;
+    let runs = try_join_all(names.iter().map(|name| registry.get(name))).await?;
+    Ok(runs.into_iter().map(|run| Box::new(run) as Box<dyn Dependent>).collect())
+}
+
+/// A run's problems under the active playbook.
+pub(crate) async fn warnings(
+    run: &CampaignRun,
+    playbook: &Arc<Playbook>,
+    now: Timestamp,
+) -> Vec<CampaignWarning> {
+    if run.state == RunState::Ended {
+        return Vec::new();
+    }
+    let (run, playbook) = (run.clone(), Arc::clone(playbook));
+    // This fails only while the node stops.
+    let problems = web::block(move || run.problems(&playbook, now)).await.unwrap_or_default();
+    problems.into_iter().map(|Breakage { code, text, .. }| CampaignWarning { code, text }).collect()
+}
+
+impl Dependent for CampaignRun {
+    fn user(&self) -> ItemUser {
+        ItemUser::new("campaign", &self.run, self.title.as_deref())
+    }
+
+    fn references(&self, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
+        let question = &self.question;
+        match section {
+            UsedSection::Offers if question.about.is_some() => {
+                offers_of(question, playbook).map(|offer| offer.id.clone()).collect()
+            }
+            UsedSection::Channels if question.journey.is_none() => {
+                playbook.senders(&question.channel).cloned().collect()
+            }
+            UsedSection::Offers | UsedSection::Channels => Vec::new(),
+            UsedSection::Journeys => Vec::from_iter(question.journey.clone()),
+            UsedSection::Audiences => {
+                let rule = audience_rule(question.audience.as_deref(), question.segment.as_deref());
+                Vec::from_iter(named_in(&rule.unwrap_or_default()))
+            }
+        }
+    }
+
+    fn problems(&self, playbook: &Playbook, now: Timestamp) -> Vec<Breakage> {
+        let rounds = Vec::from_iter(self.sending_times(now, &playbook.tenant.zone).take(ROUNDS_MAX));
+        let Some(&first) = rounds.first().filter(|_| self.state != RunState::Ended) else {
+            return Vec::new();
+        };
+        let offers = match sendable_offers(self, playbook, first) {
+            Ok(offers) => offers,
+            Err(why) => return vec![self.user().breakage("cannot_send", why)],
+        };
+        let mut problems = Vec::new();
+        for id in named_offers(self) {
+            let unavailable = rounds.iter().find_map(|at| {
+                let why = offer_use(self, *at).check_id(id, playbook).err()?;
+                let day = at.to_jiff().to_zoned(playbook.tenant.zone.clone()).date();
+                Some(format!("round of {day}: offer {id} {why}"))
+            });
+            problems.extend(unavailable.map(|text| self.user().breakage("offer_unavailable", text)));
+        }
+        // What is left of a late or running round says nothing about the interval.
+        let planned = &rounds[usize::from(self.round_at < now && rounds.len() > 2)..];
+        for cap in playbook.caps.iter().filter(|cap| !offers.is_empty() && exceeds(planned, cap, playbook)) {
+            let is_capped = |offer: &&Offer| {
+                playbook
+                    .senders(&self.question.channel)
+                    .all(|channel| may_be_capped(cap, offer, channel, playbook, first))
+            };
+            if offers.iter().all(is_capped) {
+                let text = format!(
+                    "it has more rounds than cap {} allows in its window ({}), so customers miss some of them; shorten the window, \
+                     raise the limit or repeat less often",
+                    cap.id, cap.limit
+                );
+                problems.push(self.user().breakage("cap_collision", text));
+            }
+        }
+        problems
+    }
+}
+
+/// The first offers that a round at this time can send; none for a run into a journey.
+///
+/// # Errors
+/// Why that round reaches nobody.
+fn sendable_offers<'a>(
+    run: &'a CampaignRun,
+    playbook: &'a Playbook,
+    at: Timestamp,
+) -> Result<Vec<&'a Offer>, String> {
+    let wanted = offer_use(run, at);
+    let available = offers_of(&run.question, playbook).filter(|offer| wanted.check(offer, playbook).is_ok());
+    let offers = Vec::from_iter(available.take(OFFERS_MAX));
+    if let Some(id) = named_offers(run).first().filter(|_| offers.is_empty()) {
+        wanted.check_id(id, playbook).map_err(|why| format!("offer {id} {why}"))?;
+    }
+    check_question(&run.question, playbook)?;
+    match run.question.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
+        Some(journey) if journey.is_archived => {
+            Err(format!("journey {} is archived; restore it", journey.id))
+        }
+        Some(_) => Ok(Vec::new()),
+        None if offers.is_empty() => {
+            Err("no offer is available for its channel and purpose; add or restore one".to_owned())
+        }
+        None => Ok(offers),
+    }
+}
+
+fn named_offers(run: &CampaignRun) -> &[Name] {
+    match &run.question.about {
+        Some(OfferChoice::Offers(ids)) => ids,
+        Some(OfferChoice::UseCase(_)) | None => &[],
+    }
+}
+
+fn offer_use(run: &CampaignRun, at: Timestamp) -> OfferUse<'_> {
+    OfferUse { channel: Some(&run.question.channel), purpose: Some(&run.question.purpose), at }
+}
+
+/// Whether one message to a customer in each round is more than a cap allows.
+fn exceeds(rounds: &[Timestamp], cap: &Cap, playbook: &Playbook) -> bool {
+    let limit = cap.limit as usize;
+    let share_window = |rounds: &[Timestamp]| match cap.window {
+        // A message leaves after its round has started, so it still counts exactly one window later.
+        CapWindow::Rolling { length_ms } => rounds[limit].since_ms(rounds[0]) <= length_ms,
+        CapWindow::Calendar(unit) => {
+            rounds[limit] < calendar_window(unit, rounds[0], &playbook.tenant.zone).1
+        }
+        CapWindow::Life => false,
+    };
+    cap.subject != CapSubject::OfferTotal
+        && cap.counts != CountedContacts::Accepted
+        && rounds.windows(limit + 1).any(share_window)
+}

@@ -1,0 +1,71 @@
+//! What uses an item of the playbook, and what a change would break.
+
+use crate::formatting::{many, plain, sentence};
+use crate::layout::refusal;
+use crate::own_api::ApiRefusal;
+use crate::playbook::{journey_path, offer_path};
+use crate::ui::{self, Tone};
+use crate::visit::Visit;
+use crate::{audience, campaigns, results};
+use maud::{Markup, html};
+use node_api::uses::{Breakage, ItemUses, UsedSection, UsesAnswer, UsesQuery};
+
+/// Users that a page lists for one item.
+const SHOWN_MAX: usize = 20;
+
+/// The uses of one item, or of all in a section.
+pub(crate) async fn load(
+    visit: &Visit,
+    section: UsedSection,
+    id: Option<&str>,
+) -> Result<UsesAnswer, ApiRefusal> {
+    if visit.formatter.playbook().is_none() {
+        return Ok(UsesAnswer::default());
+    }
+    let query = UsesQuery { section: Some(section), id: id.map(str::to_owned) };
+    visit.api.query("/v1/playbooks/active/uses", &query).await
+}
+
+pub(crate) async fn card(visit: &Visit, section: UsedSection, id: &str) -> Markup {
+    let uses = load(visit, section, Some(id)).await;
+    ui::card("Used by", uses.map_or_else(|why| refusal("The list", &why), |uses| list(uses.of(id))))
+}
+
+pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
+    let Some(uses) = uses else { return html! { p.quiet { "Nothing uses it." } } };
+    let others = uses.count.saturating_sub(SHOWN_MAX as u64);
+    html! {
+        ul.plain {
+            @for user in uses.used_by.iter().take(SHOWN_MAX) {
+                li.row { (link(&user.kind, &user.id, &user.title)) (ui::badge(&sentence(&plain(&user.kind)), Tone::Neutral)) }
+            }
+        }
+        @if others > 0 { p.quiet { "And " (many(others, "other")) "." } }
+    }
+}
+
+/// The warning at the top of a review.
+pub(crate) fn breaks(breaks: &[Breakage]) -> Markup {
+    html! {
+        @if !breaks.is_empty() {
+            (ui::notice(Tone::Warn, html! {
+                strong { "This change would break:" }
+                ul { @for one in breaks {
+                    li { (sentence(&one.kind)) " " (link(&one.kind, &one.id, &one.title)) ". " (sentence(&one.text)) "." }
+                } }
+            }))
+        }
+    }
+}
+
+fn link(kind: &str, id: &str, title: &str) -> Markup {
+    let path = match kind {
+        "campaign" => campaigns::path(id),
+        "journey" => journey_path(id),
+        "offer" => offer_path(id),
+        "audience" => audience::path(id),
+        "experiment" => results::address(kind, id),
+        _ => return html! { bdi { (title) } },
+    };
+    html! { a href=(path) { bdi { (title) } } }
+}

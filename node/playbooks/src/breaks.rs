@@ -1,0 +1,80 @@
+//! The campaigns and journeys that a valid version would break. They are warnings: an offer must be withdrawable at once.
+
+use crate::compiling::run_blocking;
+use crate::named_drafts::Draft;
+use crate::uses::channel_of;
+use crate::{AcceptedPlaybook, Playbooks};
+use node_api::uses::{Breakage, ItemUser};
+use node_web::error::Problem;
+use node_web::{Core, dependents};
+use playbook::availability::OfferUse;
+use playbook::journeys::{Action, JourneyStep};
+use playbook::{Journey, Playbook, Timestamp};
+use tracing::warn;
+
+/// A version that may become active.
+#[derive(Clone, Copy)]
+pub(crate) enum Candidate<'a> {
+    Stored(&'a str),
+    Compiled(&'a AcceptedPlaybook),
+    /// The active playbook with a draft's edits.
+    Draft(&'a Draft),
+}
+
+/// Like [`find_breaks`], for the answer to a change. A failure is only logged, so that it can't prevent a rollback.
+pub(crate) async fn report_breaks(core: &Core, candidate: Candidate<'_>) -> Vec<Breakage> {
+    let found = Box::pin(find_breaks(core, candidate)).await;
+    found.inspect_err(|error| warn!(%error, "could not check what a playbook breaks")).unwrap_or_default()
+}
+
+/// The problems that a version would cause if it were activated now, and that the active one does not cause.
+pub(crate) async fn find_breaks(core: &Core, candidate: Candidate<'_>) -> Result<Vec<Breakage>, Problem> {
+    let Some(active) = core.node.playbook().map(|active| active.playbook) else { return Ok(Vec::new()) };
+    let (playbooks, dependents, now) =
+        (core.state::<Playbooks>(), dependents::read_all(core).await?, (core.clock)());
+    if dependents.is_empty() && active.journeys.is_empty() {
+        return Ok(Vec::new());
+    }
+    let next = match candidate {
+        Candidate::Stored(id) => playbooks.with_catalogue(id).await?,
+        Candidate::Compiled(accepted) => playbooks.with_offerings(accepted).await?,
+        Candidate::Draft(draft) if active.id.starts_with(&draft.base) => {
+            playbooks.with_catalogue(&draft.version).await?
+        }
+        Candidate::Draft(draft) => {
+            playbooks.try_out(playbooks.draft_files(draft, &active.id).await?).await?.playbook
+        }
+    };
+    let compare = move || {
+        let mut breaks = Vec::new();
+        let mut add_new = |before: Vec<Breakage>, after: Vec<Breakage>| {
+            breaks.extend(after.into_iter().filter(|problem| !before.contains(problem)));
+        };
+        for dependent in &dependents {
+            add_new(dependent.problems(&active, now), dependent.problems(&next, now));
+        }
+        for journey in active.journeys.iter() {
+            // Customers continue in a journey that is removed.
+            let successor = next.journeys.get(&journey.id).unwrap_or(journey);
+            add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
+        }
+        breaks
+    };
+    Ok(run_blocking(compare).await?)
+}
+
+fn journey_problems(journey: &Journey, playbook: &Playbook, at: Timestamp) -> Vec<Breakage> {
+    let problem = |step: &JourneyStep| {
+        let (code, why) = if let Action::Offer(offering) = &step.action {
+            let wanted = OfferUse { channel: offering.send.as_ref(), purpose: None, at };
+            let why = wanted.check_id(&offering.offer, playbook).err()?;
+            ("offer_unavailable", format!("offer {} {why}", offering.offer))
+        } else {
+            let channel =
+                channel_of(&step.action).filter(|channel| playbook.senders(channel).next().is_none())?;
+            ("cannot_send", format!("the playbook can't send by {channel}; add that channel again"))
+        };
+        Some(ItemUser::new("journey", &journey.id, None).breakage(code, format!("step {}: {why}", step.id)))
+    };
+    journey.steps.iter().filter_map(problem).collect()
+}

@@ -1,0 +1,36 @@
+//! Routes that show what depends on the playbook.
+
+use crate::Playbooks;
+use crate::breaks::{Candidate, find_breaks};
+use crate::compiling::run_blocking;
+use crate::uses::find_uses;
+use actix_web::web;
+use node_api::uses::{BreaksAnswer, UsedSection, UsesAnswer, UsesQuery};
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, dependents, path_parameter};
+
+path_parameter!(PlaybookPath, "id", "the playbook's id");
+
+/// `GET /v1/playbooks/active/uses`
+pub async fn list(
+    core: web::Data<Core>,
+    query: web::Query<UsesQuery>,
+    caller: Caller,
+) -> ApiResult<UsesAnswer> {
+    let (UsesQuery { section, id }, playbook) = (query.into_inner(), core.node.require_playbook()?.playbook);
+    let dependents = if caller.may(Right::Report) { dependents::read_all(&core).await? } else { Vec::new() };
+    let answer = move || {
+        let mut uses = find_uses(section.unwrap_or(UsedSection::Offers), &playbook, &dependents);
+        uses.retain(|item| id.as_deref().is_none_or(|id| *id == *item.id));
+        serde_json::to_vec(&UsesAnswer { uses })
+    };
+    Ok(reply::json_bytes(run_blocking(answer).await?))
+}
+
+/// `GET /v1/playbooks/{id}/breaks`
+pub async fn breaks(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<BreaksAnswer> {
+    core.state::<Playbooks>().by_id(&id).await?;
+    Ok(reply::json(&BreaksAnswer { breaks: Box::pin(find_breaks(&core, Candidate::Stored(&id))).await? }))
+}

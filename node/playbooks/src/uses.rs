@@ -1,0 +1,129 @@
+//! "Used by": what names an offer, an audience, a journey or a channel.
+
+use node_api::uses::{ItemUser, ItemUses, UsedSection};
+use node_web::dependents::Dependent;
+use playbook::audiences::named_in;
+use playbook::channels::PREFERRED;
+use playbook::journeys::{Action, Awaits, Wait};
+use playbook::offer::Offer;
+use playbook::{Journey, Name, Playbook, Rule};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Users that are listed for one item. A whole catalogue may use one channel.
+const LISTED_MAX: usize = 100;
+
+/// The items of a section that are in use, sorted by id.
+pub(crate) fn find_uses(
+    section: UsedSection,
+    playbook: &Playbook,
+    dependents: &[Box<dyn Dependent>],
+) -> Vec<ItemUses> {
+    let mut uses = BTreeMap::<Name, ItemUses>::new();
+    let mut add = |user: ItemUser, ids: Vec<Name>| {
+        for id in BTreeSet::from_iter(ids) {
+            let item = uses.entry(id.clone()).or_insert_with(|| ItemUses { id, ..ItemUses::default() });
+            item.count += 1;
+            if item.used_by.len() < LISTED_MAX {
+                item.used_by.push(user.clone());
+            }
+        }
+    };
+    for dependent in dependents {
+        add(dependent.user(), dependent.references(section, playbook));
+    }
+    for journey in playbook.journeys.iter() {
+        add(ItemUser::new("journey", &journey.id, None), of_journey(journey, section, playbook));
+    }
+    for experiment in &playbook.experiments {
+        let ids = match section {
+            UsedSection::Offers => experiment
+                .arms
+                .iter()
+                .flat_map(|arm| arm.list.iter().chain(arm.content.keys()))
+                .cloned()
+                .collect(),
+            UsedSection::Audiences => audiences_in(&experiment.segment),
+            UsedSection::Journeys | UsedSection::Channels => break,
+        };
+        add(ItemUser::new("experiment", &experiment.id, None), ids);
+    }
+    if section == UsedSection::Audiences {
+        for (id, label) in &playbook.audience_labels {
+            add(ItemUser::new("audience", id, label.title.as_deref()), label.uses.iter().cloned().collect());
+        }
+        for cap in &playbook.caps {
+            add(ItemUser::new("cap", &cap.id, None), audiences_in([&cap.matches]));
+        }
+        for entry in &playbook.calendar {
+            add(ItemUser::new("calendar_entry", &entry.id, None), audiences_in(&entry.segment));
+        }
+    }
+    if section == UsedSection::Channels {
+        for (id, order) in &playbook.orders {
+            add(ItemUser::new("order", id, None), vec![order.to.clone()]);
+        }
+    }
+    for offer in &playbook.offers {
+        add(ItemUser::new("offer", &offer.id, Some(&*offer.title)), of_offer(offer, section, playbook));
+    }
+    uses.into_values().collect()
+}
+
+/// The channel by which a step sends, or `preferred`.
+pub(crate) fn channel_of(action: &Action) -> Option<Name> {
+    match action {
+        Action::Offer(step) => step.send.clone(),
+        Action::Message(step) => Some(step.channel.clone().unwrap_or_else(|| PREFERRED.into())),
+        _ => None,
+    }
+}
+
+fn of_journey(journey: &Journey, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
+    let actions = journey.steps.iter().map(|step| &step.action);
+    let offer_of =
+        |action: &Action| if let Action::Offer(step) = action { Some(step.offer.clone()) } else { None };
+    match section {
+        UsedSection::Offers => actions.filter_map(offer_of).collect(),
+        UsedSection::Audiences => audiences_in(actions.flat_map(rules_of).chain(&journey.entry.when)),
+        UsedSection::Channels => {
+            let named = Vec::from_iter(actions.filter_map(channel_of));
+            named.iter().flat_map(|channel| playbook.senders(channel)).cloned().collect()
+        }
+        UsedSection::Journeys => Vec::new(),
+    }
+}
+
+fn rules_of(action: &Action) -> Vec<&Rule> {
+    match action {
+        Action::Branch(ways) => ways.iter().filter_map(|(rule, _)| rule.as_ref()).collect(),
+        Action::Message(step) => Vec::from_iter(&step.only_while),
+        Action::Wait(Wait {
+            awaits: Awaits::Condition(rule) | Awaits::Event { when: Some(rule), .. },
+            ..
+        }) => vec![rule],
+        _ => Vec::new(),
+    }
+}
+
+fn of_offer(offer: &Offer, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
+    match section {
+        UsedSection::Offers => {
+            let relations = offer.extras.iter().map(|extras| &extras.relations);
+            let named =
+                relations.flat_map(|it| [&it.requires, &it.excludes, &it.follows, &it.components]).flatten();
+            named.filter(|id| playbook.offer(id).is_some()).cloned().collect()
+        }
+        UsedSection::Audiences => {
+            audiences_in([&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten())
+        }
+        UsedSection::Channels if offer.channels.is_empty() => {
+            playbook.channels.keys().filter(|channel| offer.content.get(channel).is_some()).cloned().collect()
+        }
+        UsedSection::Channels => offer.channels.to_vec(),
+        UsedSection::Journeys => Vec::new(),
+    }
+}
+
+fn audiences_in<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> Vec<Name> {
+    rules.into_iter().flat_map(|rule| named_in(rule.text())).collect()
+}

@@ -1,0 +1,45 @@
+//! `rapport playbook uses`, and the warnings about what a version breaks.
+
+use crate::cmd::flags::CallArgs;
+use crate::error::Failure;
+use crate::output::{Show, Table, say};
+use clap::Args;
+use node_api::uses::{Breakage, UsedSection, UsesAnswer, UsesQuery};
+
+#[derive(Debug, Args)]
+pub struct UsesArgs {
+    /// offers, audiences, journeys or channels
+    #[arg(value_parser = parse_section)]
+    section: UsedSection,
+    /// Only this item [default: all]
+    id: Option<String>,
+    #[command(flatten)]
+    call: CallArgs,
+}
+
+pub fn run(args: UsesArgs) -> Result<(), Failure> {
+    let (client, shape) = args.call.open();
+    let query = UsesQuery { section: Some(args.section), id: args.id };
+    let answer = client.query::<UsesAnswer>("/v1/playbooks/active/uses", &query)?;
+    let mut table = Table::new(&["item", "used by"]);
+    for item in &answer.uses {
+        for user in &item.used_by {
+            table.push(&[&item.id, &format!("{} {}", user.kind, user.id)]);
+        }
+        if let others @ 1.. = item.count.saturating_sub(item.used_by.len() as u64) {
+            table.push(&[&item.id, &format!("{others} more")]);
+        }
+    }
+    answer.print(shape, if table.is_empty() { &"no uses found" } else { &table });
+    Ok(())
+}
+
+pub fn warn_of(breaks: &[Breakage]) {
+    for breakage in breaks {
+        say(&format_args!("warning: this breaks {}", breakage.to_string().show()));
+    }
+}
+
+fn parse_section(text: &str) -> Result<UsedSection, serde_json::Error> {
+    serde_json::from_value(text.into())
+}
