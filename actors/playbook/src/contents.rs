@@ -50,6 +50,11 @@ impl Contents {
         self.parts().map(|(key, _)| key)
     }
 
+    /// Each content's names and texts, with a few bytes between them. Equal contents have equal bytes.
+    pub fn packed(&self) -> impl Iterator<Item = &[u8]> {
+        self.parts().map(|(_, content)| content.0.0)
+    }
+
     /// Whether some text may have a placeholder; `false` is certain.
     #[inline]
     pub fn may_have_placeholders(&self) -> bool {

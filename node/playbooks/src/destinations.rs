@@ -90,10 +90,7 @@ impl Playbooks {
         let Some(policy) = self.policy.clone().filter(|policy| !policy.refused(next).is_empty()) else {
             return Ok(Vec::new());
         };
-        let active = match self.store.activations().await?.last() {
-            Some(last) => Some(self.by_id(&last.playbook_id).await?),
-            None => None,
-        };
+        let active = self.last_activated_playbook().await?;
         let next = Arc::clone(next);
         let found = run_blocking(move || policy.diagnose(&next, active.as_deref(), &files)).await?;
         let (errors, warnings): (Vec<_>, _) =
@@ -120,7 +117,7 @@ pub(crate) fn destinations(playbook: &Playbook) -> impl Iterator<Item = (String,
         .chain(playbook.adapters().map(|(name, adapter)| (name, adapter.reach.as_ref())).filter_map(channel))
 }
 
-/// The first line that names a destination. A compiled playbook keeps no positions.
+/// The first line that names a destination.
 fn locate(destination: &Destination, files: &PlaybookFiles) -> (String, usize) {
     let text = address(destination);
     let text = match destination {
@@ -129,8 +126,5 @@ fn locate(destination: &Destination, files: &PlaybookFiles) -> (String, usize) {
         Destination::Smtp(smtp) => &*smtp.host,
         _ => text.as_str(),
     };
-    let found = files
-        .iter()
-        .find_map(|(name, lines)| Some((name, lines.lines().position(|line| line.contains(text))?)));
-    found.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
+    crate::find_line(files, text)
 }

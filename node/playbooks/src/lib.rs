@@ -11,6 +11,7 @@
 pub mod directory;
 mod compiling;
 mod destinations;
+mod text_limit;
 mod activation;
 mod schedule;
 mod succession;
@@ -215,6 +216,12 @@ impl Playbooks {
         self.with_former_journeys(&last.playbook_id, &noted).await.map(Some)
     }
 
+    /// The same as its author wrote it.
+    async fn last_activated_playbook(&self) -> Result<Option<Arc<Playbook>>, PlaybookError> {
+        let Some(last) = self.store.activations().await?.pop() else { return Ok(None) };
+        self.by_id(&last.playbook_id).await.map(Some)
+    }
+
     /// A stored playbook, beside the journeys of those that were noted before.
     async fn with_former_journeys(&self, id: &str, noted: &[Activation]) -> Result<Active, PlaybookError> {
         let playbook = self.with_catalogue(id).await?;
@@ -230,13 +237,14 @@ impl Playbooks {
         self.compile(Arc::new(files), dictionary).await
     }
 
-    /// Compiles files, and checks where they send data.
+    /// Compiles files, and checks their texts' lengths and where they send data.
     async fn compile(
         &self,
         files: Arc<PlaybookFiles>,
         dictionary: Dictionary,
     ) -> Result<AcceptedPlaybook, PlaybookError> {
         let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
+        self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
         accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
         Ok(accepted)
     }
@@ -366,6 +374,14 @@ impl Playbooks {
 /// Mistakes for people, one a line.
 pub fn list_diagnostics(mistakes: &[Diagnostic]) -> String {
     mistakes.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
+}
+
+/// The first file and line that contain a text. A compiled playbook keeps no positions.
+fn find_line(files: &PlaybookFiles, text: &str) -> (String, usize) {
+    let found = files
+        .iter()
+        .find_map(|(name, lines)| Some((name, lines.lines().position(|line| line.contains(text))?)));
+    found.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ impl Playbooks {
             Some(from) => from,
             None => self.beginning(id).await?,
         };
-        let changed = difference(&self.document(id).await?, &self.document(&from).await?);
+        let changed = self.difference(id, &from).await?;
         let (before, after) = (self.sent_files(&from).await?, self.sent_files(id).await?);
         let compare = move || {
             let files = before.zip(after).map(|(before, after)| (before.files, after.files));
@@ -53,8 +53,7 @@ impl Playbooks {
         match self.sent_files(next).await?.and_then(|sent| sent.began_from) {
             Some(began_from) if began_from == in_force => Ok(()),
             Some(began_from) => {
-                let changed =
-                    difference(&self.document(&in_force).await?, &self.document(&began_from).await?);
+                let changed = self.difference(&in_force, &began_from).await?;
                 Err(PlaybookError::Newer { in_force, began_from, changed: changed.join("; ") })
             }
             None => {
@@ -63,12 +62,18 @@ impl Playbooks {
                     return Ok(());
                 }
                 let (known, newer) = (self.document(&known).await?, self.document(&in_force).await?);
-                match undone(&known, &newer, &self.document(next).await?, Loss::Reverted) {
+                let next = self.document(next).await?;
+                match run_blocking(move || undone(&known, &newer, &next, Loss::Reverted)).await? {
                     undone if undone.is_empty() => Ok(()),
                     undone => Err(PlaybookError::Undoes { in_force, undone: undone.join("; ") }),
                 }
             }
         }
+    }
+
+    async fn difference(&self, one: &str, other: &str) -> Result<Vec<String>, PlaybookError> {
+        let (one, other) = (self.document(one).await?, self.document(other).await?);
+        run_blocking(move || difference(&one, &other)).await
     }
 
     /// The playbook of which the first draft was made that led to this one.

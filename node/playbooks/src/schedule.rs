@@ -7,6 +7,7 @@
 //! activated. Scheduling it again confirms it.
 
 use super::compiling::check_build;
+use super::compiling::run_blocking;
 use super::difference::{Loss, undone};
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
@@ -115,12 +116,8 @@ impl Playbooks {
             Some(base) => self.document(&base).await?,
             None => Json::Null,
         };
-        Ok(undone(
-            &known,
-            &self.document(active).await?,
-            &self.document(&scheduled.id).await?,
-            Loss::Overwritten,
-        ))
+        let (newer, next) = (self.document(active).await?, self.document(&scheduled.id).await?);
+        run_blocking(move || undone(&known, &newer, &next, Loss::Overwritten)).await
     }
 
     /// Activates the first playbook that is due and returns its id, and compiles what soon will be. Asked every second or so; a node

@@ -16,7 +16,7 @@ use node_outbound::allowlist::address;
 use node_outbound::authorities::Authorities;
 use node_outbound::download::download;
 use node_playbooks::Playbooks;
-use node_playbooks::catalogue::import_file::ImportFile;
+use node_playbooks::catalogue::import_file::{ImportErrors, ImportFile};
 use node_runtime::call_error::CallError;
 use node_web::Core;
 use node_web::admission::note_subject;
@@ -37,8 +37,6 @@ const KIND: &str = "importJob";
 const ALIVE_EVERY: Duration = Duration::from_secs(5);
 /// A job that has not said so for this long has lost its node.
 const LOST_AFTER_MS: i64 = 30_000;
-/// Mistakes that a job lists.
-const LISTED_MAX: usize = 50;
 /// Jobs of a node at once: each has its file in memory.
 static RUNNING: Semaphore = Semaphore::const_new(4);
 
@@ -47,7 +45,7 @@ static RUNNING: Semaphore = Semaphore::const_new(4);
 struct JobProgress {
     changed: usize,
     unchanged: usize,
-    mistakes: Vec<String>,
+    errors: ImportErrors,
 }
 
 /// `POST /tmf-api/productCatalogManagement/v4/importJob`: answers at once.
@@ -146,15 +144,14 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
         ended = import(core, url, &mut progress) => ended,
         never = stay_alive => never,
     };
-    let JobProgress { changed, unchanged, mistakes } = progress;
+    let JobProgress { changed, unchanged, errors } = progress;
     if changed > 0 {
         let (collection, after) = ("productCatalogManagement/v4/catalog", &json!({"id": "catalogue"}));
         let news = ResourceNews { collection, customers: &[], before: None, after: Some(after) };
         news.notify_as(core, "Batch").await;
     }
-    job["result"] = json!({"changed": changed, "unchanged": unchanged, "refused": mistakes.len()});
-    let log: Vec<String> =
-        ended.err().iter().map(ToString::to_string).chain(mistakes).take(LISTED_MAX).collect();
+    job["result"] = json!({"changed": changed, "unchanged": unchanged, "refused": errors.count});
+    let log: Vec<String> = ended.err().iter().map(ToString::to_string).chain(errors.described).collect();
     job["status"] = json!(if log.is_empty() { "Succeeded" } else { "Failed" });
     job["errorLog"] = json!(log.join("\n"));
     job["completionDate"] = json!(Time((core.clock)()));
@@ -165,8 +162,9 @@ async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<
     let authorities = Authorities::read(core.options.channel_authorities.as_deref())?;
     let bytes = download(&url, &authorities, core.options.playbook_bytes_max).await?;
     let read = move || ImportFile::read(&request::without_mark(bytes.into()));
-    let mut file = core.long_work.run(read).await??;
-    progress.mistakes = std::mem::take(&mut file.mistakes);
+    // `RUNNING` bounds this. In `long_work`, requests would queue behind it.
+    let mut file = web::block(read).await??;
+    progress.errors = std::mem::take(&mut file.errors);
     while let Some(part) = file.next_part() {
         let named: Vec<_> = part.iter().map(|change| (change.kind.word(), change.id.clone())).collect();
         let outcomes =
@@ -175,7 +173,7 @@ async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<
             match outcome {
                 Ok(made) if made.before == made.after => progress.unchanged += 1,
                 Ok(_) => progress.changed += 1,
-                Err(refusal) => progress.mistakes.push(format!("{kind} {id}: {refusal}")),
+                Err(refusal) => progress.errors.add(format_args!("{kind} {id}: {refusal}")),
             }
         }
     }

@@ -120,6 +120,8 @@ pub struct Core {
     pub waiting_bytes: Arc<WaitingBytes>,
     /// Runs what takes too long for the threads that serve requests.
     pub long_work: LongWork,
+    /// The same for reading large bodies, so that events never queue behind a preview or an edit of the playbook.
+    pub body_work: LongWork,
     scan_pace: scan::Pace,
     states: States,
     requests_in_flight: AtomicUsize,
@@ -167,6 +169,7 @@ impl Core {
             sign_on: SignOn::of(&options, &clock)?,
             waiting_bytes: WaitingBytes::new(&options).into(),
             long_work: LongWork::new(&options),
+            body_work: LongWork::new(&options),
             scan_pace: scan::Pace::new(options.thread_count),
             requests_in_flight: AtomicUsize::new(0),
             row_versions: storage::Versions::default(),

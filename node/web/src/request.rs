@@ -174,12 +174,12 @@ async fn receive_parts(
     while large.parts.last().is_none_or(|part| part.len() > PART_BYTES) {
         if large.parts.iter().map(Bytes::len).sum::<usize>() > IN_MEMORY_BYTES_MAX {
             let folder = core.options.data_dir.clone();
-            large = core.long_work.run(move || large.spill(&folder).map(|()| large)).await??;
+            large = core.body_work.run(move || large.spill(&folder).map(|()| large)).await??;
         }
         large.parts.push(gather(&mut body, held, bytes_max).await?);
     }
     let length = held.bytes();
-    core.long_work.run(move || large.join(length, shape)).await?
+    core.body_work.run(move || large.join(length, shape)).await?
 }
 
 struct LargeBody {
@@ -272,7 +272,7 @@ pub async fn read_apart<T: Send + 'static>(
 ) -> Result<T, Problem> {
     match body.len() <= SMALL_BYTES {
         true => read(&body),
-        false => core.long_work.run(move || read(&body)).await?,
+        false => core.body_work.run(move || read(&body)).await?,
     }
 }
 

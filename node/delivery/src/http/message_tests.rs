@@ -73,6 +73,17 @@ pub async fn preview(
         note_customer(&request, customer.as_str());
         sampler.load(&core, customer).await?;
     }
+    let link_chars = core.state::<Gateway>().links.link_chars(sampler.customer.customer_id());
+    let render =
+        move || render_previews(&sampler, &asked, link_chars).map(|answer| serde_json::to_vec(&answer));
+    Ok(reply::json_bytes(core.long_work.run(render).await??))
+}
+
+fn render_previews(
+    sampler: &Sampler,
+    asked: &MessagePreview,
+    link_chars: u16,
+) -> Result<MessagePreviewAnswer, Problem> {
     let (playbook, offer) = (&sampler.active.playbook, sampler.offer(&asked.offer)?);
     let channels = match &asked.channel {
         None => channels_of(playbook, offer),
@@ -82,12 +93,13 @@ pub async fn preview(
     };
     let mut wanted = Vec::from_iter(channels.iter().map(|channel| (asked.language.clone(), channel)));
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
-    for variant in variants.filter(|it| it.tone.is_none() && customer.is_none() && asked.language.is_none()) {
+    for variant in
+        variants.filter(|it| it.tone.is_none() && asked.customer.is_none() && asked.language.is_none())
+    {
         let has = |key: &str| variant.content.get(key).is_some();
         let translated = channels.iter().filter(|channel| has(channel) || has(ANY_CHANNEL));
         wanted.extend(translated.map(|channel| (variant.language.clone(), channel)));
     }
-    let link_chars = core.state::<Gateway>().links.link_chars(sampler.customer.customer_id());
     let mut messages = Vec::new();
     for (language, channel) in wanted.into_iter().take(PREVIEWED_MAX) {
         let (Item { content, .. }, missing) = sampler.write(offer, channel, language.as_deref())?;
@@ -104,7 +116,7 @@ pub async fn preview(
             cost: playbook.results.contact_costs.get(channel).map(|cost| cost * f64::from(parts)),
         });
     }
-    Ok(reply::json(&MessagePreviewAnswer { currency: Name::clone(&playbook.tenant.currency), messages }))
+    Ok(MessagePreviewAnswer { currency: Name::clone(&playbook.tenant.currency), messages })
 }
 
 /// `POST /v1/customers/{id}/test-messages`: sends the message, and waits for what its gateway says.

@@ -6,9 +6,12 @@ use super::change::{CatalogueChange, ResourceEdit};
 use super::resource::{ResourceKind, check_size, given_id};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
+use serde::Deserializer as _;
+use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use serde_json::{Deserializer, Map, Value as Json};
 use std::collections::BTreeMap;
+use std::fmt;
 
 /// Bytes of the resources that make one edition: it is one value of the store.
 const PART_BYTES: usize = 256 << 10;
@@ -16,15 +19,33 @@ const PART_BYTES: usize = 256 << 10;
 const PART_MAX: usize = 1_000;
 /// Resources of a file.
 const ITEMS_MAX: usize = 1_000_000;
+/// Errors that are described. Further ones are only counted.
+const DESCRIBED_MAX: usize = 50;
 
 /// The resources of a file that are still to be taken.
 #[derive(Debug, Default)]
 pub struct ImportFile {
     /// Prices come before offerings, so that none is sold without its price. Of two with one id the later counts.
     items: BTreeMap<(ResourceKind, Name), Box<RawValue>>,
-    count: usize,
     /// What is no resource, and why.
-    pub mistakes: Vec<String>,
+    pub errors: ImportErrors,
+}
+
+/// The resources that an import has refused.
+#[derive(Debug, Default)]
+pub struct ImportErrors {
+    pub count: usize,
+    /// The reasons of the first ones.
+    pub described: Vec<String>,
+}
+
+impl ImportErrors {
+    pub fn add(&mut self, error: fmt::Arguments<'_>) {
+        self.count += 1;
+        if self.described.len() < DESCRIBED_MAX {
+            self.described.push(error.to_string());
+        }
+    }
 }
 
 impl ImportFile {
@@ -33,22 +54,32 @@ impl ImportFile {
     /// # Errors
     /// It is no JSON, was cut off, or holds nothing or too much.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
-        let mut file = ImportFile::default();
+        // Nothing is parsed or copied before the whole file is known to be within the limit.
+        let mut resources = Vec::new();
         for value in Deserializer::from_slice(bytes).into_iter::<&RawValue>() {
             let value = value.map_err(|error| format!("the file is not valid JSON: {error}"))?;
             for (kind, list) in lists(value) {
-                for item in serde_json::from_str(list.get()).unwrap_or_else(|_| vec![list]) {
-                    file.count += 1;
-                    if file.count > ITEMS_MAX {
-                        return Err(format!("the file has more than {ITEMS_MAX} resources; split it"));
-                    }
-                    if let Err(why) = file.add(kind, item) {
-                        file.mistakes.push(format!("resource {} of the file: {why}", file.count));
-                    }
+                if list.get().starts_with('[') {
+                    // The JSON is valid, so this fails only where the visitor stops early.
+                    drop(list.deserialize_seq(ListVisitor { kind, resources: &mut resources }));
+                } else {
+                    resources.push((kind, list));
+                }
+                if resources.len() > ITEMS_MAX {
+                    return Err(format!("the file has more than {ITEMS_MAX} resources; split it"));
                 }
             }
         }
-        if file.count == 0 { Err("the file holds no resource".to_owned()) } else { Ok(file) }
+        if resources.is_empty() {
+            return Err("the file holds no resource".to_owned());
+        }
+        let mut file = ImportFile::default();
+        for (index, (kind, item)) in resources.into_iter().enumerate() {
+            if let Err(why) = file.add(kind, item) {
+                file.errors.add(format_args!("resource {} of the file: {why}", index + 1));
+            }
+        }
+        Ok(file)
     }
 
     /// The changes for the next edition; `None` at the end.
@@ -81,14 +112,53 @@ impl ImportFile {
     }
 }
 
-/// The lists of a value by their kinds. An offering has lists of categories and prices too, but also a name or an id.
+/// The lists of a value by their kinds.
 fn lists(value: &RawValue) -> Vec<(ResourceKind, &RawValue)> {
-    let named: BTreeMap<String, &RawValue> = serde_json::from_str(value.get()).unwrap_or_default();
-    let lists: Vec<_> =
-        named.iter().filter_map(|(name, list)| Some((ResourceKind::read(name)?, *list))).collect();
-    match lists.is_empty() || named.contains_key("name") || named.contains_key("id") {
-        true => vec![(ResourceKind::Offering, value)],
-        false => lists,
+    let named = value.get().starts_with('{').then(|| value.deserialize_map(KindsVisitor).ok()).flatten();
+    named.filter(|lists| !lists.is_empty()).unwrap_or_else(|| vec![(ResourceKind::Offering, value)])
+}
+
+/// Finds an object's fields that are named for a kind, and keeps no others.
+struct KindsVisitor;
+
+impl<'de> Visitor<'de> for KindsVisitor {
+    type Value = Vec<(ResourceKind, &'de RawValue)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self::Value, A::Error> {
+        let (mut lists, mut is_resource) = (BTreeMap::new(), false);
+        while let Some((name, list)) = fields.next_entry::<String, &RawValue>()? {
+            // An offering has lists of categories and prices too, but also a name or an id.
+            is_resource |= name == "name" || name == "id";
+            lists.extend(ResourceKind::read(&name).map(|kind| (name.to_ascii_lowercase(), (kind, list))));
+        }
+        Ok(lists.into_values().filter(|_| !is_resource).collect())
+    }
+}
+
+/// Collects a list's items, and stops at the first one beyond the limit.
+struct ListVisitor<'a, 'de> {
+    kind: ResourceKind,
+    resources: &'a mut Vec<(ResourceKind, &'de RawValue)>,
+}
+
+impl<'de> Visitor<'de> for ListVisitor<'_, 'de> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
+        while self.resources.len() <= ITEMS_MAX
+            && let Some(item) = items.next_element()?
+        {
+            self.resources.push((self.kind, item));
+        }
+        Ok(())
     }
 }
 
@@ -102,7 +172,7 @@ mod tests {
             let told = ImportFile::read(text.as_bytes()).map(|mut file| {
                 let part = file.next_part().unwrap_or_default();
                 let taken = part.iter().map(|change| format!("{:?} {}", change.kind, change.id));
-                taken.chain(file.mistakes).collect::<Vec<_>>().join(", ")
+                taken.chain(file.errors.described).collect::<Vec<_>>().join(", ")
             });
             assert_eq!(told.unwrap_or_else(|why| why), expected, "{text}");
         };
@@ -112,5 +182,20 @@ mod tests {
         check(r#"[{"id": "a"}, 7]"#, "Offering a, resource 2 of the file: it must be an object");
         check(r#"[{"id": "a"}"#, "the file is not valid JSON: EOF while parsing a list at line 1 column 12");
         check("[]", "the file holds no resource");
+    }
+
+    #[test]
+    fn an_oversized_import_keeps_a_bounded_number_of_items_and_errors() {
+        let list = |count: usize| format!("[{}0]", "0,".repeat(count - 1));
+        let (text, mut resources) = (list(ITEMS_MAX + 10), Vec::new());
+        let visitor = ListVisitor { kind: ResourceKind::Offering, resources: &mut resources };
+        assert!(Deserializer::from_str(&text).deserialize_seq(visitor).is_err());
+        assert_eq!(resources.len(), ITEMS_MAX + 1);
+        assert_eq!(
+            ImportFile::read(text.as_bytes()).expect_err("too many"),
+            "the file has more than 1000000 resources; split it"
+        );
+        let errors = ImportFile::read(list(500).as_bytes()).expect("read").errors;
+        assert_eq!((errors.count, errors.described.len()), (500, DESCRIBED_MAX));
     }
 }

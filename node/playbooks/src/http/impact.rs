@@ -44,9 +44,12 @@ pub(crate) async fn estimate(
     let rounding = mask.count_draft(request, draft_use(core, &mask, &changed).await?, &changed.playbook)?;
     let before = core.state::<Playbooks>().document(&in_force.id).await?;
     let after = document_of(changed.canonical).await?;
-    let offers = changed_items(&before["offers"], &after["offers"]);
-    let offers = offers.into_iter().take(COUNTED_MAX).map(Name::from).collect();
-    let steps = changed_steps(&before["journeys"], &after["journeys"]);
+    let compare = move || {
+        let offers = changed_items(&before["offers"], &after["offers"]);
+        let offers: Vec<Name> = offers.into_iter().take(COUNTED_MAX).map(Name::from).collect();
+        (offers, changed_steps(&before["journeys"], &after["journeys"]))
+    };
+    let (offers, steps) = core.long_work.run(compare).await?;
     let impact = Impact::new([Arc::clone(&in_force), changed.playbook], offers, steps);
     let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
         true => (impact, Some(0.0)),
