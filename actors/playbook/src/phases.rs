@@ -80,6 +80,10 @@ pub fn parse_report_id(id: &str) -> (&str, u32) {
 }
 
 impl Phases {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub fn of(&self, experiment: &str) -> &[Phase] {
         self.0.get(experiment).map_or(&[], Vec::as_slice)
     }

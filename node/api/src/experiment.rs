@@ -35,28 +35,6 @@ impl PhaseAnswer {
     }
 }
 
-/// An experiment whose counts start again when a playbook is activated.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct NewPhase {
-    /// The experiment.
-    pub experiment: Name,
-    /// The number of its new phase.
-    pub phase: u32,
-    /// The same with the reason, for people.
-    pub text: String,
-}
-
-impl NewPhase {
-    pub fn of(experiment: &Name, phase: &Phase) -> Self {
-        let (number, reason) = (phase.number, phase.cause.description());
-        let text = format!(
-            "Experiment {experiment} starts phase {number}, because {reason}. Its counts start from zero, and \
-             earlier phases stay readable."
-        );
-        NewPhase { experiment: Name::clone(experiment), phase: number, text }
-    }
-}
-
 /// Where the report goes on, and what to compare with.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -66,16 +66,19 @@ pub struct BreaksAnswer {
     pub breaks: Vec<Breakage>,
 }
 
-/// A problem that a version causes for a campaign or a journey.
+/// The code of a [`Breakage`] that restarts the counts of an experiment.
+pub const NEW_PHASE: &str = "new_phase";
+
+/// A problem that a version causes for a campaign, a journey or an experiment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
-    /// `campaign` or `journey`.
+    /// `campaign`, `journey` or `experiment`.
     pub kind: Word,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
-    /// `cannot_send`, `offer_unavailable` or `cap_collision`.
+    /// `cannot_send`, `offer_unavailable`, `cap_collision` or `new_phase`.
     pub code: Word,
     /// What is wrong, and what to do.
     pub text: String,

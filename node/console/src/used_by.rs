@@ -8,7 +8,7 @@ use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use crate::{audience, campaigns, results};
 use maud::{Markup, html};
-use node_api::uses::{Breakage, ItemUses, UsedSection, UsesAnswer, UsesQuery};
+use node_api::uses::{Breakage, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
 /// Users that a page lists for one item.
 const SHOWN_MAX: usize = 20;
@@ -46,7 +46,11 @@ pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
 
 /// The warning at the top of a review.
 pub(crate) fn breaks(breaks: &[Breakage]) -> Markup {
+    let (phases, breaks): (Vec<_>, Vec<_>) = breaks.iter().partition(|one| *one.code == *NEW_PHASE);
     html! {
+        @for one in phases {
+            (ui::notice(Tone::Warn, html! { "Experiment " (link(&one.kind, &one.id, &one.title)) ": " (one.text) "." }))
+        }
         @if !breaks.is_empty() {
             (ui::notice(Tone::Warn, html! {
                 strong { "This change would break:" }

@@ -2,6 +2,7 @@
 
 use crate::compiling::run_blocking;
 use crate::named_drafts::Draft;
+use crate::phases::new_phases;
 use crate::uses::channel_of;
 use crate::{AcceptedPlaybook, Playbooks};
 use node_api::uses::{Breakage, ItemUser};
@@ -29,10 +30,12 @@ pub(crate) async fn report_breaks(core: &Core, candidate: Candidate<'_>) -> Vec<
 
 /// The problems that a version would cause if it were activated now, and that the active one does not cause.
 pub(crate) async fn find_breaks(core: &Core, candidate: Candidate<'_>) -> Result<Vec<Breakage>, Problem> {
-    let Some(active) = core.node.playbook().map(|active| active.playbook) else { return Ok(Vec::new()) };
+    let Some((active, phases)) = core.node.playbook().map(|active| (active.playbook, active.phases)) else {
+        return Ok(Vec::new());
+    };
     let (playbooks, dependents, now) =
         (core.state::<Playbooks>(), dependents::read_all(core).await?, (core.clock)());
-    if dependents.is_empty() && active.journeys.is_empty() {
+    if dependents.is_empty() && active.journeys.is_empty() && phases.is_empty() {
         return Ok(Vec::new());
     }
     let next = match candidate {
@@ -58,6 +61,7 @@ pub(crate) async fn find_breaks(core: &Core, candidate: Candidate<'_>) -> Result
             let successor = next.journeys.get(&journey.id).unwrap_or(journey);
             add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
         }
+        breaks.extend(new_phases(&phases, &next, now));
         breaks
     };
     Ok(run_blocking(compare).await?)

@@ -8,8 +8,7 @@ use super::editions::written_id;
 use super::former_journeys::{FORMER_BYTES_MAX, FORMER_PLAYBOOKS_MAX};
 use super::{PlaybookError, Playbooks};
 use compiler::source::Source;
-use learning::active::Active;
-use node_api::experiment::NewPhase;
+use node_api::uses::{Breakage, ItemUser, NEW_PHASE};
 use node_runtime::store::kv::Document;
 use playbook::experiments::Experiment;
 use playbook::phases::Phases;
@@ -28,14 +27,18 @@ struct Checkpoint {
     phases: Phases,
 }
 
-/// The phases that activating `next` would start, except those of new experiments.
-pub(crate) fn new_phases(active: Option<&Active>, next: &Playbook, now: Timestamp) -> Vec<NewPhase> {
-    let Some(active) = active else { return Vec::new() };
-    let mut phases = Phases::clone(&active.phases);
-    phases.activate(&next.id, next, now);
+/// The experiments whose counts would start again if `next` were activated.
+pub(crate) fn new_phases(current: &Phases, next: &Playbook, now: Timestamp) -> Vec<Breakage> {
+    let phases = with_playbook(current.clone(), next, now);
     let started = |one: &Experiment| {
-        let (before, after) = (active.phases.of(&one.id).last()?, phases.of(&one.id).last()?);
-        (after.number > before.number).then(|| NewPhase::of(&one.id, after))
+        let before = current.of(&one.id).last()?;
+        let phase = phases.of(&one.id).last().filter(|phase| phase.number > before.number)?;
+        let text = format!(
+            "phase {} starts, because {}; it counts from zero, and earlier phases stay readable",
+            phase.number,
+            phase.cause.description()
+        );
+        Some(ItemUser::new("experiment", &one.id, None).breakage(NEW_PHASE, text))
     };
     next.experiments.iter().filter_map(started).collect()
 }

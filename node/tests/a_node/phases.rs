@@ -62,10 +62,10 @@ fn changed_shares_start_a_phase_and_leave_the_earlier_one_as_it_was() {
     let setup = start(2);
     let has_phase =
         |number: u32| wait_until("the other node follows", || report(&setup, "")["phase"] == number);
-    publish(&setup, &experiment(90, ""));
+    assert_eq!(publish(&setup, &experiment(90, ""))["breaks"], Json::Null);
     has_phase(1);
     let few = play(&setup, "first", &["new"]);
-    publish(&setup, &experiment(50, ""));
+    assert_eq!(publish(&setup, &experiment(50, ""))["breaks"][0]["code"], "new_phase");
     has_phase(2);
     let many = play(&setup, "second", &["new"]);
     assert!(0 < few && few < many, "{few} {many}");
@@ -85,7 +85,7 @@ fn a_reused_name_inherits_neither_counts_nor_a_stop() {
     let bought = play(&setup, "first", &["new"]);
     wait_until("its rule stops it", || report(&setup, "")["stopped"].is_string());
     publish(&setup, "");
-    publish(&setup, &test);
+    assert_eq!(publish(&setup, &test)["breaks"][0]["id"], "wording");
     let again = report(&setup, "");
     assert_eq!((counts(&again), &again["stopped"]), (vec![[0, 0]; 2], &Json::Null), "{again}");
     assert_eq!(again["phases"][1]["reason"], "the name was used before");

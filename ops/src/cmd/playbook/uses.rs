@@ -4,7 +4,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, say};
 use clap::Args;
-use node_api::uses::{Breakage, UsedSection, UsesAnswer, UsesQuery};
+use node_api::uses::{Breakage, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
 #[derive(Debug, Args)]
 pub struct UsesArgs {
@@ -36,7 +36,8 @@ pub fn run(args: UsesArgs) -> Result<(), Failure> {
 
 pub fn warn_of(breaks: &[Breakage]) {
     for breakage in breaks {
-        say(&format_args!("warning: this breaks {}", breakage.to_string().show()));
+        let verb = if *breakage.code == *NEW_PHASE { "restarts" } else { "breaks" };
+        say(&format_args!("warning: this {verb} {}", breakage.to_string().show()));
     }
 }
 
