@@ -29,6 +29,7 @@ mod hub;
 mod job;
 pub mod access;
 pub mod audit;
+pub mod blocklist;
 pub mod voucher;
 pub mod partner;
 mod flags;
@@ -42,7 +43,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Marketers", &["playbook", "campaign", "journey", "customer", "voucher", "partner", "report"]),
     ("Data scientists", &["learning", "experiment", "backtest", "tags"]),
     ("Integrators", &["import", "export", "feed", "hub", "plan"]),
-    ("Operators", &["node", "cluster", "shard", "store", "message", "job", "access", "audit", "bench"]),
+    (
+        "Operators",
+        &["node", "cluster", "shard", "store", "message", "blocklist", "job", "access", "audit", "bench"],
+    ),
 ];
 
 /// Customer state and next best action for telecoms.
@@ -128,6 +132,9 @@ pub enum Command {
     Access(access::AccessCommand),
     /// Search and export the audit log
     Audit(audit::AuditArgs),
+    /// Lift bounces or complaints that were recorded by mistake
+    #[command(subcommand)]
+    Blocklist(blocklist::BlocklistCommand),
     /// Add voucher codes to pools and show how many are left
     #[command(subcommand)]
     Voucher(voucher::VoucherCommand),
@@ -183,6 +190,7 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Job(command) => job::run(&command),
         Command::Access(command) => access::run(&command),
         Command::Audit(args) => audit::run(&args),
+        Command::Blocklist(command) => blocklist::run(&command),
         Command::Voucher(command) => voucher::run(&command),
         Command::Partner(command) => partner::run(&command),
     }

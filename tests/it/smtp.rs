@@ -1,5 +1,7 @@
 //! The channel kind `smtp` against a real relay, aiosmtpd.
 
+mod postfix;
+
 use crate::harness::node::free_port;
 use crate::harness::{Home, Node, tools, until};
 use crate::smpp::{LAST_ERROR, STATE, UNSENT, playbook, send, until_seen, withheld};
@@ -21,7 +23,7 @@ impl Setup {
         let (home, port) = (Home::new(), free_port());
         let authority = tools::certificates(home.path());
         let channel = format!(
-            "email: {{kind: smtp, to: t.address, host: 127.0.0.1, port: {port}, tls: {tls}, timeout: 3s, \
+            "email: {{kind: smtp, to: t.address, host: 127.0.0.1, port: {port}, tls: {tls}, timeout: 3s, retry_first: 6s, \
              from: 'Télco, Inc. <news@telco.example>', return_path: bounces@telco.example}}"
         );
         let home = home
@@ -96,6 +98,9 @@ fn mail_arrives_as_written_and_only_hard_bounces_reach_the_blocklist() {
         ("gone", UNSENT, "failed"),
         ("denied", LAST_ERROR, "Relay access denied"),
         ("full", UNSENT, "failed"),
+        ("typo", LAST_ERROR, "User unknown"),
+        ("unverified", LAST_ERROR, "not verified"),
+        ("slow", STATE, "sent"),
         ("silent", UNSENT, "doubtful"),
     ];
     for (name, pointer, expected) in cases {
@@ -103,7 +108,7 @@ fn mail_arrives_as_written_and_only_hard_bounces_reach_the_blocklist() {
         setup.send(&address, "Hello", pointer, expected);
         assert_eq!(setup.is_blocklisted(&address), name == "gone", "{name}");
     }
-    assert_eq!(setup.mails().len(), 4);
+    assert_eq!(setup.mails().len(), 5);
 }
 
 #[test]
@@ -155,4 +160,7 @@ fn no_mail_leaves_without_the_encryption_or_the_password_that_is_asked_for() {
         setup.send("ann@example.org", "Hello", LAST_ERROR, error);
         assert!(setup.mails().is_empty());
     }
+    let setup = Setup::start("none", "none", "s3cret");
+    setup.send("ann@example.org", "Hello", STATE, "sent");
+    assert!(setup.node.log().contains("password is sent unencrypted"), "{}", setup.node.log());
 }

@@ -18,6 +18,7 @@ REFUSALS = {
     "gone": "550 No such user",
     "full": "552 5.2.2 Mailbox full",
     "later": "451 4.3.0 Try again later",
+    "typo": "550 5.1.1 <bounces@telco.example> User unknown",
     "denied": "550 5.7.1 Relay access denied",
 }
 
@@ -30,6 +31,8 @@ class Relay:
         return "250 OK"
 
     async def handle_DATA(self, server: SMTP, _session: Any, envelope: Envelope) -> str:
+        if envelope.rcpt_tos[0].startswith("unverified@"):
+            return "554 Message rejected: Email address is not verified"
         mail = email.message_from_bytes(envelope.content, policy=email.policy.default)
         read = {
             "envelope": [envelope.mail_from, *envelope.rcpt_tos],
@@ -41,6 +44,8 @@ class Relay:
         print(json.dumps(read), flush=True)
         if envelope.rcpt_tos[0].startswith("silent@"):
             await asyncio.sleep(600)
+        if envelope.rcpt_tos[0].startswith("slow@"):
+            await asyncio.sleep(3.5)
         if envelope.rcpt_tos[0].startswith("closing@"):
             server.loop.call_soon(server.transport.close)
         return "250 OK"

@@ -88,3 +88,33 @@ pub struct ListedAnswer {
     /// Whether it is on the list.
     pub listed: bool,
 }
+
+/// The entries of the built-in list that were added for one cause during one period.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BlocklistLift {
+    /// Why they were added.
+    pub cause: LiftedCause,
+    /// The start of the period.
+    pub from: Time,
+    /// Its end, exclusive. Default and at most: now.
+    pub to: Option<Time>,
+}
+
+/// A cause that can be lifted by period. A STOP can't.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "the words are those of responses")]
+pub enum LiftedCause {
+    Bounced,
+    Complained,
+}
+
+/// The period that was lifted.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BlocklistLiftAnswer {
+    /// Its start.
+    pub from: Time,
+    /// Its end, exclusive.
+    pub to: Time,
+}

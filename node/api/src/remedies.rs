@@ -166,6 +166,7 @@ pub const DECISION: Remedies = &[
     ("unknown_campaign", "Name a campaign of the calendar of the active playbook."),
     ("unknown_hold", "Name a hold that `detail` lists."),
     ("too_many_holds", "Release a hold that is no longer needed, or hold everything."),
+    ("too_many_lifts", "Extend the period so that it overlaps one that was lifted before."),
     ("part_missing", "Send the hold's customers again from the start, with `after: 0`."),
     ("too_many_customers", "Import the consents in several files, or apply the hold to all customers."),
 ];

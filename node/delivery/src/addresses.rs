@@ -6,12 +6,15 @@
 //! |---|---|---|
 //! | `recipient` | a customer's id | the customer last sent to |
 //! | `a/LIST`, `b/LIST` | `listed` | it was in a whole file; the version is the number of that load |
-//! | `change/LIST` | `listed`, `removed` or a [`Cause`] | a single change, which counts unless a later load is active |
+//! | `change/LIST` | `listed`, `removed` or [causes](Cause) | a single change, which counts unless a later load is active |
 //!
 //! A load writes to the side, `a` or `b`, that is not active, and one write of the record `blocklists` makes it active. Entries of
 //! earlier loads have lower versions and no longer count, so nothing has to be deleted.
 
 pub(crate) mod lists;
+mod suppression;
+
+pub use suppression::{Cause, Lift};
 
 use actors::serving::address_book::{AddressBook, AddressRecord};
 use actors::serving::options::Clock;
@@ -34,6 +37,7 @@ use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError, Versions};
+use suppression::Causes;
 
 /// Before the hash of an address in the name of its partition.
 const PARTITION: &str = "address/";
@@ -42,27 +46,6 @@ const LISTED: &str = "listed";
 const REMOVED: &str = "removed";
 /// Addresses in one fact of the journal: some 12 KB.
 const ADDRESSES_PER_FACT: usize = 500;
-
-/// Why an address is on the built-in list. A cause does not replace one that stands before it here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// A hard bounce: nothing is sent there.
-    Bounced,
-    /// A spam complaint: no marketing is.
-    Complained,
-    /// A STOP: no marketing is. START lifts it.
-    Stopped,
-}
-
-impl Cause {
-    fn word(self) -> &'static str {
-        match self {
-            Cause::Bounced => "bounced",
-            Cause::Complained => "complained",
-            Cause::Stopped => "stopped",
-        }
-    }
-}
 
 /// One thing that is known of an address.
 #[derive(Clone)]
@@ -108,30 +91,6 @@ impl Addresses {
     /// Those of a node.
     pub fn of(core: &Core) -> &Addresses {
         core.state::<Arc<Addresses>>()
-    }
-
-    /// Puts an address on the built-in list. Returns whether that was news.
-    pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
-        let (key, known) = self.suppression_of(address).await?;
-        let stays = |known: &AddressEntry| match cause {
-            Cause::Bounced => known.value == cause.word(),
-            // Each STOP renews the entry, whose version is its time.
-            Cause::Complained | Cause::Stopped => ![REMOVED, Cause::Stopped.word()].contains(&&*known.value),
-        };
-        if known.as_ref().is_some_and(stays) {
-            return Ok(false);
-        }
-        let version = self.next_version(known.map_or(0, |known| known.version));
-        self.write_change(router, SUPPRESSION, cause.word(), version, &[key]).await?;
-        Ok(true)
-    }
-
-    /// Takes an address off the built-in list if a STOP put it there. Returns whether it did.
-    pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
-        let (key, known) = self.suppression_of(address).await?;
-        let Some(stop) = known.filter(|known| known.value == Cause::Stopped.word()) else { return Ok(false) };
-        self.write_change(router, SUPPRESSION, REMOVED, self.next_version(stop.version), &[key]).await?;
-        Ok(true)
     }
 
     /// Adds addresses to a list, and removes others. An address in both stays on the list.
@@ -245,26 +204,17 @@ impl Addresses {
         Ok(partition(self.key.get(&*self.store).await?, address))
     }
 
-    async fn suppression_of(&self, address: &str) -> Result<(String, Option<AddressEntry>), StoreError> {
-        let (key, name) = (self.key_of(address).await?, change_name(SUPPRESSION));
-        let entry = self.entries(&key).await?.into_iter().find(|entry| entry.name == name);
-        Ok((key, entry))
-    }
-
     async fn read(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let states = self.lists.cached().await?;
         let entries = self.entries(&self.key_of(address).await?).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
-        let suppressed = status(&entries, SUPPRESSION, &state(SUPPRESSION));
-        let mut listing =
-            Listing { has_bounced: suppressed == Some(Cause::Bounced.word()), ..Listing::default() };
-        if suppressed == Some(Cause::Stopped.word()) {
-            let stops = entries
-                .iter()
-                .filter(|entry| entry.name != RECIPIENT && entry.value == Cause::Stopped.word());
-            listing.stopped_at = stops.map(|entry| playbook::Timestamp::from_ms(entry.version / 1_000)).max();
-        }
-        listing.lists.extend(suppressed.map(|_| SUPPRESSION.into()));
+        let causes = Causes::of(&entries, &states.lifts);
+        let mut listing = Listing {
+            has_bounced: causes.has(Cause::Bounced),
+            stopped_at: causes.stopped_at(),
+            ..Listing::default()
+        };
+        listing.lists.extend((!causes.is_empty()).then(|| SUPPRESSION.into()));
         for list in &playbook.blocklists {
             let state = state(&list.id);
             listing.lists.extend(status(&entries, &list.id, &state).map(|_| list.id.clone()));

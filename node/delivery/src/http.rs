@@ -65,6 +65,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/blocklists/{id}/lookup", "lookUpAddress", SeeMessages, blocklists::look_up)
         .summary("Check whether an address is on a blocklist.")
         .errors(&[400, 404, 413, 429, 503]),
+    route!(Post, "/v1/blocklists/suppression/lifts", "liftSuppressions", LoadConsents, blocklists::lift)
+        .summary("Lift the hard bounces or the complaints of a period. An address with another cause stays listed.")
+        .errors(&[400, 409, 413, 429, 503]),
     route!(Get, "/v1/vouchers", "listVouchers", Report, vouchers::list)
         .summary("List voucher pools and their remaining codes.")
         .errors(&[429, 503]),

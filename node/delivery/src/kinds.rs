@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// A way to a gateway.
 pub trait ChannelKind {
-    /// Makes one attempt, which has to end within [`Outgoing::timeout`]. It is never cancelled.
+    /// Makes one attempt, whose waits are bounded by [`Outgoing::timeout`] or a multiple of it. It is never cancelled.
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt>;
 
     /// The keys of the sessions that the whole cluster may have with the gateway, if they are limited. Only the

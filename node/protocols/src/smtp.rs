@@ -5,6 +5,7 @@
 pub(crate) mod reports;
 mod session;
 mod mail;
+mod refusal;
 mod bounce;
 #[cfg(test)]
 mod tests;
@@ -16,16 +17,21 @@ use node_delivery::gateway_ids;
 use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
 use node_outbound::socket::Connector;
 use node_web::Core;
-use playbook::protocols::{Mailbox, Smtp};
+use playbook::protocols::{Mailbox, Smtp, SmtpTls};
+use refusal::Refusal;
 use session::{Reply, Session};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
+use tracing::warn;
 
 /// How long an idle connection may be reused. A firewall that has forgotten one makes it hang.
 const IDLE_MAX: Duration = Duration::from_secs(5);
+/// The wait for the reply to the final dot, in timeouts. A relay scans the mail first, and giving up leaves it in doubt (RFC 5321,
+/// section 4.5.3.2.6).
+const FINAL_REPLY_TIMEOUTS: u32 = 6;
 
 /// A channel of kind `smtp` on one node. The lane's `in_flight` bounds its connections.
 pub(crate) struct SmtpChannel {
@@ -34,6 +40,7 @@ pub(crate) struct SmtpChannel {
     connector: Connector,
     /// Each with the time when it became idle, the oldest first.
     idle: RefCell<Vec<(Instant, Session)>>,
+    has_checked_settings: Cell<bool>,
 }
 
 impl ChannelKind for SmtpChannel {
@@ -45,7 +52,13 @@ impl ChannelKind for SmtpChannel {
 impl SmtpChannel {
     pub fn new(core: &Arc<Core>, smtp: &Arc<Smtp>) -> Self {
         let connector = Connector::new(&core.outbound.options().authorities);
-        SmtpChannel { core: Arc::clone(core), smtp: Arc::clone(smtp), connector, idle: RefCell::default() }
+        SmtpChannel {
+            core: Arc::clone(core),
+            smtp: Arc::clone(smtp),
+            connector,
+            idle: RefCell::default(),
+            has_checked_settings: Cell::new(false),
+        }
     }
 
     async fn send_mail(&self, outgoing: &Outgoing<'_>) -> Result<Attempt, Attempt> {
@@ -55,6 +68,9 @@ impl SmtpChannel {
             Attempt::refused("its address is not an e-mail address; check the channel's to")
         })?;
         let password = outgoing.secret().await.map_err(Attempt::not_sent)?;
+        if !self.has_checked_settings.replace(true) {
+            self.warn_of_settings(&message.channel, password.as_deref());
+        }
         if !outgoing.is_test() {
             let stored =
                 gateway_ids::remember(&self.core, message, std::slice::from_ref(&message.contact_id)).await;
@@ -75,23 +91,16 @@ impl SmtpChannel {
             let mail =
                 Mail { smtp: &self.smtp, to: &to, contact_id, content, unsubscribe_url, at: outgoing.now };
             // From the final dot on, only the reply says whether the relay has the mail.
+            let deadline = Instant::now() + outgoing.timeout() * FINAL_REPLY_TIMEOUTS;
             let reply = within(deadline, session.command(&(mail.write() + "."))).await;
             let reply = reply.map_err(|error| Attempt::doubtful(relay(&error)))?;
             match reply.code / 100 {
                 2 => DispatchResult::Sent.into(),
                 3 => return Err(Attempt::doubtful(relay(&reply))),
-                4 => Attempt::not_sent(relay(&reply)),
-                _ if bounce::status_in(&reply.text).and_then(bounce::is_hard_status) == Some(true) => {
-                    Attempt::hard_bounce(relay(&reply))
-                }
-                _ => Attempt::refused(relay(&reply)),
+                _ => self.failure(&reply, &to, relay(&reply)),
             }
         } else {
-            let failure = match recipient.code {
-                _ if bounce::is_hard(&recipient) => Attempt::hard_bounce(relay(&recipient)),
-                500.. if !bounce::is_about_access(&recipient) => Attempt::refused(relay(&recipient)),
-                _ => Attempt::not_sent(relay(&recipient)),
-            };
+            let failure = self.failure(&recipient, &to, relay(&recipient));
             if !within(deadline, session.command("RSET")).await.is_ok_and(|reply| reply.code == 250) {
                 return Ok(failure);
             }
@@ -99,6 +108,28 @@ impl SmtpChannel {
         };
         self.idle.borrow_mut().push((Instant::now(), session));
         Ok(attempt)
+    }
+
+    fn failure(&self, reply: &Reply, to: &Mailbox, why: String) -> Attempt {
+        let names = |address: &str| reply.text.to_lowercase().contains(&address.to_lowercase());
+        let names_only_sender =
+            (names(&self.smtp.return_path) || names(&self.smtp.from.address)) && !names(&to.address);
+        match if names_only_sender { Refusal::Sender } else { Refusal::of(reply.code, &reply.text) } {
+            Refusal::UnknownRecipient => Attempt::hard_bounce(why),
+            Refusal::Mail => Attempt::refused(why),
+            Refusal::Recipient => Attempt { is_about_recipient: true, ..Attempt::not_sent(why) },
+            Refusal::Sender => Attempt::not_sent(why),
+        }
+    }
+
+    /// For what the playbook's compiler can't see: the secret and the node's options.
+    fn warn_of_settings(&self, channel: &str, password: Option<&[u8]>) {
+        if password.is_some() && self.smtp.tls == SmtpTls::None {
+            warn!(channel, "the relay's password is sent unencrypted; set tls to starttls or implicit");
+        }
+        if self.core.options.links_url.as_deref().is_some_and(|url| url.starts_with("http:")) {
+            warn!(channel, "one-click unsubscribe needs HTTPS (RFC 8058); set links_url to an https address");
+        }
     }
 
     /// Names the sender and the recipient, and returns the reply to the latter. An idle connection that has died is replaced.

@@ -6,3 +6,4 @@ mod consents;
 mod addresses;
 mod replies;
 mod erasure_requests;
+mod lifts;

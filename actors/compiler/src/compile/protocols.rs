@@ -154,6 +154,13 @@ pub fn smtp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
     let user = keys.optional("user", "give the name of the account at the relay", |text| {
         (!text.is_empty() && !text.contains(char::is_control)).then(|| Name::from(text))
     });
+    if let Some(user) = written.user.as_ref().filter(|_| tls == SmtpTls::None) {
+        look_up.warning(
+            user.at,
+            format!("{about} sends its password unencrypted"),
+            "set tls to starttls or implicit",
+        );
+    }
     let (host, from) = (host?, from?);
     let user = user.unwrap_or_else(|| from.address.clone());
     let return_path = return_path.unwrap_or_else(|| from.clone()).address;

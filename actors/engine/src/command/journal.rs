@@ -56,7 +56,7 @@ pub struct Revocation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlocklistEntries {
     pub list: Name,
-    /// `listed`, `removed`, or the cause of a suppression.
+    /// `listed`, `removed`, or the causes of a suppression.
     pub state: Name,
     /// A whole number. Of two entries the higher stays.
     pub version: Name,

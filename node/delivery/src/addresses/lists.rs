@@ -1,6 +1,6 @@
 //! Which load of each blocklist is active, and how old it is: one record for all lists, cached by every node.
 
-use super::Addresses;
+use super::{Addresses, Lift};
 use crate::metrics;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
@@ -44,7 +44,21 @@ impl ListState {
     }
 }
 
-type States = BTreeMap<String, ListState>;
+/// The record: each list's state under its id.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct States {
+    #[serde(flatten)]
+    lists: BTreeMap<String, ListState>,
+    /// Of the built-in list, under a key that is no valid id.
+    #[serde(default, rename = "lifted periods", skip_serializing_if = "Vec::is_empty")]
+    pub lifts: Vec<Lift>,
+}
+
+impl States {
+    pub fn get(&self, list: &str) -> Option<&ListState> {
+        self.lists.get(list)
+    }
+}
 
 /// The states of all lists.
 pub struct Lists {
@@ -87,6 +101,15 @@ impl Lists {
         Ok(states)
     }
 
+    /// Lifts entries of the built-in list.
+    pub async fn lift(&self, lift: Lift) -> Result<(), Problem> {
+        Document::new(&*self.store, RECORD)
+            .try_update(|states: &mut States| lift.add_to(&mut states.lifts))
+            .await?;
+        self.read().await?;
+        Ok(())
+    }
+
     /// Changes the state of a list, and returns it. It holds on this node at once.
     pub async fn update(
         &self,
@@ -94,7 +117,7 @@ impl Lists {
         edit: &(dyn Fn(&mut ListState) -> Result<(), Problem> + Sync),
     ) -> Result<ListState, Problem> {
         let change = |states: &mut States| {
-            let state = states.entry(list.to_owned()).or_default();
+            let state = states.lists.entry(list.to_owned()).or_default();
             edit(state).map(|()| *state)
         };
         let state = Document::new(&*self.store, RECORD).try_update(change).await?;
@@ -112,7 +135,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         let states = if has_addresses { Addresses::of(core).lists.read().await? } else { Arc::default() };
         let mut stale = BTreeSet::new();
         for list in &playbook.blocklists {
-            let is_stale = states.get(&*list.id).copied().unwrap_or_default().is_stale(list, (core.clock)());
+            let is_stale = states.get(&list.id).copied().unwrap_or_default().is_stale(list, (core.clock)());
             metrics::set_blocklist_stale(&list.id, is_stale);
             stale.extend(is_stale.then(|| list.id.clone()));
         }

@@ -1,14 +1,14 @@
 //! `/v1/blocklists`: loading and changing the lists.
 
-use crate::addresses::Addresses;
 use crate::addresses::lists::ListState;
+use crate::addresses::{Addresses, Cause, Lift};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use actors::serving::address_book::AddressBook;
 use compiler::text::or_nearest;
 use node_api::blocklist::{
-    ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer,
-    BlocklistLoadAnswer, BlocklistsAnswer, ListedAnswer, RejectedAddress,
+    ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer, BlocklistLift,
+    BlocklistLiftAnswer, BlocklistLoadAnswer, BlocklistsAnswer, LiftedCause, ListedAnswer, RejectedAddress,
 };
 use node_api::time::Time;
 use node_web::admission::note_change;
@@ -221,6 +221,27 @@ pub async fn look_up(
         listed: record.listing.lists.iter().any(|id| **id == *list.id()),
         address,
     }))
+}
+
+/// `POST /v1/blocklists/suppression/lifts`
+pub async fn lift(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    body: Body<BlocklistLift>,
+) -> ApiResult<BlocklistLiftAnswer> {
+    let BlocklistLift { cause, from: Time(from), to } = body.read(&core).await?;
+    let latest = (core.clock)().plus_ms(1);
+    let to = to.map_or(latest, |Time(to)| to.min(latest));
+    if from >= to {
+        return Err(Problem::bad("bad_request", "from must be in the past, and before to"));
+    }
+    let cause = match cause {
+        LiftedCause::Bounced => Cause::Bounced,
+        LiftedCause::Complained => Cause::Complained,
+    };
+    Addresses::of(&core).lists.lift(Lift { cause, from_ms: from.ms(), to_ms: to.ms() }).await?;
+    note_change(&request, None, Some(format!("{} from {from} to {to}", cause.word())));
+    Ok(reply::json(&BlocklistLiftAnswer { from: Time(from), to: Time(to) }))
 }
 
 fn unknown_load(load: i64) -> Problem {

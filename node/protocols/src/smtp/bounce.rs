@@ -1,34 +1,29 @@
-//! Detects hard bounces in SMTP replies and in delivery reports returned by mail.
+//! Reads the delivery reports and feedback reports that come back by mail.
 
 use super::mail::CONTACT_HEADER;
-use super::session::Reply;
-
-/// Words by which a server without enhanced status codes says that the address is not at fault.
-const NOT_THE_ADDRESS: [&str; 9] =
-    ["full", "quota", "storage", "relay", "spam", "block", "policy", "sender", "authentic"];
+use super::refusal::{Refusal, status_in};
 
 /// What a report says of a mail.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The address does not exist.
     HardBounce,
     /// The mail did not arrive; another one may.
     SoftBounce,
-    /// The recipient marked it as spam.
+    /// The recipient marked it as spam, or opted out at the mail provider.
     Complaint,
 }
 
-/// A delivery status notification (RFC 3464) of a failure, or a feedback report (RFC 5965).
+/// A delivery status notification (RFC 3464), or a feedback report (RFC 5965).
 #[derive(Debug, PartialEq, Eq)]
 pub struct Report {
     pub contact_id: String,
-    pub verdict: Verdict,
-    /// The enhanced status code, such as `5.1.1`; empty if there is none.
-    pub status: String,
+    /// Groups of fields, with an empty line between them. A notification has a group for each recipient.
+    fields: String,
 }
 
 impl Report {
-    /// `None` for any other mail, such as an out-of-office reply or a warning of a delay, and if it quotes no mail of ours.
+    /// `None` for any other mail, such as an out-of-office reply, and if it quotes no mail of ours.
     pub fn read(mail: &str) -> Option<Report> {
         let mail = mail.replace("\r\n", "\n").replace("\n ", " ").replace("\n\t", " ");
         let (head, body) = mail.split_once("\n\n")?;
@@ -46,59 +41,52 @@ impl Report {
         let quoted = quoted.split("\n\n").next()?;
         let in_message_id = || field(quoted, "message-id")?.trim_start_matches('<').split('@').next();
         let contact_id = field(quoted, CONTACT_HEADER).or_else(in_message_id)?.to_owned();
-        let has = |name, value| field(fields, name).is_some_and(|found| found.eq_ignore_ascii_case(value));
-        if has("feedback-type", "abuse") {
-            return Some(Report { contact_id, verdict: Verdict::Complaint, status: String::new() });
+        Some(Report { contact_id, fields: fields.to_owned() })
+    }
+
+    /// What became of the mail to an address, with the enhanced status code. `None`: it has not failed, or not everywhere that it
+    /// was forwarded to.
+    pub fn verdict(&self, address: &str) -> Option<(Verdict, Option<&str>)> {
+        if ["abuse", "opt-out"].iter().any(|kind| has(&self.fields, "feedback-type", kind)) {
+            return Some((Verdict::Complaint, None));
         }
-        let status = field(fields, "status").and_then(status_in).unwrap_or_default();
-        let diagnostic =
-            field(fields, "diagnostic-code").and_then(|it| it.split_once(';')).unwrap_or_default().1.trim();
-        let reply = diagnostic.split_at_checked(3).and_then(|(code, text)| {
-            Some(Reply { code: code.parse().ok()?, text: text.trim_start_matches(['-', ' ']).to_owned() })
-        });
-        let is_hard = is_hard_status(status).unwrap_or_else(|| reply.is_some_and(|reply| is_hard(&reply)));
-        let verdict = if is_hard { Verdict::HardBounce } else { Verdict::SoftBounce };
-        has("action", "failed").then(|| Report { contact_id, verdict, status: status.to_owned() })
+        let mut groups: Vec<&str> =
+            self.fields.split("\n\n").filter(|group| field(group, "action").is_some()).collect();
+        let names_address = |group: &&str| {
+            let mut named = ["original-recipient", "final-recipient"]
+                .into_iter()
+                .filter_map(|name| typed_field(group, name));
+            named.any(|named| named.trim_matches(['<', '>']).eq_ignore_ascii_case(address))
+        };
+        // A single recipient is ours, even if a server has rewritten the address.
+        if groups.len() > 1 {
+            groups.retain(names_address);
+        }
+        let failures: Vec<_> = groups.into_iter().map(failure).collect::<Option<_>>()?;
+        failures.iter().find(|(verdict, _)| *verdict == Verdict::SoftBounce).or(failures.first()).copied()
     }
 }
 
-/// Whether a refusal of a recipient means that the address does not exist.
-pub fn is_hard(reply: &Reply) -> bool {
-    let by_words = || {
-        let text = reply.text.to_ascii_lowercase();
-        let is_address = |word: &&str| word.contains('@');
-        let mut words = text.split_whitespace().filter(|word| !is_address(word));
-        [550, 551, 553].contains(&reply.code)
-            && !words.any(|word| NOT_THE_ADDRESS.iter().any(|it| word.contains(it)))
+/// The remote server's reply decides, if there is one: the reporting server only derives `Status` from it, and often guesses.
+fn failure(group: &str) -> Option<(Verdict, Option<&str>)> {
+    let diagnostic = typed_field(group, "diagnostic-code").unwrap_or_default();
+    let status = status_in(diagnostic).or_else(|| status_in(field(group, "status")?));
+    let refusal = match diagnostic.get(..3).and_then(|code| code.parse().ok()) {
+        Some(code) => Refusal::of(code, diagnostic),
+        None => Refusal::of(550, &format!("{} {diagnostic}", status.unwrap_or_default())),
     };
-    reply.code >= 500 && status_in(&reply.text).and_then(is_hard_status).unwrap_or_else(by_words)
+    let verdict =
+        if refusal == Refusal::UnknownRecipient { Verdict::HardBounce } else { Verdict::SoftBounce };
+    has(group, "action", "failed").then_some((verdict, status))
 }
 
-/// Whether a refusal of a recipient is about our right to use the relay, which an operator has to fix.
-pub fn is_about_access(reply: &Reply) -> bool {
-    let status = status_in(&reply.text).unwrap_or_default();
-    reply.code == 530 || status.starts_with("5.7.") || reply.text.to_ascii_lowercase().contains("relay")
+fn has(lines: &str, name: &str, value: &str) -> bool {
+    field(lines, name).is_some_and(|found| found.eq_ignore_ascii_case(value))
 }
 
-/// By an enhanced status code (RFC 3463). `None`: it says nothing.
-pub fn is_hard_status(status: &str) -> Option<bool> {
-    match status {
-        "" | "5.0.0" | "5.5.0" => None,
-        // The last two of this subject are about the sender's address.
-        _ => Some(
-            status.starts_with("5.1.") && !["5.1.7", "5.1.8"].contains(&status)
-                || ["5.2.1", "5.4.4"].contains(&status),
-        ),
-    }
-}
-
-/// The enhanced status code with which a text begins.
-pub fn status_in(text: &str) -> Option<&str> {
-    let is_number =
-        |part: &str| (1..=3).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
-    text.split_whitespace()
-        .next()
-        .filter(|word| word.split('.').count() == 3 && word.split('.').all(is_number))
+/// A field of the form `type; value`, without its type.
+fn typed_field<'a>(lines: &'a str, name: &str) -> Option<&'a str> {
+    field(lines, name).map(|found| found.split_once(';').map_or(found, |(_, value)| value.trim()))
 }
 
 fn field<'a>(lines: &'a str, name: &str) -> Option<&'a str> {

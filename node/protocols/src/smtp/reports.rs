@@ -45,13 +45,16 @@ async fn post(
     let playbook = core.node.require_playbook()?.playbook;
     for (channel, _) in playbook.adapters().filter(|(_, it)| matches!(it.reach, Some(Destination::Smtp(_)))) {
         let Some(sent) = gateway_ids::find(&core, channel, &report.contact_id).await? else { continue };
-        let is_complaint = report.verdict == Verdict::Complaint;
+        let Some((verdict, status)) = report.verdict(&sent.to) else {
+            return Ok(ignored("the report has neither a failure nor a complaint for the mail's recipient"));
+        };
+        let is_complaint = verdict == Verdict::Complaint;
         let response = ResponseReport {
             contact_id: Some(sent.contact_id),
             address: Some(sent.to),
             channel: Some(channel.into()),
-            permanent: (!is_complaint).then_some(report.verdict == Verdict::HardBounce),
-            reason: Some(report.status).filter(|status| !status.is_empty()),
+            permanent: (!is_complaint).then_some(verdict == Verdict::HardBounce),
+            reason: status.map(str::to_owned),
             ..ResponseReport::of(if is_complaint { ResponseWord::Complained } else { ResponseWord::Bounced })
         };
         return match Box::pin(callbacks::receipt(&core, &caller, Some(sent.customer), response)).await {

@@ -1,5 +1,6 @@
-use super::bounce::{self, Report, Verdict};
+use super::bounce::{Report, Verdict};
 use super::mail::Mail;
+use super::refusal::Refusal;
 use super::session::Reply;
 use futures_util::FutureExt;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
@@ -21,29 +22,96 @@ fn report(fields: &str) -> String {
 
 #[test]
 fn only_an_address_that_does_not_exist_bounces_hard() {
+    let check = |expected: Refusal, replies: &[&str]| {
+        for text in replies {
+            let reply = read(format!("{text}\r\n").as_bytes()).expect("a reply");
+            assert_eq!(Refusal::of(reply.code, &reply.text), expected, "{text}");
+            let is_hard = expected == Refusal::UnknownRecipient;
+            for status in ["5.0.0", "5.1.1"] {
+                let fields = format!(
+                    "Action: failed\nStatus: {status}\nDiagnostic-Code: smtp; {}",
+                    text.replace('\n', "\n ")
+                );
+                assert_eq!(
+                    verdict(&fields),
+                    Some(if is_hard { Verdict::HardBounce } else { Verdict::SoftBounce }),
+                    "{fields}"
+                );
+            }
+        }
+    };
+    check(
+        Refusal::UnknownRecipient,
+        &[
+            "550 No such user <sender@example.org>",
+            "550 5.1.1 <ann@example.org>: Recipient address rejected: User unknown in relay recipient table",
+            "550-5.2.1 The account is disabled\r\n550 5.2.1 See https://help.example/senders",
+            "550 5.4.1 Recipient address rejected: Access denied",
+            "550 5.1.10 RESOLVER.ADR.RecipientNotFound",
+            "554 delivery error: This user doesn't have a mail.example account",
+            "550 5.5.0 Requested action not taken: mailbox unavailable",
+            "550 Sorry (#5.1.1)",
+        ],
+    );
+    check(
+        Refusal::Sender,
+        &[
+            "550 5.1.0 <bonces@telco.example>: Sender address rejected: User unknown in local recipient table",
+            "550-No such user\r\n550 Sender verify failed",
+            "553 5.1.8 No such user",
+            "550 Administrative prohibition",
+            "550 Daily limit exceeded",
+            "550 Too many messages",
+            "550 5.1.90 You have reached your limit for message recipients",
+            "550 5.2.1 The user is receiving mail at a rate that prevents delivery",
+            "550 5.1.1 <ann@example.org>: Recipient address rejected: SPF fail",
+            "550 Rejected by the DMARC record",
+            "550 5.1.1.7 is listed at bl.example",
+            "554 5.2.252 SendAsDenied",
+            "554 Message rejected: Email address is not verified",
+            "550 Account disabled",
+            "550 5.7.1 Rejected",
+            "550 Relaying denied",
+            "451 4.3.0 Try again later",
+        ],
+    );
+    check(
+        Refusal::Mail,
+        &["550 Mailbox is full", "552 5.2.2 Over quota", "552 5.3.4 No", "554 5.7.1 Spam", "553 5.6.7 ASCII"],
+    );
+    check(
+        Refusal::Recipient,
+        &["450 4.1.1 User unknown", "452 4.2.2 Over quota", "451 Greylisted", "550 Mailbox unavailable"],
+    );
+}
+
+fn verdict(fields: &str) -> Option<Verdict> {
+    let report = Report::read(&report(fields))?;
+    assert_eq!(report.contact_id, "c-1");
+    report.verdict("ann@example.org").map(|(verdict, _)| verdict)
+}
+
+#[test]
+fn a_report_counts_for_the_recipient_of_its_mail() {
+    let group = |name: &str, action: &str, status: &str| {
+        format!("\n\nFinal-Recipient: rfc822; {name}@example.org\nAction: {action}\nStatus: {status}")
+    };
     let cases = [
-        ("550 No such user <fuller@example.org>", true),
-        ("550 5.1.1 User unknown in relay recipient table", true),
-        ("550-5.2.1 The account is disabled\r\n550 5.2.1 for good", true),
-        ("550 Mailbox is full", false),
-        ("552 5.2.2 Over quota", false),
-        ("550 5.7.1 Rejected", false),
-        ("550 Relaying denied", false),
-        ("553 5.1.8 Bad sender", false),
-        ("450 4.1.1 Unknown so far", false),
+        (group("rewritten", "failed", "5.1.1"), Some(Verdict::HardBounce)),
+        (group("ann", "failed", "4.4.7"), Some(Verdict::SoftBounce)),
+        (group("ann", "delayed", "4.4.1"), None),
+        (group("bob", "failed", "5.1.1") + &group("ann", "failed", "5.2.2"), Some(Verdict::SoftBounce)),
+        (group("bob", "delayed", "4.4.1") + &group("Ann", "failed", "5.1.1"), Some(Verdict::HardBounce)),
+        (group("bob", "failed", "5.1.1") + &group("ann", "delivered", "2.0.0"), None),
+        (group("bob", "failed", "5.1.1") + &group("cat", "failed", "5.1.1"), None),
+        ("\nFeedback-Type: abuse".to_owned(), Some(Verdict::Complaint)),
+        ("\nFeedback-Type: opt-out".to_owned(), Some(Verdict::Complaint)),
+        ("\nFeedback-Type: not-spam".to_owned(), None),
     ];
-    for (reply, is_hard) in cases {
-        assert_eq!(
-            bounce::is_hard(&read(format!("{reply}\r\n").as_bytes()).expect("a reply")),
-            is_hard,
-            "{reply}"
-        );
+    for (fields, expected) in cases {
+        assert_eq!(verdict(&format!("Reporting-MTA: dns; relay{fields}")), expected, "{fields}");
+        assert_eq!(Report::read(&format!("Subject: Out of office\n\n{}", report(&fields))), None);
     }
-    let verdict = |fields| Report::read(&report(fields)).map(|report| (report.contact_id, report.verdict));
-    let hard = "Action: failed\nStatus: 5.0.0\nDiagnostic-Code: smtp; 550 no such\n    user";
-    assert_eq!(verdict(hard), Some(("c-1".to_owned(), Verdict::HardBounce)));
-    assert_eq!(verdict("Action: failed\nStatus: 4.4.7"), Some(("c-1".to_owned(), Verdict::SoftBounce)));
-    assert_eq!(Report::read(&format!("Subject: Out of office\n\n{}", report(hard))), None);
 }
 
 #[test]
@@ -83,10 +151,10 @@ proptest! {
         noise in "(25|550|0|-| |\r|\n|5\\.1\\.1|ü|:|;|<|@|--){0,30}",
         cuts in vec(any::<prop::sample::Index>(), 2),
     ) {
-        let _ = read(noise.as_bytes()).map(|reply| bounce::is_hard(&reply));
+        let _ = read(noise.as_bytes()).map(|reply| Refusal::of(reply.code, &reply.text));
         let whole = report("Action: failed\nStatus: 5.0.0\nDiagnostic-Code: smtp; 550 gone");
         let damaged = [&whole[..cuts[0].index(whole.len())], &noise, &whole[cuts[1].index(whole.len())..]].concat();
-        let _ = Report::read(&damaged);
+        let _ = Report::read(&damaged).map(|report| report.verdict("ann@example.org").is_some());
         prop_assert!(Mailbox::parse(&noise).is_none_or(|mailbox| !mailbox.address.contains(['\r', '\n', '<', ' '])));
     }
 }

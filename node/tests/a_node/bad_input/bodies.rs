@@ -381,6 +381,13 @@ pub fn all(client: &Client) -> Vec<Body> {
             &["since"],
         ),
         object(
+            "liftSuppressions",
+            "POST",
+            "/v1/blocklists/suppression/lifts".into(),
+            json!({"cause": "bounced", "from": "2020-01-01T00:00:00Z", "to": "2020-01-02T00:00:00Z"}),
+            &["to"],
+        ),
+        object(
             "lookUpAddress",
             "POST",
             "/v1/blocklists/suppression/lookup".into(),

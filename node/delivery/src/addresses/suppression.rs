@@ -1,0 +1,167 @@
+//! The built-in blocklist: why an address is on it, and how entries are lifted.
+//!
+//! An entry keeps each of its causes with the version, and so the time, at which it was added: `stopped@17… bounced`. A cause without a
+//! version has that of the entry. A [`Lift`] rewrites no entry, because look-ups ignore the causes that it covers.
+
+use super::{AddressEntry, Addresses, REMOVED, change_name};
+use actix_web::http::StatusCode;
+use node_runtime::routing::Router;
+use node_web::error::Problem;
+use playbook::Timestamp;
+use playbook::addresses::SUPPRESSION;
+use serde::{Deserialize, Serialize};
+use storage::StoreError;
+
+/// Every node holds all lifts, and compares each listed address with them.
+const LIFTS_MAX: usize = 256;
+/// The version of an entry is a time in microseconds.
+const VERSIONS_PER_MS: i64 = 1_000;
+
+/// Why an address is on the built-in list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// A hard bounce: nothing is sent there.
+    Bounced,
+    /// A spam complaint: no marketing is.
+    Complained,
+    /// A STOP reply. START lifts it.
+    Stopped,
+}
+
+impl Cause {
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Cause::Bounced => "bounced",
+            Cause::Complained => "complained",
+            Cause::Stopped => "stopped",
+        }
+    }
+}
+
+/// A period whose entries of one cause no longer count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lift {
+    pub cause: Cause,
+    pub from_ms: i64,
+    /// Exclusive.
+    pub to_ms: i64,
+}
+
+impl Lift {
+    /// Adds it to a list, merged with the lifts that it overlaps.
+    pub(super) fn add_to(mut self, lifts: &mut Vec<Lift>) -> Result<(), Problem> {
+        lifts.retain(|other| {
+            let overlaps =
+                other.cause == self.cause && other.from_ms <= self.to_ms && self.from_ms <= other.to_ms;
+            if overlaps {
+                self.from_ms = self.from_ms.min(other.from_ms);
+                self.to_ms = self.to_ms.max(other.to_ms);
+            }
+            !overlaps
+        });
+        if lifts.len() >= LIFTS_MAX {
+            let detail = format!(
+                "{LIFTS_MAX} separate periods are already lifted; extend this one to overlap an earlier one"
+            );
+            return Err(Problem::new(StatusCode::CONFLICT, "too_many_lifts", detail));
+        }
+        lifts.push(self);
+        Ok(())
+    }
+
+    fn covers(&self, word: &str, version: i64) -> bool {
+        word == self.cause.word() && (self.from_ms..self.to_ms).contains(&(version / VERSIONS_PER_MS))
+    }
+}
+
+/// The causes that keep an address on the list, each with its version.
+#[derive(Default)]
+pub(super) struct Causes(Vec<(String, i64)>);
+
+impl Causes {
+    pub fn of(entries: &[AddressEntry], lifts: &[Lift]) -> Causes {
+        let Some(entry) = latest(entries) else { return Causes::default() };
+        let causes = entry.value.split(' ').filter_map(|written| {
+            let (word, version) = written.split_once('@').unwrap_or((written, ""));
+            let version = version.parse().unwrap_or(entry.version);
+            let counts = word != REMOVED && !lifts.iter().any(|lift| lift.covers(word, version));
+            counts.then(|| (word.to_owned(), version))
+        });
+        Causes(causes.collect())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn has(&self, cause: Cause) -> bool {
+        self.0.iter().any(|(word, _)| word == cause.word())
+    }
+
+    /// The time of the last STOP, if there is no other cause.
+    pub fn stopped_at(&self) -> Option<Timestamp> {
+        let latest = self.0.iter().map(|(_, version)| Timestamp::from_ms(version / VERSIONS_PER_MS)).max();
+        latest.filter(|_| self.0.iter().all(|(word, _)| word == Cause::Stopped.word()))
+    }
+
+    /// The value of an entry with these causes and a new one.
+    fn encode(&self, added: Option<Cause>) -> String {
+        let mut words: Vec<String> =
+            self.0.iter().map(|(word, version)| format!("{word}@{version}")).collect();
+        words.extend(added.map(|cause| cause.word().to_owned()));
+        if words.is_empty() { REMOVED.to_owned() } else { words.join(" ") }
+    }
+}
+
+impl Addresses {
+    /// Puts an address on the built-in list. Returns whether that changed its entry: every STOP does, because its time counts.
+    pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
+        let (key, mut causes, version) = self.suppression_of(address).await?;
+        if causes.has(cause) && cause != Cause::Stopped {
+            return Ok(false);
+        }
+        causes.0.retain(|(word, _)| word != cause.word());
+        self.write_change(router, SUPPRESSION, &causes.encode(Some(cause)), version, &[key]).await?;
+        Ok(true)
+    }
+
+    /// Takes back a STOP. Returns whether that took the address off the built-in list.
+    pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
+        let (key, mut causes, version) = self.suppression_of(address).await?;
+        if !causes.has(Cause::Stopped) {
+            return Ok(false);
+        }
+        causes.0.retain(|(word, _)| word != Cause::Stopped.word());
+        self.write_change(router, SUPPRESSION, &causes.encode(None), version, &[key]).await?;
+        Ok(causes.is_empty())
+    }
+
+    /// An address's partition, its causes, and a version for its next entry that no lift covers.
+    async fn suppression_of(&self, address: &str) -> Result<(String, Causes, i64), StoreError> {
+        let (key, states) = (self.key_of(address).await?, self.lists.cached().await?);
+        let entries = self.entries(&key).await?;
+        let lifted = states.lifts.iter().map(|lift| lift.to_ms.saturating_mul(VERSIONS_PER_MS));
+        let known = lifted.chain(latest(&entries).map(|entry| entry.version)).max().unwrap_or(0);
+        Ok((key, Causes::of(&entries, &states.lifts), self.next_version(known)))
+    }
+}
+
+fn latest(entries: &[AddressEntry]) -> Option<&AddressEntry> {
+    let name = change_name(SUPPRESSION);
+    entries.iter().filter(|entry| entry.name == name).max_by_key(|entry| entry.version)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lifts_are_bounded_and_merge_where_they_overlap() {
+        let (lift, mut lifts) = (|from_ms, to_ms| Lift { cause: Cause::Bounced, from_ms, to_ms }, Vec::new());
+        let added = (0..300).filter(|n| lift(10 * n, 10 * n + 5).add_to(&mut lifts).is_ok()).count();
+        assert_eq!(added, LIFTS_MAX);
+        assert!(lift(12, 9_000).add_to(&mut lifts).is_ok());
+        assert_eq!(lifts, [lift(0, 5), lift(10, 9_000)]);
+    }
+}
