@@ -143,6 +143,7 @@ tests:
       - {series: 'node_gateway_up{job="rapport",channel="sms"}', values: '0x200'}
       - {series: 'node_gateway_up{job="rapport",channel="push"}', values: '1x200'}
       - {series: 'node_blocklist_stale{job="rapport",list="dnd"}', values: '1x200'}
+      - {series: 'node_gateway_paused_by_bounces{job="rapport",channel="mail"}', values: '1x200'}
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '0x200'}
       - {series: 'node_source_records_total{job="rapport",source="orders",outcome="dead_letter"}', values: '0+1x200'}
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '0+60x200'}
@@ -164,6 +165,7 @@ tests:
           - {labels: '{alertname="RapportCallsRefused",severity="page"}', value: 1}
           - {labels: '{alertname="RapportDiskNearlyFull",severity="page"}', value: 1}
           - {labels: '{alertname="RapportGatewayDown",channel="sms",severity="page"}', value: 1}
+          - {labels: '{alertname="RapportBounceSurge",channel="mail",severity="page"}', value: 1}
           - {labels: '{alertname="RapportBlocklistStale",list="dnd",severity="page"}', value: 1}
           - {labels: '{alertname="RapportSourceStopped",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportEventsUnusable",source="orders",severity="ticket"}', value: 1}

@@ -129,6 +129,17 @@ groups:
             the playbook.
           runbook_url: docs/how-to/messages-not-sent.md#a-gateway-is-down
 
+      - alert: RapportBounceSurge
+        expr: max by (namespace, channel) (node_gateway_paused_by_bounces{job="rapport"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Channel {{ $labels.channel }} is paused after a surge of hard bounces"
+          description: >-
+            It sends nothing, not even service messages, until its hold is released. Check the gateway and the addresses, and undo wrong
+            bounces with `rapport blocklist lift`.
+          runbook_url: docs/how-to/opt-outs-and-blocklists.md#bounce-surges
+
       - alert: RapportBlocklistStale
         expr: max by (namespace, list) (node_blocklist_stale{job="rapport"}) > 0
         for: 10m

@@ -142,6 +142,9 @@ fn a_wrong_http_channel_is_named_with_its_fix() {
     check("kind: webhook, url: 'http://a.example/', method: PUT", "belong to kind http");
     check("kind: file, path: f, in_flight: 65", "from 1 to 64");
     check("kind: kafka, brokers: 'k:1', topic: t, delivery: at_most_once", "may store a record twice");
+    check("kind: file, path: f, connections: 2", "connections belongs to");
+    with("connections: 0", "from 1 to 100000");
+    with("bounces_max: 30", "a share from 0 to 1");
     with("body: x", "body has no content type");
     with("method: GET, body: x", "GET has no body");
     with("headers: {content-length: 1}", "can't be set");

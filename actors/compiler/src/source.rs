@@ -398,6 +398,10 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         delivery: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        connections: Option<Located<i64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        bounces_max: Option<Located<f64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         http: Option<http_channel::HttpKeys>,
         /// The keys of the kinds `smpp` and `smtp`.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

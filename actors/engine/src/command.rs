@@ -147,7 +147,8 @@ pub enum Command {
     /// Record that an attempt is about to leave, under `delivery: at_most_once`. Answered by [`Reply::Dispatched`].
     ClaimAttempt(AttemptClaim),
     /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
-    Relay(Box<OutboundMessage>),
+    /// The number is the epoch of the owner that dispatched it.
+    Relay(Box<OutboundMessage>, u64),
 }
 
 impl Command {
@@ -181,7 +182,7 @@ impl Command {
             // A retry would find no abandoned message.
             Command::SendAgain(_) => false,
             // A second claim is refused, and a second copy would be sent.
-            Command::ClaimAttempt(_) | Command::Relay(_) => false,
+            Command::ClaimAttempt(_) | Command::Relay(..) => false,
             // By the order's key; of two the later time counts.
             Command::ReportOrder(_) => true,
             // Numbered by its attempt.
@@ -406,7 +407,7 @@ impl Customer {
             Command::LogErasureRequest(change) => change.write(turn),
             Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
             Command::ClaimAttempt(claim) => self.on_claim(claim),
-            Command::Relay(_) => unreachable!("the shard queues it before a customer is read"),
+            Command::Relay(..) => unreachable!("the shard queues it before a customer is read"),
             Command::Erase => Outcome::refused("erase_is_not_a_turn", "erasures are done by the shard"),
         }
     }

@@ -33,6 +33,10 @@ pub struct Adapter {
     pub timeout_ms: i64,
     /// Maximum concurrent attempts.
     pub in_flight_max: usize,
+    /// Maximum concurrent attempts of the whole cluster.
+    pub connections_max: Option<u32>,
+    /// Hard bounces per thousand messages above which the channel is paused.
+    pub bounces_per_mille_max: u32,
     /// Cluster-wide limit in messages per second; `None`: unlimited.
     pub rate: Option<u32>,
     /// The first delay of the exponential backoff, which doubles. At least twice the timeout, so that attempts never overlap.

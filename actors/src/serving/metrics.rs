@@ -187,7 +187,7 @@ pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
         Command::Timer(_) => turns!("wake"),
         Command::Journal(_) | Command::LogErasureRequest(_) => turns!("journal"),
         Command::ClaimAttempt(_) => turns!("claim_attempt"),
-        Command::Relay(_) => turns!("relay"),
+        Command::Relay(..) => turns!("relay"),
     }
 }
 

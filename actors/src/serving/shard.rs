@@ -122,8 +122,8 @@ impl Shard {
 
     /// Queues a call. If its customer is idle, serves it on this thread.
     pub fn enqueue(self: &Arc<Self>, waiting: QueuedCall) {
-        if let engine::command::Command::Relay(message) = &*waiting.call.command {
-            let queued = self.relay(&waiting.call, message);
+        if let engine::command::Command::Relay(message, epoch) = &*waiting.call.command {
+            let queued = self.relay(&waiting.call, message, *epoch);
             return waiting.reply.send(queued);
         }
         let arrival = self.activations().arrive(waiting);

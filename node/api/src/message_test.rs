@@ -7,6 +7,7 @@ use crate::strict;
 use crate::words::{TestResultWord, Word};
 use engine::command::dispatch_report::DispatchResult;
 use playbook::Name;
+use playbook::addresses::ADDRESS_BYTES_MAX;
 use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,7 +72,7 @@ pub struct MessageTest {
     #[schemars(length(min = 1, max = 128))]
     pub offer: Name,
     /// The number or address it goes to, as the channel's gateway understands it.
-    #[schemars(length(min = 1, max = 128))]
+    #[schemars(length(min = 1, max = 254))]
     pub to: String,
     /// The channel; may be left out when the offer is sent by one only.
     #[schemars(length(min = 1, max = 128))]
@@ -115,13 +116,14 @@ impl MessagePreview {
 }
 
 impl MessageTest {
-    /// The address, which stands in the customer's place.
+    /// The address, which stands in the customer's place. One that is longer than an id, such as a push token, is cut.
     pub fn address(&self) -> Result<CustomerId, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("language", self.language.as_deref(), NAME_BYTES_MAX)?;
-        limits::check_name("to", &self.to, NAME_BYTES_MAX)?;
-        CustomerId::new(&self.to).ok_or_else(|| FieldError::new("bad_text", "to is no number or address"))
+        limits::check_name("to", &self.to, ADDRESS_BYTES_MAX)?;
+        CustomerId::new(&self.to[..self.to.floor_char_boundary(NAME_BYTES_MAX)])
+            .ok_or_else(|| FieldError::new("bad_text", "to is no number or address"))
     }
 }
 

@@ -78,9 +78,11 @@ impl MessageBody {
 
     /// A message that is only tried out.
     pub fn of_test(message: &OutboundMessage, filled_for: &CustomerId) -> Self {
-        let body = MessageBody::of(message);
-        let (to, filled_for) = (Some(body.customer.clone()), Some(filled_for.as_str().to_owned()));
-        MessageBody { test: true, to, filled_for, ..body }
+        MessageBody {
+            test: true,
+            filled_for: Some(filled_for.as_str().to_owned()),
+            ..MessageBody::of(message)
+        }
     }
 }
 

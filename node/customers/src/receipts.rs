@@ -12,6 +12,7 @@ use engine::command::view::CustomerView;
 use engine::customer::contact_history::ContactView;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_delivery::addresses::{Addresses, Cause};
+use node_delivery::gateway::bounce_surge::BounceCounts;
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -93,6 +94,9 @@ pub(crate) async fn about_address(
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
             protected = Addresses::of(core).suppress(&core.router, address, cause).await?;
+            if let Some(contact) = contact.filter(|_| protected && cause == Cause::Bounced) {
+                core.state::<BounceCounts>().count_bounce(&contact.channel, contact.at);
+            }
         }
         // With no address to list, a complaint is an opt-out from the channel.
         (Some(Cause::Complained), None, Some(customer)) => {

@@ -11,9 +11,11 @@ pub mod holds;
 pub(crate) mod links;
 mod priority_queue;
 mod channel_queue;
+mod node_share;
 pub(crate) mod pacer;
 pub(crate) mod breaker;
 pub mod health;
+pub mod bounce_surge;
 pub(crate) mod queue_full;
 pub(crate) mod trial;
 
@@ -157,7 +159,11 @@ impl Gateway {
 
     /// Sets the gauges of the gateways.
     pub fn update_metrics(core: &Core) {
+        let holds = core.node.holds();
         for (channel, gateway) in Gateway::statuses(core) {
+            let is_paused =
+                holds.iter().any(|hold| bounce_surge::is_for_bounces(hold) && hold.subject == channel);
+            metrics::set_bounce_pause(&channel, is_paused);
             let wait_ms = gateway.waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
             metrics::set_gateway_gauges(&channel, gateway.down_since.is_none(), gateway.waiting, wait_ms);
         }
@@ -174,6 +180,8 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
             links::targets::move_released(core).await
         });
     }
+    bounce_surge::start_job(core);
+    trial::start_job(core);
     let last_warning = RefCell::new(None);
     core.on_every_node(Job::periodic("gateway_health", LOOK_EVERY), async move |core, _| {
         core.state::<Gateway>().health.take_changes((core.clock)()).iter().for_each(log_change);

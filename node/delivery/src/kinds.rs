@@ -43,6 +43,9 @@ pub trait ChannelKind {
         adapter.in_flight_max
     }
 
+    /// Closes its own connections that have been idle for too long.
+    fn close_idle(&self) {}
+
     /// Checked before an attempt is claimed.
     fn check_ready(&self) -> Result<(), String> {
         Ok(())

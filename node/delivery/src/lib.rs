@@ -23,6 +23,7 @@ pub const FEATURE: Feature = Feature {
     public_prefix: Some(gateway::links::PATH),
     init: |setup| {
         setup.states.insert(Gateway::new(setup));
+        setup.states.insert(gateway::bounce_surge::BounceCounts::new((setup.clock)()));
         setup.states.insert(kinds::Kinds::built_in());
         let (store, clock) = (Arc::clone(setup.store), Arc::clone(setup.clock));
         setup.states.insert(vouchers::VoucherPools::new(store, &setup.options.node_id, clock));

@@ -6,6 +6,7 @@ const MESSAGES: &str = "node_messages_total";
 const GATEWAY_UP: &str = "node_gateway_up";
 const GATEWAY_WAITING: &str = "node_gateway_waiting_messages";
 const GATEWAY_WAIT: &str = "node_gateway_longest_wait_seconds";
+const BOUNCE_PAUSE: &str = "node_gateway_paused_by_bounces";
 const BLOCKLIST_STALE: &str = "node_blocklist_stale";
 const FAILED_LOOKUPS: &str = "node_address_lookups_failed_total";
 const VOUCHERS_LEFT: &str = "node_vouchers_left";
@@ -28,6 +29,7 @@ pub(crate) fn describe() {
         Unit::Seconds,
         "age of the oldest queued message, at most the node's uptime"
     );
+    describe_gauge!(BOUNCE_PAUSE, "1 while a channel is paused after a surge of hard bounces");
     describe_gauge!(
         BLOCKLIST_STALE,
         "1 while a blocklist is older than its max_age and stops marketing; by the playbook's lists"
@@ -49,6 +51,10 @@ pub(crate) fn set_gateway_gauges(channel: &str, is_up: bool, waiting: usize, lon
     gauge!(GATEWAY_UP, "channel" => channel.to_owned()).set(f64::from(u8::from(is_up)));
     gauge!(GATEWAY_WAITING, "channel" => channel.to_owned()).set(waiting as f64);
     gauge!(GATEWAY_WAIT, "channel" => channel.to_owned()).set(longest_wait_ms as f64 / 1_000.0);
+}
+
+pub(crate) fn set_bounce_pause(channel: &str, is_paused: bool) {
+    gauge!(BOUNCE_PAUSE, "channel" => channel.to_owned()).set(f64::from(u8::from(is_paused)));
 }
 
 /// What a pool of vouchers has left.

@@ -11,7 +11,7 @@ use futures_util::future::{join, join_all};
 use futures_util::{StreamExt, stream};
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::{Job, StopPhase};
-use node_runtime::routing::relay::Relayed;
+use node_runtime::routing::relay::{Relayed, WorkKind};
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::Timestamp;
@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Shares of other nodes' imports that are applied at once.
 const SHARES_IN_PARALLEL: usize = 16;
@@ -83,7 +84,12 @@ pub(super) async fn spread(core: &Core, lines: Vec<Line>, tally: &mut impl RowTa
     let own = by_node.remove(ownership.node()).unwrap_or_default();
     let relayed = by_node.iter().map(|(node, lines)| {
         let lines = lines.iter().filter_map(|line| Some((line.index, text_of(line)?.into()))).collect();
-        core.router.relay(node, msgpack::to_vec(&Share { format: format.clone(), lines }))
+        core.router.relay(
+            node,
+            WorkKind::Import,
+            msgpack::to_vec(&Share { format: format.clone(), lines }),
+            Duration::ZERO,
+        )
     });
     let (partials, applied) = join(join_all(relayed), tally.apply(core, own)).await;
     applied?;
@@ -100,7 +106,7 @@ pub(super) async fn spread(core: &Core, lines: Vec<Line>, tally: &mut impl RowTa
 pub(super) fn start_job(core: &Arc<Core>) {
     let job = Job::continuous("imports").stops(StopPhase::BeforeHandover).draining();
     core.on_every_node(job, async |core, job| {
-        let mut inbox = core.router.take_relayed();
+        let mut inbox = core.router.take_relayed(WorkKind::Import);
         let shares = stream::poll_fn(move |context| inbox.poll_recv(context)).take_until(job.stopping());
         shares.for_each_concurrent(SHARES_IN_PARALLEL, |share| apply_share(core, share)).await;
         Ok(())

@@ -123,12 +123,18 @@ impl HttpClient {
         Ok(HttpResponse { status: head.status, headers: head.headers, body, body_error: is_reusable.err() })
     }
 
-    /// The most recently used connection to the endpoint that is still open.
-    fn take_idle(&self, endpoint: &Endpoint) -> Option<Connection> {
+    /// Closes the connections that have been idle for too long to be reused.
+    pub fn close_idle(&self) {
         let mut pool = self.pool();
         while pool.front().is_some_and(|idle| idle.since.elapsed() >= IDLE_MAX) {
             pool.pop_front();
         }
+    }
+
+    /// The most recently used connection to the endpoint that is still open.
+    fn take_idle(&self, endpoint: &Endpoint) -> Option<Connection> {
+        self.close_idle();
+        let mut pool = self.pool();
         loop {
             let index = pool.iter().rposition(|idle| idle.endpoint == *endpoint)?;
             let mut connection = pool.remove(index)?.connection;

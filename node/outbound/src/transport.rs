@@ -60,6 +60,11 @@ impl Transport {
         &self.settings.options
     }
 
+    /// Closes the HTTP connections that have been idle for too long.
+    pub fn close_idle(&self) {
+        self.http.close_idle();
+    }
+
     /// The signing secret of a receiver, if it has one.
     pub async fn secret(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
         let Some(dir) = self.settings.options.secrets_dir.clone() else {

@@ -47,6 +47,10 @@ impl ChannelKind for SmtpChannel {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
         Box::pin(async move { self.send_mail(outgoing).await.unwrap_or_else(|failure| failure) })
     }
+
+    fn close_idle(&self) {
+        self.idle.borrow_mut().retain(|(since, _)| since.elapsed() < IDLE_MAX);
+    }
 }
 
 impl SmtpChannel {
@@ -139,7 +143,7 @@ impl SmtpChannel {
         password: Option<&[u8]>,
         deadline: Instant,
     ) -> io::Result<(Session, Reply)> {
-        self.idle.borrow_mut().retain(|(since, _)| since.elapsed() < IDLE_MAX);
+        self.close_idle();
         let mut idle = self.idle.borrow_mut().pop();
         loop {
             let (is_new, mut session) = match idle.take() {

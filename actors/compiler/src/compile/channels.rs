@@ -33,6 +33,10 @@ const IN_FLIGHT_MAX: i64 = 1_024;
 const BLOCKING_IN_FLIGHT_MAX: i64 = 64;
 /// Highest configurable rate limit, in messages per second.
 const RATE_MAX: i64 = 100_000;
+/// Highest configurable number of a cluster's connections.
+const CONNECTIONS_MAX: i64 = 100_000;
+/// Default share of hard bounces that pauses a channel. It is meant to catch a broken setup, not an old list.
+const BOUNCES_MAX: f64 = 0.3;
 /// Default initial retry delay.
 const RETRY_FIRST_MS: i64 = 30_000;
 /// Default maximum retry delay.
@@ -382,10 +386,24 @@ fn adapter(
         wrong(rate.at, &what, &format!("give messages per second, from 1 to {RATE_MAX}"));
     }
     let rate = written.rate.as_ref().map(|rate| rate.value.clamp(1, RATE_MAX) as u32);
+    if let Some(connections) = &written.connections {
+        if !matches!(kind, Kind::Webhook | Kind::Http | Kind::Smtp) {
+            wrong(connections.at, "connections belongs to the kinds webhook, http and smtp", "remove it");
+        } else if !(1..=CONNECTIONS_MAX).contains(&connections.value) {
+            let what = format!("connections is {}", connections.value);
+            wrong(connections.at, &what, &format!("give a number from 1 to {CONNECTIONS_MAX}"));
+        }
+    }
+    if let Some(share) = written.bounces_max.as_ref().filter(|share| !(0.0..=1.0).contains(&share.value)) {
+        wrong(share.at, &format!("bounces_max is {}", share.value), "give a share from 0 to 1, such as 0.1");
+    }
+    let bounces_max = written.bounces_max.as_ref().map_or(BOUNCES_MAX, |share| share.value);
     Adapter {
         reach: Some(reach),
         timeout_ms,
         in_flight_max,
+        connections_max: written.connections.as_ref().map(|it| it.value.clamp(1, CONNECTIONS_MAX) as u32),
+        bounces_per_mille_max: (bounces_max * 1_000.0).round() as u32,
         rate,
         retry_first_ms,
         retry_most_ms,

@@ -18,6 +18,8 @@ const POOL_ADAPTER: Adapter = Adapter {
     reach: None,
     timeout_ms: 5_000,
     in_flight_max: 1,
+    connections_max: None,
+    bounces_per_mille_max: 1_000,
     rate: None,
     retry_first_ms: 10_000,
     retry_most_ms: 5 * MINUTE_MS,

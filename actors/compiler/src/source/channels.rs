@@ -21,9 +21,24 @@ pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<St
         let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, findings)?;
         let (to, to_alias) = address_source(node, &mut fields);
         let (delivery, http) = (fields.text("delivery"), super::http_channel::read(&mut fields));
+        let (connections, bounces_max) = (fields.int("connections"), fields.number("bounces_max"));
         let (server, tlvs) = (server(&mut fields), fields.expressions("tlvs"));
         let sms = fields.flag("sms");
-        Some((name.clone(), Channel { to, to_alias, delivery, http, server, tlvs, sms, ..channel(fields)? }))
+        Some((
+            name.clone(),
+            Channel {
+                to,
+                to_alias,
+                delivery,
+                connections,
+                bounces_max,
+                http,
+                server,
+                tlvs,
+                sms,
+                ..channel(fields)?
+            },
+        ))
     };
     entries.iter().filter_map(named).collect()
 }
@@ -134,6 +149,8 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
         to: None,
         to_alias: None,
         delivery: None,
+        connections: None,
+        bounces_max: None,
         http: None,
         server: BTreeMap::new(),
         tlvs: BTreeMap::new(),

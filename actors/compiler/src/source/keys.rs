@@ -1075,6 +1075,10 @@ keys! {
         "timeout": Text, title("duration") => "10s";
         /// Concurrent attempts on each node. With `file` and `kafka` at most 64.
         "in_flight": Int, min(1), max(1024) => 8;
+        /// With `webhook`, `http` and `smtp`: concurrent connections of all nodes together. Default: `in_flight` for each node.
+        "connections": Int, min(1), max(100000);
+        /// The share of hard bounces above which the channel is [paused](../../how-to/opt-outs-and-blocklists.md#bounce-surges). 1 never pauses it. Default: 0.3.
+        "bounces_max": Number;
         /// Rate limit in messages per second, across all nodes. Default: as many as the gateway takes.
         "rate": Int, min(1), max(100000);
         /// From the first attempt to the second: at least twice `timeout`.

@@ -107,9 +107,14 @@ impl Shard {
     }
 
     /// Queues a message of another node here. It concerns no customer, so it needs no turn.
-    pub(super) fn relay(&self, call: &CustomerCall, message: &OutboundMessage) -> Result<Answer, TurnError> {
+    pub(super) fn relay(
+        &self,
+        call: &CustomerCall,
+        message: &OutboundMessage,
+        epoch: u64,
+    ) -> Result<Answer, TurnError> {
         self.still_owner().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
-        self.shared.options.way_out.hand_out(message.clone(), self.epoch.0);
+        self.shared.options.way_out.hand_out(message.clone(), epoch);
         Ok(self.answer(call, Reply::Dispatched { noted: true }, 0))
     }
 

@@ -2,6 +2,8 @@
 //!
 //! A message is dequeued only when a slot is free, so the one with the highest priority at that moment is sent.
 
+use super::bounce_surge::BounceCounts;
+use super::node_share::{NodeShare, sender_keys};
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, line};
 use super::{CountedAttempt, GatewayContext, QueuedMessage};
@@ -44,6 +46,8 @@ const REPORT_TRIES_MAX: u32 = 6;
 const REPORT_PAUSE: Duration = Duration::from_millis(100);
 /// How long the clearance of a turn holds for a marketing message in the lane.
 const CLEARED_FOR_MS: i64 = 1_000;
+/// How often idle connections are closed. They would count against `connections` after another node has taken over.
+const CLOSE_IDLE_EVERY: Duration = Duration::from_secs(2);
 
 /// The entrance of a channel's lane.
 pub(super) struct ChannelQueue {
@@ -63,7 +67,13 @@ impl ChannelQueue {
             pacer: Pacer::new(),
             transport: Transport::new(Arc::clone(&context.core.outbound)),
         });
-        (ChannelQueue { entrance, context }, sender.send_all(messages))
+        let work = async move {
+            tokio::select! {
+                () = Rc::clone(&sender).send_all(messages) => {}
+                () = sender.close_idle_connections() => {}
+            }
+        };
+        (ChannelQueue { entrance, context }, work)
     }
 
     /// Enqueues a message. If the queue is full, it is reported to its customer as definitely not sent.
@@ -100,19 +110,14 @@ struct Route {
     adapter: Adapter,
     /// `None` for a pool of vouchers.
     kind: Option<Rc<dyn ChannelKind>>,
-    /// Attempts at once.
-    slots: usize,
-    /// This node's share of the channel's rate.
-    rate: Option<f64>,
-    /// The keys of the gateway's sessions, if other nodes hold them all.
-    remote_sessions: Vec<String>,
+    share: NodeShare,
 }
 
 impl QueueWorker {
     async fn send_all(self: Rc<Self>, mut messages: MessageQueue) {
         let mut slots = AttemptSlots::new(1);
         loop {
-            slots = slots.resize(self.route().map_or(1, |route| route.slots));
+            slots = slots.resize(self.route().map_or(1, |route| route.share.slots));
             let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
             self.pacer.wait().await;
             let Some(queued) = messages.next().await else { return };
@@ -121,7 +126,7 @@ impl QueueWorker {
             let Some(route) = self.route() else { continue };
             // One that has waited too long is not sent: it takes nothing of the rate.
             if (self.context.clock)() < queued.message.begin_by
-                && let Some(rate) = route.rate
+                && let Some(rate) = route.share.rate
             {
                 let cost = route.kind.as_ref().map_or(1, |kind| kind.cost(&queued.message));
                 self.pacer.take(rate / cost as f64);
@@ -134,23 +139,33 @@ impl QueueWorker {
         }
     }
 
+    async fn close_idle_connections(&self) {
+        loop {
+            sleep(CLOSE_IDLE_EVERY).await;
+            self.transport.close_idle();
+            self.opened.borrow().iter().for_each(|(_, kind)| kind.close_idle());
+        }
+    }
+
     /// Reads the active playbook and the placement.
     fn route(&self) -> Option<Route> {
         let node = self.context.router.node();
         let adapter = node.playbook()?.playbook.adapter(&self.channel)?.clone();
         let (kind, ownership) = (adapter.reach.as_ref().and_then(|to| self.kind_for(to)), node.ownership());
         let slots = kind.as_ref().map_or(adapter.in_flight_max, |kind| kind.concurrency(&adapter));
-        let Some(keys) = kind.as_ref().map(|kind| kind.sessions()).filter(|keys| !keys.is_empty()) else {
-            let rate = adapter.rate.map(|rate| {
-                let placement = ownership.placement();
-                own_part(rate, placement.owned_by(ownership.node()), placement.shard_count().get() as usize)
-            });
-            return Some(Route { adapter, kind, slots, rate, remote_sessions: Vec::new() });
+        let sessions = kind.as_ref().map(|kind| kind.sessions()).filter(|keys| !keys.is_empty());
+        let keys = sessions.unwrap_or_else(|| {
+            sender_keys(&self.channel, &adapter, ownership.view().state.members.count().max(1))
+        });
+        let share = if keys.is_empty() {
+            let placement = ownership.placement();
+            // Counting a node's shards reads them all.
+            let owned = adapter.rate.map_or(0, |_| placement.owned_by(ownership.node()));
+            NodeShare::by_shards(&adapter, slots, owned, placement.shard_count().get() as usize)
+        } else {
+            NodeShare::by_keys(&adapter, slots, keys, &|key| jobs::is_owner(key, ownership))
         };
-        let owned = keys.iter().filter(|key| jobs::is_owner(key, ownership)).count();
-        let rate = adapter.rate.filter(|_| owned > 0).map(|rate| own_part(rate, owned, keys.len()));
-        let remote_sessions = if owned == 0 { keys } else { Vec::new() };
-        Some(Route { adapter, kind, slots: slots * owned.max(1), rate, remote_sessions })
+        Some(Route { adapter, kind, share })
     }
 
     fn kind_for(&self, destination: &Destination) -> Option<Rc<dyn ChannelKind>> {
@@ -167,12 +182,15 @@ impl QueueWorker {
         let now = (self.context.clock)();
         if let Some(trial) = &queued.trial {
             if now < queued.message.begin_by {
-                trial.deliver_result(self.hand_over(queued, &route).await.result);
+                match route.share.relay_to.first() {
+                    Some(key) => trial.relay(&self.context.router, key, queued).await,
+                    None => trial.deliver_result(self.hand_over(queued, &route).await.result),
+                }
             }
             return;
         }
-        if !route.remote_sessions.is_empty() {
-            return self.relay(queued, &route.remote_sessions).await;
+        if !route.share.relay_to.is_empty() {
+            return self.relay(queued, &route.share.relay_to).await;
         }
         let OutboundMessage { contact_id, attempt, marks, .. } = &queued.message;
         let _under_way =
@@ -212,8 +230,13 @@ impl QueueWorker {
                 (_, Some(pool), Some(order)) => self.give_code(pool, order).await,
                 _ => self.hand_over(queued, &route).await,
             };
+        if queued.message.to.is_some()
+            && matches!(result, DispatchResult::Sent | DispatchResult::Refused { .. })
+        {
+            self.context.core.state::<BounceCounts>().count_message(&self.channel, now);
+        }
         if let Some(address) = queued.message.to.as_deref().filter(|_| is_hard_bounce) {
-            self.suppress(address).await;
+            self.suppress(address, now).await;
         }
         let of_gateway = if is_about_recipient { &DispatchResult::Sent } else { &result };
         self.context.health.note_attempt(&queued.message.channel, now, of_gateway);
@@ -237,12 +260,15 @@ impl QueueWorker {
         }
     }
 
-    /// Passes a message to a node that holds a session with the gateway. That node sends it, and reports to the customer.
+    /// Passes a message to one of the channel's senders. That node sends it, and reports to the customer.
     async fn relay(&self, queued: &QueuedMessage, sessions: &[String]) {
         let (message, router) = (&queued.message, &self.context.router);
         let place = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(place % sessions.len() as u64) as usize]) else { return };
-        match router.call(&key, Command::Relay(Box::new(message.clone())), Priority::Event).await {
+        match router
+            .call(&key, Command::Relay(Box::new(message.clone()), queued.epoch), Priority::Event)
+            .await
+        {
             // If it did not arrive, the customer's timer hands it out again.
             Ok(_) | Err(CallError::Turn(TurnError::MaybeApplied(_))) => {
                 metrics::count_message("relayed");
@@ -275,12 +301,16 @@ impl QueueWorker {
     }
 
     /// If this fails, the next message to the address bounces again.
-    async fn suppress(&self, address: &str) {
+    async fn suppress(&self, address: &str, sent_at: Timestamp) {
         let core = &self.context.core;
         let Some(active) = core.node.playbook() else { return };
         let address = active.playbook.normalize_address(address).0;
-        if let Err(problem) = Addresses::of(core).suppress(&core.router, &address, Cause::Bounced).await {
-            tracing::warn!(channel = %self.channel, code = problem.code(), "could not blocklist an address that bounced");
+        match Addresses::of(core).suppress(&core.router, &address, Cause::Bounced).await {
+            Ok(true) => core.state::<BounceCounts>().count_bounce(&self.channel, sent_at),
+            Ok(false) => {}
+            Err(problem) => {
+                tracing::warn!(channel = %self.channel, code = problem.code(), "could not blocklist an address that bounced");
+            }
         }
     }
 
@@ -319,20 +349,10 @@ impl QueueWorker {
         let Some(kind) = &route.kind else {
             return Attempt::not_sent("this node can't send by this kind of channel");
         };
-        if let Some(key) = route.remote_sessions.first() {
-            let owner = jobs::owner(key, self.context.router.node().ownership()).node;
-            return Attempt::not_sent(format!(
-                "node {owner} holds the gateway's session; send the test there"
-            ));
-        }
         let active = self.context.router.node().playbook();
         let WrittenLinks { content, unsubscribe_url } =
             self.context.links.of(&queued.message, active.as_ref()).await;
-        let mut changed = content.map(|content| OutboundMessage { content, ..queued.message.clone() });
-        if queued.trial.is_some() {
-            changed.get_or_insert_with(|| queued.message.clone()).to =
-                Some(queued.message.customer.as_str().into());
-        }
+        let changed = content.map(|content| OutboundMessage { content, ..queued.message.clone() });
         let outgoing = Outgoing {
             message: changed.as_ref().unwrap_or(&queued.message),
             unsubscribe_url,
@@ -380,12 +400,6 @@ impl QueueWorker {
     }
 }
 
-/// A node's share of a channel's rate: its share of the shards, in which customers lie evenly, so nodes need not
-/// coordinate. A node that has just handed over its last shard still has messages to send.
-fn own_part(rate: u32, owned: usize, shards: usize) -> f64 {
-    f64::from(rate) * owned.max(1) as f64 / shards.max(1) as f64
-}
-
 /// How many attempts may be under way. Another number counts from the next message on; attempts of the old
 /// count end by themselves.
 struct AttemptSlots {
@@ -400,17 +414,5 @@ impl AttemptSlots {
 
     fn resize(self, max: usize) -> Self {
         if self.max == max { self } else { AttemptSlots::new(max) }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nodes_share_a_rate_as_they_share_customers() {
-        let parts: f64 = [20, 22, 22].iter().map(|owned| own_part(100, *owned, 64)).sum();
-        assert!((parts - 100.0).abs() < 1e-9);
-        assert!(own_part(100, 0, 64) > 0.0);
     }
 }

@@ -25,8 +25,28 @@ impl Pacer {
         }
     }
 
-    /// Takes a unit now.
+    /// Takes a unit now. The spacing allows for the burst, so that no second holds more than the rate.
     pub fn take(&self, per_second: f64) {
-        self.limiter.reserve(self.began.elapsed(), per_second);
+        self.limiter.reserve(self.began.elapsed(), per_second / (1.0 + BURST.as_secs_f64()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn no_second_after_a_pause_holds_more_than_the_rate() {
+        for rate in [1, 20, 500] {
+            let pacer = Pacer::new();
+            sleep(Duration::from_secs(60)).await;
+            let (began, mut count) = (Instant::now(), 0);
+            while began.elapsed() < Duration::from_millis(999) && count <= rate {
+                pacer.take(f64::from(rate));
+                count += 1;
+                pacer.wait().await;
+            }
+            assert_eq!(count, rate);
+        }
     }
 }

@@ -147,7 +147,7 @@ pub async fn send(
         line: None,
         content: item.content.clone(),
         script: item.script,
-        to: None,
+        to: Some(test.to.clone()),
         instruction: None,
         order: None,
         marks: None,

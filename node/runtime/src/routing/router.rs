@@ -22,6 +22,7 @@ use engine::command::Command;
 use futures_util::future::LocalBoxFuture;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -54,7 +55,7 @@ tokio::task_local! {
 pub struct Router {
     pub(super) node: Arc<NodeState>,
     pub(super) peers: OnceLock<Arc<Peers>>,
-    pub(super) relayed: Mutex<Option<mpsc::Sender<Relayed>>>,
+    pub(super) relayed: Mutex<BTreeMap<u8, mpsc::Sender<Relayed>>>,
     /// How long a call may take.
     pub(super) deadline: Duration,
     pub(super) admission: Admission,
