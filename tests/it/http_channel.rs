@@ -1,6 +1,7 @@
 //! Channels of `kind: http`, and the delivery path of all kinds: templates, authentication, at-most-once delivery and callbacks.
 
 mod kannel;
+mod oauth;
 pub mod system;
 
 use crate::harness::{Home, Node, rapport, until};
@@ -145,6 +146,9 @@ fn a_wrong_http_channel_is_named_with_its_fix() {
     check("kind: file, path: f, connections: 2", "connections belongs to");
     with("connections: 0", "from 1 to 100000");
     with("bounces_max: 30", "a share from 0 to 1");
+    with("bounce: {body_lacks: OK}", "would match ordinary responses");
+    with("bounce: {status: [410]}", "no address to blocklist");
+    with("auth: {kind: bearer, client_auth: client_secret_post}", "has no client_auth");
     with("body: x", "body has no content type");
     with("method: GET, body: x", "GET has no body");
     with("headers: {content-length: 1}", "can't be set");

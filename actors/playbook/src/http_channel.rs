@@ -24,6 +24,8 @@ pub struct HttpChannel {
     pub success: ResponseRule,
     /// Responses that mean "not sent, try again".
     pub retry: Option<ResponseRule>,
+    /// Responses that mean "this address does not exist".
+    pub bounce: Option<ResponseRule>,
     /// Where the response has the gateway's id of the message.
     pub message_id: Option<IdSource>,
     /// How receipts are read.
@@ -44,6 +46,7 @@ impl HttpChannel {
             auth: None,
             success: ResponseRule::default(),
             retry: None,
+            bounce: None,
             message_id: None,
             receipts: None,
             replies: None,
@@ -82,8 +85,19 @@ pub enum Auth {
     Basic { user: Name },
     /// RFC 6750.
     Bearer,
-    /// The client credentials grant of RFC 6749.
-    OAuth2 { token_url: Name, client_id: Name, scope: Option<Name> },
+    /// An access token of RFC 6749.
+    OAuth2 { token_url: Name, client_id: Name, scope: Option<Name>, grant: Grant },
+}
+
+/// How an OAuth 2.0 client gets its access token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grant {
+    /// Client credentials, by Basic authentication.
+    SecretBasic,
+    /// Client credentials, in the form.
+    SecretPost,
+    /// A signed assertion (RFC 7523, section 2.1).
+    Jwt,
 }
 
 /// A condition on a response. All of its parts must hold.

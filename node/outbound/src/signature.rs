@@ -6,6 +6,10 @@
 
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
 use ring::hmac::{Context, HMAC_SHA256, Key, Tag};
+use ring::rand::SystemRandom;
+use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
+use tokio_rustls::rustls::pki_types::PrivateKeyDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 /// The value of the signature's header: `v1=` and 64 hexadecimal digits, over `TIME.BODY`.
 pub fn sign(secret: &[u8], time: &str, body: &[u8]) -> String {
@@ -15,6 +19,16 @@ pub fn sign(secret: &[u8], time: &str, body: &[u8]) -> String {
     };
     let mac = hmac_sha256(secret, &[time.as_bytes(), b".", body]);
     format!("v1={}", hex::encode(mac))
+}
+
+/// The signature of a JWT with the algorithm RS256. `None`: the text holds no usable RSA key.
+pub fn sign_rs256(key_pem: &str, message: &[u8]) -> Option<Vec<u8>> {
+    let der = PrivateKeyDer::from_pem_slice(key_pem.as_bytes()).ok()?;
+    let key =
+        RsaKeyPair::from_pkcs8(der.secret_der()).or_else(|_| RsaKeyPair::from_der(der.secret_der())).ok()?;
+    let mut signature = vec![0; key.public().modulus_len()];
+    key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature).ok()?;
+    Some(signature)
 }
 
 /// The value of `webhook-signature`, over `ID.SECONDS.BODY`. A secret of another form than `whsec_BASE64` is the key as it is.

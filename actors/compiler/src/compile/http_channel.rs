@@ -6,7 +6,7 @@ use crate::source::{Channel as Written, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
 use playbook::http_channel::{
-    Auth, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
+    Auth, Grant, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
 };
 use playbook::placeholder::placeholders;
 
@@ -43,6 +43,21 @@ pub fn compile(address: Name, written: &Written, about: &str, look_up: &mut Look
         channel.retry = keys.retry.as_ref().map(|rule| compiler.rule(rule));
         if channel.retry.as_ref() == Some(&ResponseRule::default()) {
             compiler.error(written.kind.at, "retry is empty", "add status or body_contains");
+        }
+        channel.bounce = keys.bounce.as_ref().map(|rule| compiler.rule(rule));
+        if channel
+            .bounce
+            .as_ref()
+            .is_some_and(|rule| rule.statuses.is_empty() && rule.body_contains.is_none())
+        {
+            compiler.error(
+                written.kind.at,
+                "bounce would match ordinary responses",
+                "add status or body_contains",
+            );
+        }
+        if channel.bounce.is_some() && !has_address {
+            compiler.error(written.kind.at, "bounce has no address to blocklist", "add to: t.TAG");
         }
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
@@ -159,8 +174,16 @@ impl Compiler<'_, '_> {
     }
 
     fn auth(&mut self, auth: &TextMap) -> Option<Auth> {
-        let kinds = ["basic", "bearer", "oauth2"].map(|kind| (kind, kind));
+        let kinds = ["basic", "bearer", "oauth2", "oauth2_jwt"].map(|kind| (kind, kind));
         let kind = self.look_up.word(auth.value.get("kind")?, self.about, &kinds)?;
+        let methods =
+            [("client_secret_basic", Grant::SecretBasic), ("client_secret_post", Grant::SecretPost)];
+        let method =
+            auth.value.get("client_auth").and_then(|word| self.look_up.word(word, self.about, &methods));
+        if method.is_some() && kind != "oauth2" {
+            self.error(auth.at, &format!("auth of kind {kind} has no client_auth"), "remove it");
+        }
+        let grant = if kind == "oauth2_jwt" { Grant::Jwt } else { method.unwrap_or(Grant::SecretBasic) };
         let mut need = |key: &str| {
             get(auth, key).or_else(|| {
                 self.error(auth.at, &format!("auth of kind {kind} lacks {key}"), &format!("add {key}"));
@@ -175,7 +198,7 @@ impl Compiler<'_, '_> {
                 if !token_url.starts_with("https://") && !token_url.starts_with("http://") {
                     self.error(auth.at, "token_url is not a URL", "begin with http:// or https://");
                 }
-                Some(Auth::OAuth2 { token_url, client_id, scope: get(auth, "scope") })
+                Some(Auth::OAuth2 { token_url, client_id, scope: get(auth, "scope"), grant })
             }
         }
     }

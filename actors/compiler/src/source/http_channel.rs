@@ -11,8 +11,10 @@ sections! {
         method: Option<Text>, headers: BTreeMap<String, Text>, body: Option<Text>, auth: Option<TextMap>,
         success: Option<ResponseRule>, retry: Option<ResponseRule>, message_id: Option<TextMap>,
         receipts: Option<TextMap>, statuses: BTreeMap<String, Text>, replies: Option<TextMap>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        bounce: Option<ResponseRule>,
     }
-    /// `success` or `retry`
+    /// `success`, `retry` or `bounce`
     ResponseRule { status: Vec<Text>, body_contains: Option<Text>, body_lacks: Option<Text>, }
 }
 
@@ -29,9 +31,13 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         method: fields.text("method"),
         headers: fields.expressions("headers"),
         body: fields.text("body"),
-        auth: texts(fields.inner("auth"), &["kind", "user", "token_url", "client_id", "scope"]),
+        auth: texts(
+            fields.inner("auth"),
+            &["kind", "user", "token_url", "client_id", "client_auth", "scope"],
+        ),
         success: fields.inner("success").map(rule),
         retry: fields.inner("retry").map(rule),
+        bounce: fields.inner("bounce").map(rule),
         message_id: texts(fields.inner("message_id"), &["field", "after"]),
         receipts: texts(receipts, &receipt_keys),
         statuses,

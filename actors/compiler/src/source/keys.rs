@@ -1049,6 +1049,8 @@ keys! {
         "success": Object(&HTTP_RULE);
         /// With `http`: the responses that mean "not sent, try again". Checked before `success`.
         "retry": Object(&HTTP_RULE);
+        /// With `http`: the responses that mean "this address does not exist", which blocklist it. Checked before `retry`.
+        "bounce": Object(&HTTP_RULE);
         /// With `http`: where the response has the gateway's id of the message, for `receipts`.
         "message_id": Object(&HTTP_MESSAGE_ID);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/receipts`.
@@ -1142,15 +1144,17 @@ keys! {
     }
 
     HTTP_AUTH {
-        /// The channel's secret is the password, the token, or the client secret.
-        "kind": OneOf(&["basic", "bearer", "oauth2"]), required;
+        /// The channel's secret is the password, the token, the client secret, or the private key.
+        "kind": OneOf(&["basic", "bearer", "oauth2", "oauth2_jwt"]), required;
         /// With `basic`: the user name.
         "user": Text;
-        /// With `oauth2`: the endpoint of the client credentials grant.
+        /// With `oauth2` and `oauth2_jwt`: the token endpoint.
         "token_url": Text;
-        /// With `oauth2`: the client's id.
+        /// With `oauth2`: the client's id. With `oauth2_jwt`: the assertion's issuer.
         "client_id": Text;
-        /// With `oauth2`: the scopes, with spaces between them.
+        /// With `oauth2`: how the client secret is sent.
+        "client_auth": OneOf(&["client_secret_basic", "client_secret_post"]) => "client_secret_basic";
+        /// With `oauth2` and `oauth2_jwt`: the scopes, with spaces between them.
         "scope": Text;
     }
 

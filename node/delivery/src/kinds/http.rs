@@ -16,7 +16,7 @@ use node_outbound::secret;
 use node_outbound::webhook::{result_of_error, result_of_status, retry_after};
 use node_web::Core;
 use oauth::TokenCache;
-use playbook::http_channel::{Auth, HttpChannel, IdSource, ResponseRule};
+use playbook::http_channel::{Auth, Grant, HttpChannel, IdSource, ResponseRule};
 use playbook::{Destination, Name};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -55,8 +55,7 @@ impl Http {
         if channel.placeholders().next().is_some() {
             values = Values::of(outgoing.message, &json);
         }
-        let of_auth = channel.auth.as_ref().map(|_| "secret");
-        for name in channel.placeholders().chain(of_auth).filter(|name| name.starts_with("secret")) {
+        for name in channel.placeholders().filter(|name| name.starts_with("secret")) {
             values.secrets.insert(name.to_owned(), read_secret(outgoing, name).await?);
         }
         let signing_secret = match channel.sends_secret() {
@@ -78,7 +77,7 @@ impl Http {
         for (name, value) in &channel.headers {
             headers.insert(name, values.render(value).map_err(Attempt::refused)?);
         }
-        let credential = self.credential(outgoing, &values).await?;
+        let credential = self.credential(outgoing, &mut values).await?;
         headers.extend(credential.as_ref().map(|(scheme, it)| ("authorization", format!("{scheme} {it}"))));
         let request = Request::builder().method(channel.method).uri(url);
         let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
@@ -88,6 +87,10 @@ impl Http {
         let credential = credential.map(|(_, credential)| credential);
         if let Some(token) = credential.as_deref().filter(|_| response.status == 401) {
             self.tokens.forget(token).await;
+        }
+        if channel.bounce.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
+            let status = response.status.as_u16();
+            return Err(Attempt::hard_bounce(format!("the gateway answered {status}, which matches bounce")));
         }
         let mut result = classify(channel, &response, outgoing);
         if let DispatchResult::Refused { why } = &mut result
@@ -102,20 +105,31 @@ impl Http {
         Ok(Attempt { response: response.body, ..result.into() })
     }
 
-    /// The scheme and the credential of the header `authorization`.
+    /// The scheme and the credential of the header `authorization`. Adds the secret to those that errors must not quote.
     async fn credential(
         &self,
         outgoing: &Outgoing<'_>,
-        values: &Values,
+        values: &mut Values,
     ) -> Result<Option<(&'static str, String)>, Attempt> {
-        let (Some(auth), Some(secret)) = (&self.channel.auth, values.secrets.get("secret")) else {
-            return Ok(None);
+        let Some(auth) = &self.channel.auth else { return Ok(None) };
+        let secret = match auth {
+            Auth::OAuth2 { grant: Grant::Jwt, .. } => {
+                read_secret_text(outgoing, &outgoing.message.channel).await?
+            }
+            _ => read_secret(outgoing, "secret").await?,
         };
+        let secret = &*values.secrets.entry("secret".to_owned()).or_insert(secret);
         Ok(Some(match auth {
             Auth::Basic { user } => ("Basic", BASE64_STANDARD.encode(format!("{user}:{secret}"))),
             Auth::Bearer => ("Bearer", secret.clone()),
-            Auth::OAuth2 { token_url, client_id, scope } => {
-                let client = oauth::Client { token_url, id: client_id, secret, scope: scope.as_deref() };
+            Auth::OAuth2 { token_url, client_id, scope, grant } => {
+                let client = oauth::Client {
+                    token_url,
+                    id: client_id,
+                    secret,
+                    scope: scope.as_deref(),
+                    grant: *grant,
+                };
                 ("Bearer", self.tokens.get(&client, outgoing).await.map_err(Attempt::not_sent)?)
             }
         }))
@@ -137,10 +151,14 @@ impl Http {
 /// `secret` is the channel's own, and `secret.NAME` a further one.
 async fn read_secret(outgoing: &Outgoing<'_>, placeholder: &str) -> Result<String, Attempt> {
     let name = placeholder.replacen("secret", &outgoing.message.channel, 1);
-    let found = outgoing.transport.secret(&name).await.map_err(Attempt::not_sent)?;
-    let found = found.ok_or_else(|| Attempt::not_sent(secret::missing(&name)))?;
-    let text = String::from_utf8(found).ok().filter(|text| !text.contains(char::is_control));
-    text.ok_or_else(|| Attempt::not_sent(format!("the secret {name} must be one line of UTF-8")))
+    let line = Some(read_secret_text(outgoing, &name).await?).filter(|text| !text.contains(char::is_control));
+    line.ok_or_else(|| Attempt::not_sent(format!("the secret {name} must be one line of UTF-8")))
+}
+
+async fn read_secret_text(outgoing: &Outgoing<'_>, name: &str) -> Result<String, Attempt> {
+    let found = outgoing.transport.secret(name).await.map_err(Attempt::not_sent)?;
+    let found = found.ok_or_else(|| Attempt::not_sent(secret::missing(name)))?;
+    String::from_utf8(found).map_err(|_| Attempt::not_sent(format!("the secret {name} must be UTF-8")))
 }
 
 fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<'_>) -> DispatchResult {
