@@ -30,6 +30,8 @@ impl Setup {
             .with_settings(&[
                 ("RAPPORT_CHANNEL_SECRET_EMAIL", password),
                 ("RAPPORT_CHANNEL_AUTHORITIES", &authority),
+                ("RAPPORT_CHANNEL_TLS_CERTIFICATE", &authority.replace("authority.pem", "node.pem")),
+                ("RAPPORT_CHANNEL_TLS_KEY", &authority.replace("authority.pem", "node.key")),
                 ("RAPPORT_LINKS_URL", "https://a-long-name-so-that-the-header-would-be-folded.telco.example"),
             ])
             .playing(playbook(home.path(), &channel));

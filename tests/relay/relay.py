@@ -1,7 +1,7 @@
 """A mail relay on loopback, made of aiosmtpd. Prints each mail as a line of JSON, as Python's own parser reads it.
 
 Arguments: the port, `none`, `starttls` or `implicit`, and for TLS a directory with `node.pem` and `node.key`. With TLS it wants the
-password `s3cret`. The local part of a recipient chooses its behaviour.
+password `s3cret` and a client certificate. The local part of a recipient chooses its behaviour.
 """
 
 import asyncio
@@ -60,6 +60,8 @@ async def main(port: str, tls: str, certificates: str = "") -> None:
     if tls != "none":
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(f"{certificates}/node.pem", f"{certificates}/node.key")
+        context.load_verify_locations(f"{certificates}/authority.pem")
+        context.verify_mode = ssl.CERT_REQUIRED
     options: dict[str, Any] = {"hostname": "relay", "authenticator": authenticate, "auth_required": tls != "none"}
     if tls == "starttls":
         options |= {"tls_context": context, "require_starttls": True}

@@ -1,16 +1,21 @@
 //! The certificate authorities that may sign a webhook's certificate: those of a file, else those of the
-//! system.
+//! system. Also the node's own client certificate.
 //!
 //! Leaves out the handshake (rustls).
 
+mod listed;
+
+use listed::ListedOrSigned;
 use playbook::base::value::Name;
 use playbook::{Destination, Playbook};
 use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 /// Where systems keep the authorities they trust: Debian and its kin, Fedora and its kin, openSUSE.
@@ -19,7 +24,11 @@ const OF_SYSTEMS: [&str; 3] =
 
 /// Trusted authorities; none at all: no certificate is trusted, and no message leaves by `https`.
 #[derive(Clone, Debug, Default)]
-pub struct Authorities(Arc<Vec<CertificateDer<'static>>>);
+pub struct Authorities {
+    trusted: Arc<Vec<CertificateDer<'static>>>,
+    /// Presented to servers that ask for a client certificate.
+    client: Option<Arc<SingleCertAndKey>>,
+}
 
 impl Authorities {
     /// Those of a file in PEM form; without one those of the system, as far as it has any that can be read.
@@ -37,31 +46,58 @@ impl Authorities {
     }
 
     fn of_file(file: &Path) -> Result<Self, String> {
-        let named = |what: &dyn std::fmt::Display| format!("{}: {what}", file.display());
-        let text = std::fs::read(file).map_err(|error| named(&error))?;
-        let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-        let found = found.map_err(|error| named(&error))?;
-        if found.is_empty() { Err(named(&"holds no certificate")) } else { Ok(Authorities(Arc::new(found))) }
+        Ok(Authorities { trusted: Arc::new(read_certificates(file)?), client: None })
+    }
+
+    /// These and those of the system.
+    #[must_use]
+    pub fn with_system(self) -> Self {
+        let system = Authorities::read(None).unwrap_or_default();
+        Authorities { trusted: Arc::new([self.certificates(), system.certificates()].concat()), ..self }
+    }
+
+    /// The same with a client certificate. Both files are in PEM form.
+    pub fn with_client_certificate(self, chain: &Path, key: &Path) -> Result<Self, String> {
+        let named = |what: &dyn std::fmt::Display| {
+            format!("{} is not the private key of {}: {what}", key.display(), chain.display())
+        };
+        let text = std::fs::read(key).map_err(|error| format!("{}: {error}", key.display()))?;
+        let der = PrivateKeyDer::from_pem_slice(&text).map_err(|_| named(&"it holds no unencrypted key"))?;
+        let client = CertifiedKey::from_der(read_certificates(chain)?, der, &ring::default_provider())
+            .map_err(|error| named(&error))?;
+        Ok(Authorities { client: Some(Arc::new(client.into())), ..self })
     }
 
     pub fn certificates(&self) -> &[CertificateDer<'static>] {
-        &self.0
+        &self.trusted
     }
 
     /// A TLS client that trusts these authorities. Skips certificates that rustls can't use: system bundles may have some.
     pub(super) fn tls_connector(&self) -> TlsConnector {
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(self.0.iter().cloned());
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        roots.add_parsable_certificates(self.trusted.iter().cloned());
+        let provider = Arc::new(ring::default_provider());
+        let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default TLS versions");
-        TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
+        let config = match WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build() {
+            Ok(signed) => {
+                let verifier = ListedOrSigned { listed: Arc::clone(&self.trusted), signed };
+                config.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
+            }
+            // There is no usable authority.
+            Err(_) => config.with_root_certificates(RootCertStore::empty()),
+        };
+        TlsConnector::from(Arc::new(match self.client.clone() {
+            Some(client) => config.with_client_cert_resolver(client),
+            None => config.with_no_client_auth(),
+        }))
     }
 
     /// Which channels of a playbook can't send because nobody is trusted, and what to do about it.
     pub fn warning(&self, playbook: &Playbook) -> Option<String> {
         let channels = https_channels(playbook);
-        (self.0.is_empty() && !channels.is_empty()).then(|| {
+        (self.trusted.is_empty() && !channels.is_empty()).then(|| {
             format!(
                 "no message can be sent over https ({}): this machine trusts no certificate authority. \
                  Install the package ca-certificates or set channel_authorities, then restart the node",
@@ -69,6 +105,14 @@ impl Authorities {
             )
         })
     }
+}
+
+fn read_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let named = |what: &dyn std::fmt::Display| format!("{}: {what}", file.display());
+    let text = std::fs::read(file).map_err(|error| named(&error))?;
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+    let found = found.map_err(|error| named(&error))?;
+    if found.is_empty() { Err(named(&"holds no certificate")) } else { Ok(found) }
 }
 
 /// The channels of a playbook, billing and the feeds, whose receivers have to show a certificate.
@@ -101,7 +145,6 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
     use std::time::Duration;
-    use tokio_rustls::rustls::pki_types::PrivateKeyDer;
     use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
     /// A gateway on this machine that takes one message over TLS; its address, and the authority that signed

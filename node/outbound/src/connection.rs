@@ -4,6 +4,7 @@
 //! [`super::http_client`].
 
 use super::blocking;
+use super::proxy::basic_authorization;
 use bytes::{Buf, BytesMut};
 use futures_util::FutureExt;
 use rustix::io::Errno;
@@ -20,7 +21,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use ureq_proto::BodyMode;
 use ureq_proto::client::state::{RecvBody, RecvResponse};
 use ureq_proto::client::{Call, RecvBodyResult, RecvResponseResult, SendRequestResult};
-use ureq_proto::http::header::{ACCEPT, CONTENT_LENGTH, USER_AGENT};
+use ureq_proto::http::header::{ACCEPT, AUTHORIZATION, CONTENT_LENGTH, USER_AGENT};
 use ureq_proto::http::{HeaderValue, Method, Request, Response, Uri};
 
 /// The longest request line or request header.
@@ -84,6 +85,9 @@ impl EncodedRequest {
         let (mut head, body) = request.into_parts();
         head.headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
         head.headers.entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
+        if let Some(credentials) = basic_authorization(&head.uri) {
+            head.headers.entry(AUTHORIZATION).or_insert(credentials);
+        }
         if [Method::POST, Method::PUT, Method::PATCH].contains(&head.method) || !body.is_empty() {
             head.headers.insert(CONTENT_LENGTH, body.len().into());
         }

@@ -12,6 +12,7 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{self, AlertDescription as Alert};
 use ureq_proto::http::header::PROXY_AUTHORIZATION;
 
 pub use ureq_proto::http::request::Builder as RequestBuilder;
@@ -110,7 +111,12 @@ impl HttpClient {
                 .map_err(HttpError::NoConnection)?,
         };
         let sent = timeout_at(deadline, connection.send(request)).await.map_err(|_| HttpError::TimedOut)?;
-        let (response, parser) = sent.map_err(HttpError::Interrupted)?;
+        let (response, parser) = sent.map_err(|error| match is_certificate_refused(&error) {
+            true => {
+                HttpError::NoConnection(io::Error::other(format!("{error}; check channel_tls_certificate")))
+            }
+            false => HttpError::Interrupted(error),
+        })?;
         let mut body = Vec::new();
         let is_reusable =
             timeout_at(deadline, connection.read_body(parser, &mut body, limits.body_bytes_max))
@@ -177,6 +183,21 @@ fn encode(request: RequestBuilder, body: &[u8]) -> Result<(Endpoint, EncodedRequ
     let endpoint =
         Endpoint::of(request.uri()).ok_or("the URL needs http:// or https://, a host and a valid port")?;
     Ok((endpoint, EncodedRequest::new(request).map_err(|error| error.to_string())?))
+}
+
+/// In TLS 1.3 a client learns only after writing its request that the server has refused the handshake.
+fn is_certificate_refused(error: &io::Error) -> bool {
+    let refusals = [
+        Alert::CertificateRequired,
+        Alert::BadCertificate,
+        Alert::UnsupportedCertificate,
+        Alert::CertificateExpired,
+        Alert::CertificateRevoked,
+        Alert::CertificateUnknown,
+        Alert::UnknownCA,
+    ];
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+    matches!(cause, Some(rustls::Error::AlertReceived(alert)) if refusals.contains(alert))
 }
 
 fn timed_out(detail: &str) -> io::Error {

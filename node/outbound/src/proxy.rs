@@ -86,13 +86,12 @@ fn parse(text: &str) -> Result<Proxy, &'static str> {
         return Err("SOCKS is not supported");
     }
     let url: Uri = format!("{scheme}://{rest}").parse().map_err(|_| MALFORMED)?;
-    let user_info = url.authority().and_then(|authority| authority.as_str().rsplit_once('@'));
-    let authorization = user_info.and_then(|(user_info, _)| basic_authorization(user_info));
-    Ok(Proxy { endpoint: Endpoint::of(&url).ok_or(MALFORMED)?, authorization })
+    Ok(Proxy { endpoint: Endpoint::of(&url).ok_or(MALFORMED)?, authorization: basic_authorization(&url) })
 }
 
 /// The header value for the percent-encoded `user:password` of a URL. `Debug` does not print it.
-fn basic_authorization(user_info: &str) -> Option<HeaderValue> {
+pub(super) fn basic_authorization(url: &Uri) -> Option<HeaderValue> {
+    let (user_info, _) = url.authority()?.as_str().rsplit_once('@')?;
     let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
     let credentials: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
     let mut value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(credentials))).ok()?;

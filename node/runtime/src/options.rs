@@ -140,6 +140,14 @@ pub struct NodeOptions {
     /// The certificate authorities trusted for https webhooks and for the brokers of sources, a PEM file.
     /// Default none: those of the system.
     pub channel_authorities: Option<PathBuf>,
+    /// Whether the system's authorities are trusted in addition to `channel_authorities`, except for Kafka.
+    /// Default false.
+    pub channel_system_authorities: bool,
+    /// The client certificate for HTTP, SMTP and SMPP gateways that ask for one, a PEM file with its chain. It
+    /// is read at startup. Default none.
+    pub channel_tls_certificate: Option<PathBuf>,
+    /// The private key of `channel_tls_certificate`, a PEM file. Default none.
+    pub channel_tls_key: Option<PathBuf>,
     /// The number of shards, a power of two up to 65,536, fixed when the data directory is created. Default
     /// 16384: enough for hundreds of nodes to share evenly.
     pub shard_count: u32,
@@ -302,6 +310,9 @@ impl Default for NodeOptions {
             playbook_dir: None,
             channel_secrets_dir: None,
             channel_authorities: None,
+            channel_system_authorities: false,
+            channel_tls_certificate: None,
+            channel_tls_key: None,
             shard_count: 16_384,
             thread_count: 2,
             resident_bytes_max: 1 << 30,
@@ -403,9 +414,10 @@ impl NodeOptions {
     pub fn own_files(&self) -> impl Iterator<Item = &Path> {
         let http = [&self.http_tls_certificate, &self.http_tls_key, &self.http_tls_client_authority];
         let peer = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
-        let others = [&self.admin_token_file, &self.channel_secrets_dir, &self.channel_authorities];
+        let others = [&self.admin_token_file, &self.channel_secrets_dir];
+        let channel = [&self.channel_authorities, &self.channel_tls_certificate, &self.channel_tls_key];
         let store = [&self.scylla_tls_authority, &self.scylla_tls_certificate, &self.scylla_tls_key];
-        [http, peer, store, others].into_iter().flatten().filter_map(Option::as_deref)
+        [http, peer, store, channel].into_iter().flatten().chain(others).filter_map(Option::as_deref)
     }
 
     /// How the store over CQL is reached.

@@ -13,7 +13,6 @@ use actix_web::{HttpRequest, rt, web};
 use actors::serving::error::TurnError;
 use node_api::time::Time;
 use node_outbound::allowlist::address;
-use node_outbound::authorities::Authorities;
 use node_outbound::download::download;
 use node_playbooks::Playbooks;
 use node_playbooks::catalogue::import_file::{ImportErrors, ImportFile};
@@ -159,7 +158,7 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
 }
 
 async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<(), Box<dyn Error>> {
-    let authorities = Authorities::read(core.options.channel_authorities.as_deref())?;
+    let authorities = node_web::authorities(&core.options)?;
     let bytes = download(&url, &authorities, core.options.playbook_bytes_max).await?;
     let read = move || ImportFile::read(&request::without_mark(bytes.into()));
     // `RUNNING` bounds this. In `long_work`, requests would queue behind it.

@@ -158,8 +158,7 @@ impl Core {
             allowlist: allowlist(&options),
             secrets_dir: options.channel_secrets_dir.clone(),
             authorities_file: options.channel_authorities.clone(),
-            authorities: Authorities::read(options.channel_authorities.as_deref())
-                .map_err(NodeError::Options)?,
+            authorities: gateway_tls(&options).map_err(NodeError::Options)?,
         };
         let (audit, audit_writer) = AuditLog::new(&store, &options.node_id, options.audit_days);
         let core = Core {
@@ -261,6 +260,21 @@ impl Core {
 pub fn allowlist(options: &NodeOptions) -> Allowlist {
     Allowlist::new(&options.data_dir, &options.allowed_paths, &options.allowed_hosts)
         .protecting(options.own_files())
+}
+
+/// The certificate authorities that the node trusts as a client.
+pub fn authorities(options: &NodeOptions) -> Result<Authorities, String> {
+    let authorities = Authorities::read(options.channel_authorities.as_deref())?;
+    Ok(if options.channel_system_authorities { authorities.with_system() } else { authorities })
+}
+
+/// The same with the client certificate, which downloads and single sign-on do not present.
+fn gateway_tls(options: &NodeOptions) -> Result<Authorities, String> {
+    match (&options.channel_tls_certificate, &options.channel_tls_key) {
+        (Some(chain), Some(key)) => authorities(options)?.with_client_certificate(chain, key),
+        (None, None) => authorities(options),
+        _ => Err("set both channel_tls_certificate and channel_tls_key, or neither".to_owned()),
+    }
 }
 
 /// The node's name as the value of the header [`NODE`].

@@ -1,12 +1,16 @@
 use super::*;
 use futures_util::future::join_all;
-use rcgen::{CertifiedKey, generate_simple_self_signed};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedKey, IsCa, KeyPair, date_time_ymd,
+    generate_simple_self_signed,
+};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Barrier, mpsc};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
-use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 
 const LIMITS: RequestLimits = RequestLimits { timeout: Duration::from_secs(20), body_bytes_max: 16 };
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
@@ -62,7 +66,7 @@ async fn a_request_has_its_host_length_and_the_credentials_of_its_url() {
         (0..2).for_each(|_| log.send(respond(&mut socket, OK)).unwrap());
     });
     let client = client();
-    post(&client, format!("http://ann:pw@{address}/sms?to=1")).await.unwrap();
+    post(&client, format!("http://ann:p%77@{address}/sms?to=1")).await.unwrap();
     let request = requests.recv_timeout(LIMITS.timeout).unwrap();
     assert!(
         request.starts_with("POST /sms?to=1 HTTP/1.1\r\n") && request.ends_with("\r\n\r\n{}"),
@@ -234,4 +238,87 @@ async fn https_is_tunnelled_through_an_https_proxy_with_a_password_and_reused() 
     assert!(connect.starts_with("CONNECT sms.invalid:443 HTTP/1.1\r\n"), "{connect}");
     assert!(connect.contains("proxy-authorization: Basic bWU6cEBzcw==\r\n"), "{connect}");
     assert!(request.starts_with("POST / ") && !request.contains("authorization"), "{request}");
+}
+
+/// A self-signed certificate without alternative names, in files.
+struct SelfSigned {
+    certificate: tempfile::NamedTempFile,
+    key: tempfile::NamedTempFile,
+    key_der: Vec<u8>,
+}
+
+impl SelfSigned {
+    fn new(is_ca: IsCa, last_year: i32) -> SelfSigned {
+        let (pair, mut params) = (KeyPair::generate().unwrap(), CertificateParams::new(Vec::new()).unwrap());
+        (params.is_ca, params.not_after) = (is_ca, date_time_ymd(last_year, 1, 1));
+        let [certificate, key] =
+            [params.self_signed(&pair).unwrap().pem(), pair.serialize_pem()].map(|pem| {
+                let file = tempfile::NamedTempFile::new().unwrap();
+                std::fs::write(&file, pem).unwrap();
+                file
+            });
+        SelfSigned { certificate, key, key_der: pair.serialize_der() }
+    }
+
+    fn listed(&self) -> Authorities {
+        Authorities::read(Some(self.certificate.path())).unwrap()
+    }
+
+    /// Serves one request of a client with these authorities. `required` is the certificate that the client must present.
+    async fn serve(
+        &self,
+        authorities: &Authorities,
+        required: Option<&SelfSigned>,
+    ) -> Result<HttpResponse, HttpError> {
+        let provider = Arc::new(ring::default_provider());
+        let verifier = required.map_or_else(WebPkiClientVerifier::no_client_auth, |client| {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(client.listed().certificates().iter().cloned());
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+                .build()
+                .unwrap()
+        });
+        let config =
+            ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+        let key = PrivateKeyDer::try_from(self.key_der.clone()).unwrap();
+        let config = config
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(self.listed().certificates().to_vec(), key);
+        let config = Arc::new(config.unwrap());
+        let address = server(1, move |socket| {
+            let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&config)).unwrap(), socket);
+            if stream.read(&mut [0; 4_096]).is_ok_and(|bytes| bytes > 0) {
+                stream.write_all(OK.as_bytes()).unwrap();
+            }
+            // Closing with unread input would reset the connection.
+            let _ = io::copy(&mut stream.sock, &mut io::sink());
+        });
+        post(&HttpClient::new(authorities, Proxies::default()), format!("https://{address}/")).await
+    }
+}
+
+#[tokio::test]
+async fn a_listed_certificate_is_trusted_until_it_expires() {
+    for is_ca in [|| IsCa::NoCa, || IsCa::Ca(BasicConstraints::Unconstrained)] {
+        let [valid, other, expired] = [4000, 4000, 2001].map(|year| SelfSigned::new(is_ca(), year));
+        let (both, system) = (valid.listed().with_system(), Authorities::read(None).unwrap());
+        assert_eq!(both.certificates().len(), system.certificates().len() + 1);
+        assert_eq!(valid.serve(&both, None).await.unwrap().body, b"ok");
+        for (server, listed) in [(&other, &valid), (&expired, &expired)] {
+            let refused = server.serve(&listed.listed(), None).await;
+            assert!(matches!(refused, Err(HttpError::NoConnection(_))), "{refused:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_certificate_is_presented_and_without_it_nothing_was_sent() {
+    let [gateway, node] = [(); 2].map(|()| SelfSigned::new(IsCa::NoCa, 4000));
+    let with_key_of = |owner: &SelfSigned| {
+        gateway.listed().with_client_certificate(node.certificate.path(), owner.key.path())
+    };
+    assert_eq!(gateway.serve(&with_key_of(&node).unwrap(), Some(&node)).await.unwrap().body, b"ok");
+    let refused = gateway.serve(&gateway.listed(), Some(&node)).await;
+    assert!(matches!(refused, Err(HttpError::NoConnection(_))), "{refused:?}");
+    assert!(with_key_of(&gateway).unwrap_err().contains("is not the private key of"));
 }

@@ -13,7 +13,6 @@ use actors::serving::options::Clock;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{AlgorithmParameters, JwkSet};
 use jsonwebtoken::{DecodingKey, Header, Validation, decode, decode_header};
-use node_outbound::authorities::Authorities;
 use node_outbound::http_client::{HttpClient, HttpResponse, Request, RequestLimits};
 use node_outbound::proxy::Proxies;
 use node_runtime::error::NodeError;
@@ -69,8 +68,7 @@ impl SignOn {
     /// The provider of the options; `None`: there is none.
     pub fn of(options: &NodeOptions, clock: &Clock) -> Result<Option<SignOn>, NodeError> {
         let Some(issuer) = options.oidc_issuer.clone() else { return Ok(None) };
-        let authorities =
-            Authorities::read(options.channel_authorities.as_deref()).map_err(NodeError::Options)?;
+        let authorities = crate::authorities(options).map_err(NodeError::Options)?;
         Ok(Some(SignOn {
             issuer,
             audience: options.oidc_audience.clone(),
