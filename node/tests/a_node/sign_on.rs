@@ -80,7 +80,11 @@ impl Provider {
         let field = |name: &str| form.get(name).map_or("", String::as_str);
         let basic = basic
             .and_then(|pair| percent_decoded(&String::from_utf8(BASE64_STANDARD.decode(pair).ok()?).ok()?));
-        let is_client = field("client_secret") == SECRET || basic == Some(format!("{CLIENT}:{SECRET}"));
+        // Both methods are offered, and a client is registered for one of them.
+        let is_client = match self.shape {
+            Shape::Keycloak => basic == Some(format!("{CLIENT}:{SECRET}")),
+            Shape::Entra => field("client_secret") == SECRET && basic.is_none(),
+        };
         let is_valid =
             field("code") == "the-code" || field("refresh_token") == refresh_token(self.issued.load(SeqCst));
         let url = |name: &str| format!("{}/{name}", self.issuer);
@@ -88,12 +92,11 @@ impl Provider {
         match path.rsplit('/').next().unwrap() {
             _ if self.is_down.load(SeqCst) => (502, Json::Null),
             "openid-configuration" => {
-                let method =
-                    if self.shape == Shape::Entra { "client_secret_post" } else { "client_secret_basic" };
+                let methods = ["client_secret_post", "client_secret_basic"];
                 let document = json!({
                     "issuer": self.issuer, "jwks_uri": url("keys"), "authorization_endpoint": url("authorize"),
                     "token_endpoint": url("token"), "revocation_endpoint": url("revoke"),
-                    "scopes_supported": ["openid", "offline_access"], "token_endpoint_auth_methods_supported": [method],
+                    "scopes_supported": ["openid", "offline_access"], "token_endpoint_auth_methods_supported": methods,
                 });
                 (200, document)
             }

@@ -12,6 +12,8 @@ use scylla::value::CqlValue;
 const WRITES_AT_ONCE: usize = 32;
 /// Rows that one request reads at most.
 const ROWS_PER_READ: usize = 2_000;
+/// The expiry of a lasting row. A null would write a tombstone, and an unset column would keep an earlier expiry.
+const NEVER: i64 = i64::MAX;
 
 impl Scylla {
     fn row_change(&self, row: &Row, now_ms: i64) -> (&PreparedStatement, Vec<Option<CqlValue>>) {
@@ -22,7 +24,7 @@ impl Scylla {
         }
         let ttl_s = row.expires_at_ms.map_or(0, |at_ms| self.clock.ttl_for_ms(at_ms.saturating_sub(now_ms)));
         let (value, expires_at) =
-            (CqlValue::Blob(row.value.clone()), row.expires_at_ms.map(CqlValue::BigInt));
+            (CqlValue::Blob(row.value.clone()), Some(CqlValue::BigInt(row.expires_at_ms.unwrap_or(NEVER))));
         let values = vec![version, Some(CqlValue::Int(ttl_s)), Some(value), expires_at, partition, key];
         (&self.statements.put_plain_row, values)
     }
@@ -44,13 +46,18 @@ impl RowStore for Scylla {
             let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
             let answer = self.link.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
             for columns in answer.rows().map_err(|error| outcome::of_shape(&error))? {
-                let (key, version, value, expires_at_ms): (String, Option<i64>, Option<Vec<u8>>, _) =
-                    columns.map_err(|error| outcome::of_shape(&error))?;
+                let (key, version, value, expires_at_ms): (
+                    String,
+                    Option<i64>,
+                    Option<Vec<u8>>,
+                    Option<i64>,
+                ) = columns.map_err(|error| outcome::of_shape(&error))?;
                 match range.descending {
                     true => end.clone_from(&key),
                     false => start = format!("{key}\0"),
                 }
                 let Some((version, value)) = version.zip(value) else { continue };
+                let expires_at_ms = expires_at_ms.filter(|at_ms| *at_ms != NEVER);
                 let row = Row { partition: range.partition.into(), key, version, value, expires_at_ms };
                 found.extend((!row.is_expired(now_ms)).then_some(row));
             }

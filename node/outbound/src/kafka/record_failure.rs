@@ -35,7 +35,6 @@ impl RecordFailure {
                 | Code::ClusterAuthorizationFailed
                 | Code::PolicyViolation
                 | Code::LeaderNotAvailable
-                | Code::NotLeaderForPartition
                 | Code::BrokerNotAvailable
                 | Code::ReplicaNotAvailable
                 | Code::NotEnoughReplicas
@@ -49,6 +48,7 @@ impl RecordFailure {
                 | Code::InvalidArgument,
             ) => RecordFailure::NotStored(why),
             Some(Code::BrokerTransportFailure) => RecordFailure::BrokenOff(why),
+            // "Not leader" is among these: a leader can lose its partition after the append, while it waits for the replicas.
             _ => RecordFailure::PerhapsStored(why),
         }
     }
@@ -63,5 +63,16 @@ impl From<RecordFailure> for DispatchResult {
             }
             RecordFailure::Refused(why) => DispatchResult::Refused { why },
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_former_leader_may_have_stored_the_record() {
+        let error = KafkaError::MessageProduction(RDKafkaErrorCode::NotLeaderForPartition);
+        assert!(matches!(RecordFailure::of(&error), RecordFailure::PerhapsStored(_)));
     }
 }

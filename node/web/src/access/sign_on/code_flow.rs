@@ -166,19 +166,32 @@ impl SignOn {
     async fn post(&self, field: &str, fields: &[(&str, &str)]) -> Result<HttpResponse, String> {
         let discovery = self.discover().await?;
         let url = endpoint(&discovery, field)?;
+        let fields = [fields, &[("client_id", &self.client_id)]].concat();
+        let Some(secret) = &self.client_secret else { return self.post_form(url, &fields, None).await };
+        // The provider lists its methods, but not the one of our client. The default is Basic (OpenID Connect Core, section 9).
+        let offers = |method| lists(&discovery["token_endpoint_auth_methods_supported"], method);
+        let offers_post = offers("client_secret_post");
+        if offers("client_secret_basic") || !offers_post {
+            let pair = BASE64_STANDARD.encode(format!("{}:{}", encode(&self.client_id), encode(secret)));
+            let response = self.post_form(url, &fields, Some(&pair)).await?;
+            let body: Json = serde_json::from_slice(&response.body).unwrap_or_default();
+            let is_client_refused = response.status == 401 || body["error"] == "invalid_client";
+            if !is_client_refused || !offers_post {
+                return Ok(response);
+            }
+        }
+        self.post_form(url, &[&fields[..], &[("client_secret", secret.as_str())]].concat(), None).await
+    }
+
+    async fn post_form(
+        &self,
+        url: &str,
+        fields: &[(&str, &str)],
+        basic: Option<&str>,
+    ) -> Result<HttpResponse, String> {
         let mut request = Request::post(url).header("content-type", "application/x-www-form-urlencoded");
-        let mut fields = [fields, &[("client_id", &self.client_id)]].concat();
-        match &self.client_secret {
-            None => {}
-            Some(secret)
-                if lists(&discovery["token_endpoint_auth_methods_supported"], "client_secret_post") =>
-            {
-                fields.push(("client_secret", secret));
-            }
-            Some(secret) => {
-                let pair = BASE64_STANDARD.encode(format!("{}:{}", encode(&self.client_id), encode(secret)));
-                request = request.header("authorization", format!("Basic {pair}"));
-            }
+        if let Some(pair) = basic {
+            request = request.header("authorization", format!("Basic {pair}"));
         }
         let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         self.http.send(request, form.as_bytes(), LIMITS).await.map_err(|error| format!("{url}: {error}"))
