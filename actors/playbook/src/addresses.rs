@@ -1,10 +1,11 @@
 //! Address look-up and normalisation, and blocklist declarations. Blocklist entries are in the store.
 
+use crate::address_forms::comparison_key;
 use crate::alias_kinds::{AliasKind, email_spelling, phone_spelling, without_scheme};
 use crate::base::value::Name;
 use crate::lawful::needs_consent;
 use crate::{Playbook, TagNumber};
-use phonelib::PhoneNumber;
+use phonelib::{ParseError, PhoneNumber, PhoneNumberType};
 
 /// The built-in blocklist: hard bounces, complaints, and STOP replies.
 pub const SUPPRESSION: &str = "suppression";
@@ -14,6 +15,8 @@ pub const ADDRESS_BYTES_MAX: usize = 254;
 const PHONE_DIGITS: std::ops::RangeInclusive<usize> = 6..=15;
 /// A bare number of more digits begins with its calling code.
 const NATIONAL_DIGITS_MAX: usize = 10;
+/// Fewer digits without a trunk prefix are a customer number, or lack their area code.
+const BARE_DIGITS_MIN: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressKind {
@@ -100,8 +103,53 @@ impl Playbook {
     }
 }
 
+/// Normalizes an entry of a list of phone numbers. Stricter than [`AddressKind::normalize`], because a misread entry blocks nobody:
+/// the number must fit a numbering plan, and bare digits must have only one reading.
+pub fn listed_phone_number(written: &str, country: Option<&str>) -> Option<String> {
+    let number = e164(written.trim(), country)?;
+    let parsed = PhoneNumber::try_parse(&comparison_key(&number));
+    let digits: String = written.chars().filter(char::is_ascii_digit).collect();
+    if written.contains('+') || without_scheme(written.trim(), &["msisdn:"]).is_some() {
+        // An area code may be newer than the numbering plans of this build.
+        let is_possible =
+            matches!(parsed, Ok(_) | Err(ParseError::InvalidAreaCode | ParseError::InvalidExchange));
+        return is_possible.then_some(number);
+    }
+    let Ok(parsed) = parsed else { return mobile_without_trunk_prefix(&number, country?) };
+    let length = parsed.national_number().len();
+    let length_max = parsed.country().phone_lengths.iter().copied().max().map_or(0, usize::from);
+    let has_digits = |count: usize| length >= count.min(length_max);
+    let is_plausible = match country {
+        _ if digits.starts_with('0') => has_digits(BARE_DIGITS_MIN - 1),
+        Some(country) if phone_spelling(written, country).is_some() => has_digits(BARE_DIGITS_MIN),
+        // Read as beginning with a calling code.
+        Some(country) if number[1..] == digits => {
+            digits.len() > NATIONAL_DIGITS_MAX
+                && national_mobile(&digits, country).is_none_or(|it| it == number)
+        }
+        // Read as a national number without its trunk prefix.
+        Some(_) if !parsed.is_mobile() => {
+            parsed.phone_type() != PhoneNumberType::Unknown && has_digits(NATIONAL_DIGITS_MAX)
+        }
+        _ => has_digits(BARE_DIGITS_MIN),
+    };
+    is_plausible.then_some(number)
+}
+
+/// The national mobile number that an invalid normalized number stands for. Spreadsheets drop the zero of `0151 12345678`, and
+/// normalization takes so many digits for an international number.
+pub fn mobile_without_trunk_prefix(number: &str, country: &str) -> Option<String> {
+    let digits = number.strip_prefix('+').filter(|digits| digits.len() > NATIONAL_DIGITS_MAX)?;
+    if phonelib::is_valid_phone_number(number) { None } else { national_mobile(digits, country) }
+}
+
+fn national_mobile(digits: &str, country: &str) -> Option<String> {
+    let number = PhoneNumber::parse_with_country(digits, country).filter(PhoneNumber::is_mobile)?;
+    Some(number.e164().to_owned())
+}
+
 /// Unlike an id, an address is known to be a phone number, so one that no numbering plan has is read too.
-fn e164(written: &str, country: Option<&str>) -> Option<String> {
+pub(crate) fn e164(written: &str, country: Option<&str>) -> Option<String> {
     if let Some(valid) = country.and_then(|country| phone_spelling(written, country)) {
         return Some(valid);
     }
@@ -126,6 +174,37 @@ fn e164(written: &str, country: Option<&str>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_list_takes_only_plausible_phone_numbers() {
+        let cases = [
+            ("DE", "0170 1234567", "+491701234567"),
+            ("DE", "1701234567", "+491701234567"),
+            ("DE", "491701234567", "+491701234567"),
+            ("DE", "15112345678", "+4915112345678"),
+            ("DE", "030 123456", "+4930123456"),
+            ("DE", "436641234567", "+436641234567"),
+            ("US", "212-555-0142", "+12125550142"),
+            ("IN", "9876543210", "+919876543210"),
+            ("NO", "91234567", "+4791234567"),
+            ("MX", "5215523456789", "+5215523456789"),
+            ("AR", "011 15 2345-6789", "+54111523456789"),
+            ("DE", "200345", ""),
+            ("DE", "490345", ""),
+            ("DE", "20034567", ""),
+            ("DE", "1000034567", ""),
+            ("DE", "0000034567", ""),
+            ("DE", "999999999999999", ""),
+            // Mobile in Germany, and a number in Arizona.
+            ("DE", "15202345678", ""),
+            ("US", "5550142", ""),
+            ("US", "4930142", ""),
+            ("US", "+1555014", ""),
+        ];
+        let read = |country, written| listed_phone_number(written, Some(country)).unwrap_or_default();
+        let wrong: Vec<_> = cases.iter().filter(|case| read(case.0, case.1) != case.2).collect();
+        assert!(wrong.is_empty(), "{wrong:?}");
+    }
 
     #[test]
     fn phone_numbers_are_compared_in_e164() {

@@ -4,6 +4,8 @@
 //! has none, so that two people are never confused. Stored ids are not changed.
 
 use super::Playbook;
+use crate::address_forms::{PREFIX_COUNTRIES, comparison_key, equivalent_forms, without_dialling_prefix};
+use crate::addresses::e164;
 use crate::base::value::Name;
 use phonelib::{PhoneFormat, PhoneNumber};
 
@@ -26,7 +28,9 @@ impl AliasKind {
     pub fn spelling(&self, id: &str) -> Option<String> {
         match self {
             AliasKind::Email => email_spelling(id),
-            AliasKind::Phone { country } => phone_spelling(id, country),
+            AliasKind::Phone { country } => {
+                phone_spelling(id, country).or_else(|| prefixed_spelling(id, country))
+            }
         }
     }
 }
@@ -35,6 +39,20 @@ impl Playbook {
     /// The normal form of an id, if it is of a declared kind.
     pub fn spelling(&self, id: &str) -> Option<String> {
         self.aliases.iter().find_map(|kind| kind.spelling(id))
+    }
+
+    /// The ids under which a customer may be stored if nobody is under `id` itself. The first is the normal form, under which a new
+    /// one is stored. Empty if `id` is the only possibility.
+    pub fn possible_ids(&self, id: &str) -> Vec<String> {
+        let Some(spelling) = self.spelling(id) else { return Vec::new() };
+        let mut forms = equivalent_forms(&spelling);
+        forms.sort_by_key(|form| *form != spelling);
+        if forms == [id] { Vec::new() } else { forms }
+    }
+
+    /// What all ids share that are the same phone number or e-mail address.
+    pub fn id_key(&self, id: &str) -> Option<String> {
+        self.spelling(id).map(|spelling| comparison_key(&spelling))
     }
 }
 
@@ -72,6 +90,15 @@ pub(crate) fn phone_spelling(id: &str, country: &str) -> Option<String> {
         as_dialled(&digits, country).or_else(|| after_calling_code(&digits, country))
     };
     Some(number?.e164().to_owned())
+}
+
+/// A number of this country that is written with a national mobile prefix.
+fn prefixed_spelling(id: &str, country: &str) -> Option<String> {
+    if !PREFIX_COUNTRIES.contains(&country) {
+        return None;
+    }
+    let number = without_dialling_prefix(&e164(id.trim(), Some(country))?)?;
+    (PhoneNumber::parse(&number)?.country().code == country).then_some(number)
 }
 
 /// Parses a national number. Where the country has a trunk prefix, digits without it are more likely an external customer number.
@@ -156,6 +183,8 @@ mod tests {
         check("IN", &["09876543210", "919876543210"], Some("+919876543210"));
         check("US", &["(202) 555-0173", "2025550173", "12025550173"], Some("+12025550173"));
         check("BR", &["11987654321", "5511987654321"], Some("+5511987654321"));
+        check("MX", &["5523456789", "5215523456789", "044 55 2345 6789"], Some("+525523456789"));
+        check("AR", &["011 15 2345-6789", "5491123456789"], Some("+5491123456789"));
         check("RU", &["89161234567", "79161234567", "+7 916 123-45-67"], Some("+79161234567"));
     }
 

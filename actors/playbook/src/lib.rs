@@ -30,6 +30,7 @@ pub mod use_cases;
 pub mod outcomes;
 pub mod alias_kinds;
 pub mod addresses;
+pub mod address_forms;
 pub mod audiences;
 pub mod web;
 pub mod affinity;

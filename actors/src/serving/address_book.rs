@@ -21,7 +21,7 @@ pub struct AddressRecord {
 /// The blocklists, and the index from addresses to customers. Addresses are normalized.
 #[async_trait]
 pub trait AddressBook: Debug + Send + Sync {
-    /// Looks an address up, in one read of the store.
+    /// Looks an address up, in one read of the store for each of its equivalent forms.
     async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError>;
 
     /// Records the address's latest recipient. `known_version` is the version of its record.

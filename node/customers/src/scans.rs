@@ -96,7 +96,7 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "no_alias_kinds", detail));
     }
     let found = scan_page(&core, page, move |customer: Customer| {
-        let spelled = |id: CustomerId| Some((id.as_str().to_owned(), playbook.spelling(id.as_str())?));
+        let spelled = |id: CustomerId| Some((id.as_str().to_owned(), playbook.id_key(id.as_str())?));
         let spellings: BTreeMap<String, String> = customer.ids().filter_map(spelled).collect();
         (!spellings.is_empty()).then(|| CustomerSpellings { customer: customer.id().to_owned(), spellings })
     });

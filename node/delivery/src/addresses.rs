@@ -10,6 +10,9 @@
 //!
 //! A load writes to the side, `a` or `b`, that is not active, and one write of the record `blocklists` makes it active. Entries of
 //! earlier loads have lower versions and no longer count, so nothing has to be deleted.
+//!
+//! New entries go to the partition of the address's [`comparison_key`]. Older ones may be under any equivalent form, so look-ups and
+//! removals cover all of them.
 
 pub(crate) mod lists;
 mod suppression;
@@ -23,6 +26,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::command::journal::{BlocklistEntries, JournalRecord};
 use engine::decision::blocklists::Listing;
+use futures_util::future::try_join_all;
 use lists::{ListState, Lists};
 use node_outbound::signature::hmac_sha256;
 use node_runtime::routing::Router;
@@ -31,7 +35,8 @@ use node_web::customer::load_customer;
 use node_web::error::Problem;
 use node_web::{Core, journal};
 use playbook::Playbook;
-use playbook::addresses::SUPPRESSION;
+use playbook::address_forms::{comparison_key, equivalent_forms};
+use playbook::addresses::{SUPPRESSION, mobile_without_trunk_prefix};
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use std::fmt;
@@ -46,6 +51,9 @@ const LISTED: &str = "listed";
 const REMOVED: &str = "removed";
 /// Addresses in one fact of the journal: some 12 KB.
 const ADDRESSES_PER_FACT: usize = 500;
+
+/// The name of a partition, and its entries.
+type Partition = (String, Vec<AddressEntry>);
 
 /// One thing that is known of an address.
 #[derive(Clone)]
@@ -104,6 +112,8 @@ impl Addresses {
     ) -> Result<(), Problem> {
         let (latest_load, secret) =
             (state.loading.unwrap_or(state.active), self.key.get(&*self.store).await?);
+        let add: Vec<String> = add.iter().map(|address| comparison_key(address)).collect();
+        let remove: Vec<String> = remove.iter().flat_map(|address| equivalent_forms(address)).collect();
         let removed = (remove, REMOVED, self.next_version(latest_load));
         for (addresses, value, version) in [(add, LISTED, self.next_version(latest_load)), removed] {
             let keys: Vec<String> = addresses.iter().map(|address| partition(secret, address)).collect();
@@ -158,7 +168,7 @@ impl Addresses {
     ) -> Result<(), StoreError> {
         let name = side_name(list, !state.is_side_b);
         let secret = self.key.get(&*self.store).await?;
-        let keys = add.iter().map(|address| partition(secret, address)).collect();
+        let keys = add.iter().map(|address| partition(secret, &comparison_key(address))).collect();
         self.write_all(keys, &AddressEntry { name, version: load, value: LISTED.into() }).await
     }
 
@@ -201,14 +211,27 @@ impl Addresses {
     }
 
     async fn key_of(&self, address: &str) -> Result<String, StoreError> {
-        Ok(partition(self.key.get(&*self.store).await?, address))
+        Ok(partition(self.key.get(&*self.store).await?, &comparison_key(address)))
+    }
+
+    /// The partition of each form of an address, with its entries.
+    async fn entries_of(&self, forms: &[String]) -> Result<Vec<Partition>, StoreError> {
+        let secret = self.key.get(&*self.store).await?;
+        let keys: Vec<String> = forms.iter().map(|form| partition(secret, form)).collect();
+        let reads: Vec<_> = keys.iter().map(|key| self.entries(key)).collect();
+        let entries = try_join_all(reads).await?;
+        Ok(keys.into_iter().zip(entries).collect())
     }
 
     async fn read(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let states = self.lists.cached().await?;
-        let entries = self.entries(&self.key_of(address).await?).await?;
+        let mut forms = equivalent_forms(address);
+        forms.extend(
+            playbook.phone_country().and_then(|country| mobile_without_trunk_prefix(address, country)),
+        );
+        let partitions = self.entries_of(&forms).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
-        let causes = Causes::of(&entries, &states.lifts);
+        let causes = Causes::of(&partitions, &states.lifts);
         let mut listing = Listing {
             has_bounced: causes.has(Cause::Bounced),
             stopped_at: causes.stopped_at(),
@@ -217,10 +240,12 @@ impl Addresses {
         listing.lists.extend((!causes.is_empty()).then(|| SUPPRESSION.into()));
         for list in &playbook.blocklists {
             let state = state(&list.id);
-            listing.lists.extend(status(&entries, &list.id, &state).map(|_| list.id.clone()));
+            let is_listed = partitions.iter().any(|(_, entries)| status(entries, &list.id, &state).is_some());
+            listing.lists.extend(is_listed.then(|| list.id.clone()));
             listing.stale.extend(state.is_stale(list, (self.clock)()).then(|| list.id.clone()));
         }
-        let recipient = entries.iter().find(|entry| entry.name == RECIPIENT);
+        let entries = partitions.iter().flat_map(|(_, entries)| entries);
+        let recipient = entries.filter(|entry| entry.name == RECIPIENT).max_by_key(|entry| entry.version);
         Ok(AddressRecord {
             listing,
             recipient: recipient.and_then(|entry| CustomerId::new(&entry.value)),
@@ -246,17 +271,15 @@ impl AddressBook for Addresses {
     }
 
     async fn forget_recipient(&self, address: &str, ids: &[CustomerId]) -> Result<(), StoreError> {
-        let key = self.key_of(address).await?;
         let is_theirs =
             |entry: &AddressEntry| entry.name == RECIPIENT && ids.iter().any(|id| id.as_str() == entry.value);
-        match self.entries(&key).await?.into_iter().find(is_theirs) {
+        for (key, entries) in self.entries_of(&equivalent_forms(address)).await? {
+            let Some(entry) = entries.into_iter().find(is_theirs) else { continue };
             // The next version and no higher, so that another customer's entry written meanwhile stays.
-            Some(entry) => {
-                let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
-                self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await
-            }
-            None => Ok(()),
+            let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
+            self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await?;
         }
+        Ok(())
     }
 }
 

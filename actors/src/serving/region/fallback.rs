@@ -74,11 +74,11 @@ impl Region {
     async fn read_last_saved(&self, asked: &CustomerId) -> Option<(Customer, Option<Name>)> {
         let _reading = self.fallbacks.readings.try_acquire().ok()?;
         let (mut id, mut line) = (asked.clone(), None);
-        let mut spelling = self.shared.playbook.current().playbook.spelling(asked.as_str());
-        for _ in 0..HOPS_MAX {
+        let mut others = self.shared.playbook.current().playbook.possible_ids(asked.as_str()).into_iter();
+        for _ in 0..HOPS_MAX + others.len() {
             let saved = self.last_snapshot(&id).await?;
             if saved.bytes().is_empty()
-                && let Some(other) = spelling.take().as_deref().and_then(CustomerId::new)
+                && let Some(other) = others.next().as_deref().and_then(CustomerId::new)
             {
                 id = other;
                 continue;

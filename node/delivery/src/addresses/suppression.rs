@@ -3,11 +3,12 @@
 //! An entry keeps each of its causes with the version, and so the time, at which it was added: `stopped@17… bounced`. A cause without a
 //! version has that of the entry. A [`Lift`] rewrites no entry, because look-ups ignore the causes that it covers.
 
-use super::{AddressEntry, Addresses, REMOVED, change_name};
+use super::{AddressEntry, Addresses, Partition, REMOVED, change_name};
 use actix_web::http::StatusCode;
 use node_runtime::routing::Router;
 use node_web::error::Problem;
 use playbook::Timestamp;
+use playbook::address_forms::equivalent_forms;
 use playbook::addresses::SUPPRESSION;
 use serde::{Deserialize, Serialize};
 use storage::StoreError;
@@ -80,15 +81,19 @@ impl Lift {
 pub(super) struct Causes(Vec<(String, i64)>);
 
 impl Causes {
-    pub fn of(entries: &[AddressEntry], lifts: &[Lift]) -> Causes {
-        let Some(entry) = latest(entries) else { return Causes::default() };
-        let causes = entry.value.split(' ').filter_map(|written| {
+    pub fn of(partitions: &[Partition], lifts: &[Lift]) -> Causes {
+        let entries = partitions.iter().filter_map(|(_, entries)| latest(entries));
+        let words = entries.flat_map(|entry| entry.value.split(' ').map(move |written| (entry, written)));
+        let causes = words.filter_map(|(entry, written)| {
             let (word, version) = written.split_once('@').unwrap_or((written, ""));
             let version = version.parse().unwrap_or(entry.version);
             let counts = word != REMOVED && !lifts.iter().any(|lift| lift.covers(word, version));
             counts.then(|| (word.to_owned(), version))
         });
-        Causes(causes.collect())
+        let mut causes: Vec<_> = causes.collect();
+        causes.sort_unstable();
+        causes.dedup();
+        Causes(causes)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -117,33 +122,37 @@ impl Causes {
 impl Addresses {
     /// Puts an address on the built-in list. Returns whether that changed its entry: every STOP does, because its time counts.
     pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
-        let (key, mut causes, version) = self.suppression_of(address).await?;
+        let (keys, mut causes, version) = self.suppression_of(address).await?;
         if causes.has(cause) && cause != Cause::Stopped {
             return Ok(false);
         }
         causes.0.retain(|(word, _)| word != cause.word());
-        self.write_change(router, SUPPRESSION, &causes.encode(Some(cause)), version, &[key]).await?;
+        self.write_change(router, SUPPRESSION, &causes.encode(Some(cause)), version, &keys).await?;
         Ok(true)
     }
 
     /// Takes back a STOP. Returns whether that took the address off the built-in list.
     pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
-        let (key, mut causes, version) = self.suppression_of(address).await?;
+        let (keys, mut causes, version) = self.suppression_of(address).await?;
         if !causes.has(Cause::Stopped) {
             return Ok(false);
         }
         causes.0.retain(|(word, _)| word != Cause::Stopped.word());
-        self.write_change(router, SUPPRESSION, &causes.encode(None), version, &[key]).await?;
+        self.write_change(router, SUPPRESSION, &causes.encode(None), version, &keys).await?;
         Ok(causes.is_empty())
     }
 
-    /// An address's partition, its causes, and a version for its next entry that no lift covers.
-    async fn suppression_of(&self, address: &str) -> Result<(String, Causes, i64), StoreError> {
-        let (key, states) = (self.key_of(address).await?, self.lists.cached().await?);
-        let entries = self.entries(&key).await?;
+    /// The partitions to write for an address, its causes, and a version for its next entry that no lift covers.
+    async fn suppression_of(&self, address: &str) -> Result<(Vec<String>, Causes, i64), StoreError> {
+        let states = self.lists.cached().await?;
+        let mut partitions = self.entries_of(&equivalent_forms(address)).await?;
+        let own = partitions[0].0.clone();
+        partitions.retain(|(key, entries)| *key == own || latest(entries).is_some());
         let lifted = states.lifts.iter().map(|lift| lift.to_ms.saturating_mul(VERSIONS_PER_MS));
-        let known = lifted.chain(latest(&entries).map(|entry| entry.version)).max().unwrap_or(0);
-        Ok((key, Causes::of(&entries, &states.lifts), self.next_version(known)))
+        let written = partitions.iter().filter_map(|(_, entries)| Some(latest(entries)?.version));
+        let version = self.next_version(lifted.chain(written).max().unwrap_or(0));
+        let causes = Causes::of(&partitions, &states.lifts);
+        Ok((partitions.into_iter().map(|(key, _)| key).collect(), causes, version))
     }
 }
 

@@ -16,7 +16,7 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
-use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION};
+use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, listed_phone_number};
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
@@ -66,6 +66,18 @@ impl NamedList {
                 "not a phone number with a calling code; for national numbers give the list a country"
             }
         })
+    }
+
+    /// Only additions are checked against numbering plans, so that any entry can be looked up and removed.
+    fn normalize_addition(&self, written: &str) -> Result<String, &'static str> {
+        let address = self.normalize(written)?;
+        let Some(list) = self.declared.as_ref().filter(|list| list.kind == AddressKind::Phone) else {
+            return Ok(address);
+        };
+        listed_phone_number(written, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
+            "not a phone number, or an incomplete or ambiguous one; write it in one column, with `+`, calling \
+             code and area code",
+        )
     }
 
     async fn state(&self, core: &Core) -> Result<ListState, Problem> {
@@ -143,7 +155,7 @@ pub async fn change(
             addresses.lists.update(list.id(), &touch).await?;
         }
     }
-    note_change(&request, None, Some(format!("{} added, {} removed", add.len(), remove.len())));
+    note_change(&request, None, Some(format!("{} added, {} removed", add.len(), applied - add.len())));
     Ok(reply::json(&BlocklistChangeAnswer { applied, rejected }))
 }
 
@@ -151,9 +163,14 @@ pub async fn change(
 fn normalized(list: &NamedList, body: &BlocklistChange) -> (Vec<String>, Vec<String>, Vec<RejectedAddress>) {
     let (mut add, mut remove, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
     for (index, written) in body.add.iter().chain(&body.remove).enumerate() {
-        match list.normalize(written) {
-            Ok(address) if index < body.add.len() => add.push(address),
-            Ok(address) => remove.push(address),
+        let is_addition = index < body.add.len();
+        let address = if is_addition { list.normalize_addition(written) } else { list.normalize(written) };
+        match address {
+            Ok(address) if is_addition => add.push(address),
+            Ok(address) => {
+                remove.extend(list.normalize_addition(written).ok().filter(|added| *added != address));
+                remove.push(address);
+            }
             Err(detail) => rejected.push(RejectedAddress { index, detail: detail.to_owned() }),
         }
     }

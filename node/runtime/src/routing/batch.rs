@@ -4,7 +4,7 @@
 //! with the others (an alias, a shard that moves, a node that can't be reached) is asked again by itself.
 
 use super::router::{AdmittedCall, Router};
-use super::spelling::{is_nobody, other_spelling, who, with_kinds};
+use super::spelling::{IdSearch, is_nobody, who, with_kinds};
 use crate::call_error::CallError;
 use crate::metrics;
 use crate::peer::PeerError;
@@ -69,16 +69,21 @@ impl Router {
     /// Finds the ids under which to ask, as [`AdmittedCall::find_id`] does. A call whose id can't be found has that for an answer.
     async fn find_ids(&self, calls: &mut [(CustomerId, Command)], answers: &mut Answers) {
         let Some(playbook) = with_kinds(&self.node) else { return };
-        let spelled =
-            |(ix, (named, _)): (usize, &(CustomerId, Command))| Some((ix, other_spelling(&playbook, named)?));
-        let spelled: Vec<(usize, CustomerId)> = calls.iter().enumerate().filter_map(spelled).collect();
-        let asked = spelled.iter().map(|(ix, _)| (*ix, (calls[*ix].0.clone(), who()))).collect();
-        self.answer_in_turn(asked, answers).await;
-        for (ix, other) in spelled {
-            match answers[ix].take().unwrap_or_else(|| Err(no_answer())) {
-                Ok(answer) if is_nobody(&answer) => calls[ix].0 = other,
-                Ok(_) => {}
-                Err(error) => answers[ix] = Some(Err(error)),
+        let search =
+            |(ix, (named, _)): (usize, &(CustomerId, Command))| Some((ix, IdSearch::of(&playbook, named)?));
+        let mut searches: Vec<(usize, IdSearch)> = calls.iter().enumerate().filter_map(search).collect();
+        while !searches.is_empty() {
+            let asked =
+                searches.iter().map(|(ix, search)| (*ix, (search.candidates[0].clone(), who()))).collect();
+            self.answer_in_turn(asked, answers).await;
+            for (ix, mut search) in std::mem::take(&mut searches) {
+                let tried = search.candidates.remove(0);
+                match answers[ix].take().unwrap_or_else(|| Err(no_answer())) {
+                    Ok(answer) if !is_nobody(&answer) => calls[ix].0 = tried,
+                    Ok(_) if search.candidates.is_empty() => calls[ix].0 = search.default,
+                    Ok(_) => searches.push((ix, search)),
+                    Err(error) => answers[ix] = Some(Err(error)),
+                }
             }
         }
     }

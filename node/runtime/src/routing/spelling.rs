@@ -27,23 +27,49 @@ pub fn other_spelling(playbook: &Playbook, id: &CustomerId) -> Option<CustomerId
     if spelling == id.as_str() { None } else { CustomerId::new(&spelling) }
 }
 
+/// The search for the id under which a customer is stored.
+pub(super) struct IdSearch {
+    /// The ids to try, in order.
+    pub candidates: Vec<CustomerId>,
+    /// The id to use if nobody is stored under a candidate.
+    pub default: CustomerId,
+}
+
+impl IdSearch {
+    /// `None` if the id has no other spelling.
+    pub fn of(playbook: &Playbook, named: &CustomerId) -> Option<IdSearch> {
+        let possible = playbook.possible_ids(named.as_str());
+        let default = CustomerId::new(possible.first()?)?;
+        let mut candidates = vec![named.clone()];
+        if possible.len() > 1 {
+            candidates.extend(possible.iter().filter_map(|id| CustomerId::new(id)).filter(|id| id != named));
+        }
+        Some(IdSearch { candidates, default })
+    }
+}
+
 /// Asks an entry whether it is somebody's.
-pub(super) fn who() -> Command {
+pub fn who() -> Command {
     Command::Identity(Box::new(IdentityStep::Who))
 }
 
 /// Whether nobody is kept under the id that was asked [`who`].
-pub(super) fn is_nobody(answer: &Answer) -> bool {
+pub fn is_nobody(answer: &Answer) -> bool {
     answer.reply == Reply::Identity(IdentityReply::NotListed)
 }
 
 impl AdmittedCall<'_> {
-    /// The id under which to ask for a customer whom a caller names: as it is written when somebody is kept there, else its
-    /// one spelling.
+    /// The id under which to ask for a customer whom a caller names: as it is written when somebody is kept there, else an
+    /// equivalent id that is in use, else its normal form.
     pub async fn find_id(&self, named: &CustomerId) -> Result<CustomerId, CallError> {
-        let other = with_kinds(self.node()).and_then(|playbook| other_spelling(&playbook, named));
-        let Some(other) = other else { return Ok(named.clone()) };
-        Ok(if self.is_free(named).await? { other } else { named.clone() })
+        let search = with_kinds(self.node()).and_then(|playbook| IdSearch::of(&playbook, named));
+        let Some(search) = search else { return Ok(named.clone()) };
+        for id in search.candidates {
+            if !self.is_free(&id).await? {
+                return Ok(id);
+            }
+        }
+        Ok(search.default)
     }
 
     /// Whether an id is nobody's.
@@ -61,10 +87,10 @@ impl AdmittedCall<'_> {
         let customer = self.find_id(customer).await?;
         let named = EndingIds { customer, aliases: vec![alias.clone()], given_on_at };
         let Some(playbook) = with_kinds(self.node()) else { return Ok(named) };
-        let Some(spelling) = playbook.spelling(alias.as_str()) else { return Ok(named) };
+        let Some(spelling) = playbook.id_key(alias.as_str()) else { return Ok(named) };
         let answer = identity::call(self, &named.customer, Arc::new(Command::View)).await?;
         let Reply::View(view) = answer.reply else { return Ok(named) };
-        let is_same = |id: &CustomerId| playbook.spelling(id.as_str()).as_ref() == Some(&spelling);
+        let is_same = |id: &CustomerId| playbook.id_key(id.as_str()).as_ref() == Some(&spelling);
         if is_same(&view.customer) {
             return Ok(EndingIds {
                 aliases: vec![view.customer.clone()],
