@@ -24,7 +24,8 @@ fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
     for (customer, number) in customers {
         node.client().tag(customer, &json!({"msisdn": number})).ok();
     }
-    let cases: [(&str, &[&str], i32, &str, &str); 7] = [
+    let register = (10..40).map(|n| format!("+4917033333{n}\n")).collect::<Vec<_>>().concat();
+    let cases: [(&str, &[&str], i32, &str, &str); 12] = [
         ("0170 1111111\n0170 2222222\n", &[], 0, "2 addresses added", "ann bob"),
         ("since;address\n2031-01-01;491702222222\n", &["--remove"], 0, "1 addresses removed", "ann"),
         (
@@ -38,6 +39,11 @@ fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
         ("address\n", &["--replace"], 1, "the list is unchanged", "bob cyd"),
         ("id,number\n1,+491701111111\n", &["--replace"], 2, "no column is called address", "bob cyd"),
         ("+491701111111\n", &["--replace"], 0, "new content of blocklist dnd", "ann"),
+        ("Account\n200341\n200342\n", &["--replace", "--force"], 1, "2 of 2 rows are invalid", "ann"),
+        ("area,address\n0170,2222222\n", &[], 1, "write it in one column", "ann"),
+        (&register, &["--replace"], 0, "30 addresses", "cyd"),
+        ("+491701111111\n", &["--replace"], 1, "the previous one had 30", "cyd"),
+        ("+491701111111\n", &["--replace", "--force"], 0, "new content", "ann"),
     ];
     for (number, (text, flags, exit_code, says, blocked)) in cases.into_iter().enumerate() {
         fs::write(&file, text).unwrap();

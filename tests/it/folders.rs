@@ -82,7 +82,7 @@ fn a_file_of_customers_is_added_to_an_audience_replaces_it_or_is_removed() {
     }
     let file = home.path().join("vip.csv");
     let check = |ids: &str, flags: &[&str], said: &str, expected: &[&str]| {
-        fs::write(&file, format!("customer\n{ids}\n")).expect("written");
+        fs::write(&file, format!("city,customer\nUlm,{}\n", ids.replace('\n', "\nUlm,"))).expect("written");
         let words = ["import", "audience", "vip", file.to_str().expect("text"), "--server", node.server()];
         let output = rapport(&[&words, flags].concat());
         assert!(format!("{}{}", output.stdout, output.stderr).contains(said), "{output:?}");
@@ -91,6 +91,9 @@ fn a_file_of_customers_is_added_to_an_audience_replaces_it_or_is_removed() {
     };
     check("c1\nc2\nc9", &[], "3 in = 2 matched + 1 unknown + 0 rejected", &["c1", "c2"]);
     check("c8\nc9", &["--replace"], "audience vip is unchanged", &["c1", "c2"]);
+    check("c3\nc1,x\nc2,x", &["--replace"], "2 of 3 rows are invalid", &["c1", "c2"]);
     check("c2\nc3", &["--replace"], "1 former members removed", &["c2", "c3"]);
     check("c3", &["--remove"], "1 matched", &["c2"]);
+    check("c3\nc8\nc9", &["--replace"], "2 of 3 rows name no customer", &["c2"]);
+    check("c1\nc8\nc9", &["--replace", "--force"], "1 former members removed", &["c1"]);
 }

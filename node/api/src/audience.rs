@@ -58,6 +58,9 @@ pub struct AudienceChange {
     pub remove: Vec<String>,
     /// The load that `add` is a part of.
     pub load: Option<i64>,
+    /// With `load`: the customers of `add` join only when it is committed. By default they join at once.
+    #[serde(default)]
+    pub staged: bool,
 }
 
 /// What a change did. `matched + unknown` is the number of ids.
@@ -78,7 +81,7 @@ pub struct AudienceChangeAnswer {
 pub struct AudienceLoadAnswer {
     /// Its number.
     pub load: i64,
-    /// Once it is committed, the job that removes the members whom it did not name.
+    /// Once it is committed, the job that adds its staged customers and removes the members whom it did not name.
     pub job: Option<String>,
     /// The state of that job.
     pub state: Option<crate::job::ScanState>,

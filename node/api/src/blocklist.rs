@@ -62,6 +62,8 @@ pub struct BlocklistAnswer {
     pub stale: bool,
     /// A load that has begun and is not committed.
     pub load: Option<i64>,
+    /// How many addresses were sent with the active load, repeats included; null if that is not known.
+    pub loaded_count: Option<u64>,
 }
 
 /// The playbook's blocklists, and the built-in `suppression`.

@@ -1,7 +1,7 @@
 //! The audiences of the playbook, and the members of those that are lists.
 //!
-//! A member carries the number of the last load that named it. A replacement takes the next number, adds its customers, and then a
-//! scan removes the members with a lower one. So nobody is missing meanwhile, and a replacement that is cut short removes nobody.
+//! A member carries the number of the last load that named it. A replacement takes the next number, and stages its customers.
+//! After its commit, a scan lets them join and removes the members with a lower number. Without a commit, nothing changes.
 
 use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
@@ -31,7 +31,7 @@ use std::collections::VecDeque;
 path_parameter!(AudiencePath, "id", "the audience's id");
 path_parameter!(LoadPath, "load", "the load");
 
-/// Removes the members whom a load did not name.
+/// Applies a committed load.
 pub const SWEEP: ScanKind = ScanKind {
     name: "audience",
     is_read_only: false,
@@ -72,7 +72,15 @@ pub async fn change(
     }
     let current = last_load(&core, &audience).get().await?.unwrap_or(FIRST_LOAD);
     let mut changes = Vec::new();
-    let (add, remove) = (MembershipChange::Add(current), MembershipChange::RemoveBefore(i64::MAX));
+    let add = match (body.staged, body.load) {
+        (false, _) => MembershipChange::Add(current),
+        (true, Some(load)) => MembershipChange::Stage {
+            load,
+            committed: committed_load(&core, &audience).get_or_default().await?,
+        },
+        (true, None) => return Err(Problem::bad("bad_request", "staged needs load; start a load first")),
+    };
+    let remove = MembershipChange::RemoveBefore(i64::MAX);
     for (field, ids, change) in [("add", &body.add, add), ("remove", &body.remove, remove)] {
         if ids.len() > CUSTOMERS_MAX {
             return Err(Problem::bad(
@@ -112,10 +120,9 @@ pub async fn commit_load(
 ) -> ApiResult<AudienceLoadAnswer> {
     let (audience, load, id) = find_load(&id, load, &core).await?;
     let params = json!([audience, load]);
-    Ok(load_answer(
-        load,
-        Some(scan::start(&core, NewScan { id: &id, kind: SWEEP.name, params, after: None }).await?),
-    ))
+    let scan = scan::start(&core, NewScan { id: &id, kind: SWEEP.name, params, after: None }).await?;
+    committed_load(&core, &audience).update(|committed| *committed = load.max(*committed)).await?;
+    Ok(load_answer(load, Some(scan)))
 }
 
 /// `GET /v1/audiences/{id}/loads/{load}`
@@ -132,14 +139,15 @@ async fn sweep(core: &Core, part: &mut Part) -> JobResult {
     let (audience, load): (Name, i64) = serde_json::from_value(part.scan().params.clone())?;
     let playbook = core.node.require_playbook()?.playbook;
     let Some(tag) = playbook.audiences.get(&audience).and_then(Audience::list_tag) else { return Ok(()) };
-    let is_left_out = move |customer: Customer| {
-        let change = MembershipChange::RemoveBefore(load);
-        customer.listed_by(tag).filter(|named| *named < load)?;
-        Some((customer.customer_id().clone(), change))
+    let change = MembershipChange::Commit(load);
+    let affected = move |customer: Customer| {
+        let stored = customer.list_load(tag);
+        (change.apply(stored) != stored).then(|| (customer.customer_id().clone(), stored > Some(0)))
     };
-    while let Some(page) = part.read(PAGE_ROWS, is_left_out).await? {
-        let removed =
-            apply(core, &audience, page.found).await.map_err(|problem| problem.to_string())?.changed;
+    while let Some(page) = part.read(PAGE_ROWS, affected).await? {
+        let removed = page.found.iter().filter(|(_, is_member)| *is_member).count() as u64;
+        let changes = page.found.into_iter().map(|(customer, _)| (customer, change)).collect();
+        apply(core, &audience, changes).await.map_err(|problem| problem.to_string())?;
         part.commit(page.end, &Sums::from([(REMOVED.to_owned(), removed)])).await?;
     }
     Ok(())
@@ -238,6 +246,10 @@ async fn find_load(
 
 fn last_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
     Document::new(&*core.store, &format!("audience {audience}"))
+}
+
+fn committed_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
+    Document::new(&*core.store, &format!("committed audience {audience}"))
 }
 
 fn load_answer(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer> {

@@ -106,7 +106,9 @@ pub(crate) const ROUTES: &[Route] = &[
         LoadAudiences,
         audiences::commit_load
     )
-    .summary("Start the job that removes the members whom a load did not name.")
+    .summary(
+        "Start the job that adds a load's staged customers and removes the members whom it did not name.",
+    )
     .errors(&[400, 404, 409, 429, 503]),
     route!(Get, "/v1/audiences/{id}/loads/{load}", "getAudienceLoad", LoadAudiences, audiences::show_load)
         .summary("Get the progress of replacing a list audience's members.")

@@ -18,6 +18,11 @@ use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+/// Other names of the id column in a list of customers, as [`name_key`] writes them, the most reliable first: `id` may just number
+/// the rows.
+const ID_COLUMNS: [&str; 8] =
+    ["customerid", "msisdn", "phone", "phonenumber", "mobile", "email", "emailaddress", "id"];
+
 /// What a table is about, and what its rows get that they don't say themselves.
 #[derive(Clone, Debug)]
 pub struct TableSubject {
@@ -30,6 +35,11 @@ pub struct TableSubject {
 }
 
 impl TableSubject {
+    /// Rows that have only the fields of their kind.
+    pub fn plain(kind: RowKind) -> TableSubject {
+        TableSubject { kind, free_fields: FieldList::default(), defaults: Vec::new() }
+    }
+
     /// What rows of consents get that don't say it: a list of customers is one of those who said no.
     pub fn opt_out(source: String, at: String) -> Vec<(&'static str, String)> {
         let said = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
@@ -42,7 +52,8 @@ impl TableSubject {
 #[derive(Clone, Debug)]
 pub struct ColumnPlan {
     kind: RowKind,
-    customer: usize,
+    /// The place of the column with the id.
+    pub customer: usize,
     /// Columns whose cells are values.
     pub columns: Vec<PlannedColumn>,
     /// Places of columns without a name: they have to be empty.
@@ -117,6 +128,7 @@ impl ColumnPlan {
         let (mut columns, mut nameless) = (Vec::new(), Vec::new());
         for (place, name) in header.iter().enumerate().filter(|(place, _)| *place != customer) {
             let rule = match (name.is_empty(), &mapping.columns) {
+                _ if subject.kind == RowKind::Customers => continue,
                 (true, _) => {
                     nameless.push(place);
                     continue;
@@ -482,9 +494,17 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
             "{detail}, such as `{field}`, or say in a mapping `header: false` and `names: [..]`"
         ));
     }
-    if subject.kind == RowKind::Addresses && header.iter().filter(|name| !name.is_empty()).count() > 1 {
+    let is_of_customers = subject.kind == RowKind::Customers && mapping.columns.is_none();
+    let usual = ID_COLUMNS.iter().find_map(|key| header.iter().position(|name| name_key(name) == *key));
+    if let Some(place) = usual.filter(|_| is_of_customers) {
+        return Ok(place);
+    }
+    let has_several = header.iter().filter(|name| !name.is_empty()).count() > 1;
+    if has_several && (is_of_customers || subject.kind == RowKind::Addresses) {
         return Err(format!(
-            "no column is called {field}; rename one, or name it under `customer` in a mapping"
+            "no column is called {field}; the file has {}. Rename one, or name the one to read (in a mapping: \
+             `customer: NAME`)",
+            shown(&header.join(", "))
         ));
     }
     if first.is_empty()

@@ -19,7 +19,7 @@ pub enum RowKind {
     Offers,
     /// A list of voucher codes.
     Codes,
-    /// A list of customers, about whom it says nothing.
+    /// A list of customers, about whom it says nothing. Other columns are skipped.
     Customers,
     /// Phone numbers or e-mail addresses. Other columns, such as the date of an entry, are skipped.
     Addresses,

@@ -23,6 +23,7 @@ pub mod consent_line;
 pub mod row;
 pub mod table;
 pub mod folder;
+pub mod list;
 
 /// Why a file is not read.
 #[derive(Debug, thiserror::Error)]

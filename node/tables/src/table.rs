@@ -74,6 +74,11 @@ impl Table {
         std::iter::from_fn(move || records.next_record().transpose()).map(move |record| record.map(&read))
     }
 
+    /// The name of the column with the id.
+    pub fn id_column(&self) -> &str {
+        &self.form.columns[self.plan.customer]
+    }
+
     /// Whether its text came in another encoding than UTF-8.
     pub fn was_translated(&self) -> bool {
         self.text.is_translated()

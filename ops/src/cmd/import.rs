@@ -15,6 +15,7 @@ mod opened;
 mod input_file;
 mod workbook;
 pub mod list;
+mod list_upload;
 #[cfg(feature = "parquet")]
 mod parquet_table;
 mod json_row;

@@ -193,6 +193,7 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
         browser.see(result);
     };
     upload("customer\nnobody\n", "Replace the members", "the members are unchanged");
+    upload("customer\nc-9\nc-8\n4.9E+11\n", "Replace the members", "1 of 3 rows are invalid");
     upload("customer\nc-1\n", "Remove them", "1 customer removed");
     assert_eq!(members(&client, "trade-fair"), [2, 3, 4]);
     upload("01701234504\n01701234505\n", "Replace the members", "Matched 2");

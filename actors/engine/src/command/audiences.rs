@@ -1,4 +1,7 @@
 //! Membership of list audiences, kept in reserved tags ([`playbook::audiences`]).
+//!
+//! A member's tag is the number of the last load that named it. A customer who joins only if a load is committed has the negative
+//! number of that load.
 
 use crate::command::Reply;
 use crate::command::event::AppliedEvent;
@@ -25,11 +28,37 @@ pub enum MembershipChange {
     Add(i64),
     /// The customer leaves, unless the load with this number or a later one has named it.
     RemoveBefore(i64),
+    /// `load` names the customer, who joins when it is committed. The commit of `committed` is applied first, because its scan may
+    /// not have reached the customer yet.
+    Stage { load: i64, committed: i64 },
+    /// The load with this number replaces the members.
+    Commit(i64),
+}
+
+impl MembershipChange {
+    /// The list's tag after this change.
+    pub fn apply(self, tag: Option<i64>) -> Option<i64> {
+        match self {
+            Self::Add(load) => tag.max(Some(load)),
+            Self::RemoveBefore(load) => tag.filter(|named| named.abs() >= load),
+            Self::Stage { load, committed } => match Self::Commit(committed).apply(tag) {
+                Some(named) if named > 0 => Some(named.max(load)),
+                staged => Some(staged.unwrap_or(0).min(-load)),
+            },
+            Self::Commit(load) if tag == Some(-load) => Some(load),
+            Self::Commit(load) => Self::RemoveBefore(load).apply(tag),
+        }
+    }
 }
 
 impl Customer {
     /// The number of the last load of a list that named the customer; `None`: it is no member.
     pub fn listed_by(&self, tag: TagNumber) -> Option<i64> {
+        self.list_load(tag).filter(|load| *load > 0)
+    }
+
+    /// A list's tag as stored: negative while the customer is only staged.
+    pub fn list_load(&self, tag: TagNumber) -> Option<i64> {
         match self.tags.get(tag)?.value {
             TagValue::Int(load) => Some(load),
             _ => None,
@@ -44,7 +73,8 @@ impl Customer {
 
     /// A list's tag as rules read it. It is never missing, so membership is unknown only where tags may not be read.
     pub(crate) fn list_tag(&self, tag: TagNumber, playbook: &Playbook) -> Option<&TagValue> {
-        playbook.is_list_tag(tag).then(|| self.tags.get(tag).map_or(&NOT_LISTED, |entry| &entry.value))
+        let entry = self.listed_by(tag).and_then(|_| self.tags.get(tag));
+        playbook.is_list_tag(tag).then(|| entry.map_or(&NOT_LISTED, |entry| &entry.value))
     }
 
     pub(super) fn on_membership(&mut self, membership: &Membership, turn: Turn<'_>) -> Outcome {
@@ -55,14 +85,17 @@ impl Customer {
         };
         let (matched, before) = (!turn.before.is_empty(), self.listed_by(tag));
         let reply = |changed| Reply::Membership { matched, changed };
-        match membership.change {
-            MembershipChange::Add(load) if matched && before < Some(load) => {
-                self.tags.put(tag, TagValue::Int(load), turn.now, &"audience".into());
-            }
-            MembershipChange::RemoveBefore(load) if before.is_some_and(|before| before < load) => {
-                self.tags.remove(tag, Timestamp::MAX);
-            }
-            _ => return Outcome::unchanged(reply(false)),
+        let stored = self.list_load(tag);
+        let after = membership.change.apply(stored);
+        if !matched || after == stored {
+            return Outcome::unchanged(reply(false));
+        }
+        if let Some(load) = after {
+            // A merge keeps the newer value, and a staged one must not displace a membership.
+            let as_of = if load > 0 { turn.now } else { Timestamp::from_ms(0) };
+            self.tags.put(tag, TagValue::Int(load), as_of, &"audience".into());
+        } else {
+            self.tags.remove(tag, Timestamp::MAX);
         }
         let has_moved = before.is_some() != self.listed_by(tag).is_some();
         let mut outcome = Outcome::changed(reply(has_moved));
@@ -76,5 +109,24 @@ impl Customer {
             self.advance_journeys(turn, &mut outcome);
         }
         outcome
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::MembershipChange::{self, Add, Commit, RemoveBefore, Stage};
+
+    #[test]
+    fn only_a_committed_load_changes_a_membership() {
+        let is_member = |changes: &[MembershipChange]| {
+            changes.iter().fold(None, |tag, change| change.apply(tag)) > Some(0)
+        };
+        let (second, third) = (Stage { load: 2, committed: 0 }, Stage { load: 3, committed: 2 });
+        assert!(!is_member(&[second]) && is_member(&[Add(1), second]));
+        assert!(is_member(&[second, Commit(2), Commit(2)]) && !is_member(&[Add(1), Commit(2)]));
+        assert!(!is_member(&[second, Commit(3)]), "an abandoned load");
+        assert!(!is_member(&[second, RemoveBefore(i64::MAX), Commit(2)]), "a removal during the load");
+        // The next load overtakes the scan, and is never committed.
+        assert!(is_member(&[second, third, Commit(2)]) && !is_member(&[Add(1), third, Commit(2)]));
     }
 }

@@ -13,12 +13,13 @@ use maud::{Markup, html};
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
 use node_api::url::encode;
 use node_tables::TableError;
-use node_tables::fields::{RowKind, name_key};
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::RowKind;
+use node_tables::list::ListCounts;
 use node_tables::mapping::Mapping;
-use node_tables::row::{Row, ready};
-use node_tables::table_form::{TableForm, TableRecord};
-use node_tables::text_form::{TextForm, check_unpacked, shown};
-use node_tables::words::bare_id;
+use node_tables::row::Row;
+use node_tables::table::Table;
+use node_tables::text_form::{TextForm, check_unpacked};
 use node_web::access::rights::Right;
 use serde_json::json;
 use std::io::{self, Cursor, Read};
@@ -31,9 +32,6 @@ const UNPACKED_BYTES_MAX: u64 = 64 << 20;
 const REQUEST_IDS_MAX: usize = 1_000;
 /// Rows without a match that the result lists.
 const LISTED_MAX: usize = 1_000;
-/// Names of a column of ids, as [`name_key`] writes them, the most reliable first: `id` may just number the rows.
-const ID_COLUMNS: [&str; 9] =
-    ["customer", "customerid", "msisdn", "phone", "phonenumber", "mobile", "email", "emailaddress", "id"];
 
 /// The rows of an upload, each with its line.
 pub(super) struct IdFile {
@@ -116,27 +114,13 @@ pub(super) async fn read(form: &Form) -> Option<IdFile> {
 fn parse(name: String, bytes: &Bytes, column: &str) -> Result<IdFile, TableError> {
     let open = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(bytes.clone()))) };
     check_unpacked(&open, UNPACKED_BYTES_MAX)?;
-    let (text, stated) = (TextForm::find(&open, None)?, name_key(column));
-    let wanted = if column.is_empty() { ID_COLUMNS.to_vec() } else { vec![stated.as_str()] };
-    let is_wanted = |name: &str| wanted.contains(&name_key(name).as_str());
-    let table = TableForm::of_rows(text.lines(open()?), &Mapping::default(), RowKind::Customers, &is_wanted)?;
-    let named = wanted.iter().find_map(|key| table.columns.iter().position(|name| name_key(name) == *key));
-    let Some(place) = named.or((table.columns.len() == 1).then_some(0)) else {
-        let columns = shown(&table.columns.join(", "));
-        let fix = "Enter the name of the one with the ids below, and choose the file again";
-        return Err(TableError::Unclear(format!("the first line names the columns {columns}. {fix}")));
-    };
+    let mapping = Mapping { customer: (!column.is_empty()).then(|| column.to_owned()), ..Mapping::default() };
+    let table =
+        Table::find(&open, TextForm::find(&open, None)?, &mapping, &TableSubject::plain(RowKind::Customers))?;
     let mut file =
-        IdFile { name, column: table.columns[place].clone(), ids: Vec::new(), unreadable: Vec::new() };
-    let mut records = table.records(text.lines(open()?));
-    while let Some(record) = records.next_record()? {
-        let row = match record {
-            TableRecord::Cells { line, cells, .. } => {
-                ready(line, Some(bare_id(cells.get(place))), Vec::new())
-            }
-            TableRecord::Unreadable(reject) => Row::Rejected(reject),
-        };
-        match row {
+        IdFile { name, column: table.id_column().to_owned(), ids: Vec::new(), unreadable: Vec::new() };
+    for row in table.rows(open()?) {
+        match row? {
             Row::Ready(row) => file.ids.push((row.line, row.customer.as_str().to_owned())),
             Row::Rejected(reject) => file.unreadable.push((reject.line, reject.detail)),
         }
@@ -179,32 +163,42 @@ async fn apply(visit: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Mar
         let ids = rows.iter().map(|(_, id)| id.clone()).collect();
         let (add, remove) = if mode == "remove" { (Vec::new(), ids) } else { (ids, Vec::new()) };
         let answer: AudienceChangeAnswer =
-            visit.api.post(&route, &AudienceChange { add, remove, load }).await?;
+            visit.api.post(&route, &AudienceChange { add, remove, load, staged: load.is_some() }).await?;
         (matched, changed) = (matched + answer.matched, changed + answer.changed);
         unknown.extend(answer.unknown_indexes.iter().filter_map(|index| rows.get(*index)));
     }
-    // A file without a single match is the wrong one, and must not empty the list.
-    if let Some(load) = load.filter(|_| matched > 0) {
+    let counts = ListCounts {
+        accepted: matched,
+        unknown: unknown.len() as u64,
+        rejected: file.unreadable.len() as u64,
+    };
+    let refusal = load.and_then(|_| counts.check_replacement(RowKind::Customers, None).err());
+    if let Some(load) = load.filter(|_| refusal.is_none()) {
         visit.api.post::<AudienceLoadAnswer>(&format!("{route}/loads/{load}/commit"), &json!({})).await?;
     }
-    let rows = (file.ids.len() + file.unreadable.len()) as u64;
+    let rows = counts.rows();
     let mut missed: Vec<_> = file.unreadable.iter().chain(unknown.iter().copied()).collect();
     missed.sort_unstable();
     missed.truncate(LISTED_MAX);
-    let moved =
-        format!("{} {}", many(changed, "customer"), if mode == "remove" { "removed" } else { "added" });
+    let moved = match mode {
+        "replace" => String::new(),
+        "remove" => format!(" · {} removed", many(changed, "customer")),
+        _ => format!(" · {} added", many(changed, "customer")),
+    };
     let content = html! {
         div.reach {
             p.quiet { bdi { (file.name) } ": " (many(rows, "row")) ", column “" bdi { (file.column) } "”." }
             div.figures {
-                (ui::figure("Matched", grouped(matched), format!("{} of rows · {moved}", percent(matched as f64 / rows as f64))))
+                (ui::figure("Matched", grouped(matched), format!("{} of rows{moved}", percent(matched as f64 / rows as f64))))
                 (ui::figure("Unknown", grouped(unknown.len() as u64), "No customer has these ids"))
                 (ui::figure("Unreadable", grouped(file.unreadable.len() as u64), "Rows without a usable id"))
             }
             @if matched == 0 {
                 (ui::notice(Tone::Warn, "No row names a customer, so the members are unchanged. Check the file and its column."))
+            } @else if let Some(why) = &refusal {
+                (ui::notice(Tone::Warn, format!("{why}, so the members are unchanged. Correct or delete these rows, and upload the file again.")))
             } @else if load.is_some() {
-                p { "Former members who are not in the file are being removed in the background." }
+                p { "The members are being replaced in the background." }
             }
             @if !missed.is_empty() {
                 details {

@@ -34,6 +34,8 @@ pub struct ListState {
     pub loading: Option<i64>,
     /// When it was last imported or changed.
     pub updated_at_ms: Option<i64>,
+    /// How many addresses were sent with the active load.
+    pub loaded_count: Option<u64>,
 }
 
 impl ListState {

@@ -11,6 +11,7 @@ use node_api::blocklist::{
     BlocklistLiftAnswer, BlocklistLoadAnswer, BlocklistsAnswer, LiftedCause, ListedAnswer, RejectedAddress,
 };
 use node_api::time::Time;
+use node_runtime::store::kv::Document;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -93,6 +94,7 @@ impl NamedList {
             updated_at: state.updated_at_ms.map(|at_ms| Time(Timestamp::from_ms(at_ms))),
             stale: self.declared.as_ref().is_some_and(|list| state.is_stale(list, now)),
             load: state.loading,
+            loaded_count: state.loaded_count,
         }
     }
 }
@@ -142,7 +144,13 @@ pub async fn change(
     let (addresses, state, applied) =
         (Addresses::of(&core), list.state(&core).await?, count - rejected.len());
     match load {
-        Some(load) if state.loading == Some(load) => addresses.load(list.id(), &state, load, &add).await?,
+        Some(load) if state.loading == Some(load) => {
+            addresses.load(list.id(), &state, load, &add).await?;
+            let count = |size: &mut (i64, u64)| {
+                *size = (load, add.len() as u64 + if size.0 == load { size.1 } else { 0 })
+            };
+            load_size(&core, list.id()).update(count).await?;
+        }
         Some(load) => return Err(unknown_load(load)),
         None if applied == 0 => {}
         None => {
@@ -208,6 +216,7 @@ pub async fn commit_load(
     let load = load.ok_or_else(|| {
         Problem::bad("bad_id", "the load must be the number that was returned when it was started")
     })?;
+    let (counted_load, count) = load_size(&core, list.id()).get_or_default().await?;
     let commit = |state: &mut ListState| {
         if state.loading == Some(load) {
             *state = ListState {
@@ -215,6 +224,7 @@ pub async fn commit_load(
                 is_side_b: !state.is_side_b,
                 loading: None,
                 updated_at_ms: Some(now.ms()),
+                loaded_count: (counted_load == load).then_some(count),
             };
         }
         if state.active == load { Ok(()) } else { Err(unknown_load(load)) }
@@ -259,6 +269,11 @@ pub async fn lift(
     Addresses::of(&core).lists.lift(Lift { cause, from_ms: from.ms(), to_ms: to.ms() }).await?;
     note_change(&request, None, Some(format!("{} from {from} to {to}", cause.word())));
     Ok(reply::json(&BlocklistLiftAnswer { from: Time(from), to: Time(to) }))
+}
+
+/// A list's latest load and its number of addresses. It is not part of the list's state, whose changes are pushed to every node.
+fn load_size<'a>(core: &'a Core, list: &str) -> Document<'a, (i64, u64)> {
+    Document::new(&*core.store, &format!("load of blocklist {list}"))
 }
 
 fn unknown_load(load: i64) -> Problem {

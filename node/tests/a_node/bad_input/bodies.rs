@@ -370,8 +370,8 @@ pub fn all(client: &Client) -> Vec<Body> {
             "changeAudience",
             "POST",
             "/v1/audiences/gold".into(),
-            json!({"add": ["nobody-1"], "remove": ["nobody-2"], "load": null}),
-            &["add", "remove", "load"],
+            json!({"add": ["nobody-1"], "remove": ["nobody-2"], "load": null, "staged": false}),
+            &["add", "remove", "load", "staged"],
         ),
         object(
             "replayJournal",

@@ -1,25 +1,21 @@
 //! `rapport import audience`: a file of customers, streamed to a list audience.
 
-use super::TableArgs;
-use super::list::open_list;
+use super::list_upload::{Batch, ListArgs, ListTarget, Miss, Misses, upload};
 use crate::client::Client;
-use crate::cmd::flags::CallArgs;
-use crate::error::{Failure, file_failure};
+use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json, say};
 use clap::Args;
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
 use node_api::job::ScanState;
 use node_api::url::encode;
 use node_tables::fields::RowKind;
-use node_tables::row::Row;
+use node_tables::list::ListCounts;
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// Ids in one request: at most 260 KB, well below the default limit of a body.
 const REQUEST_IDS_MAX: usize = 1_000;
-/// Unknown ids and rejected rows that are printed; the rest is counted.
-const SHOWN_MAX: u64 = 20;
 /// How often a replacement is asked whether it has ended.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
@@ -30,66 +26,30 @@ pub struct AudienceArgs {
     id: String,
     /// A table with a column `customer`, or one id per line. Aliases count; an unknown id creates no customer
     file: PathBuf,
-    /// The file is the whole list: afterwards, remove the members who are not in it
-    #[arg(long, conflicts_with = "remove")]
-    replace: bool,
-    /// Remove the file's customers from the list
-    #[arg(long)]
-    remove: bool,
     #[command(flatten)]
-    table: TableArgs,
-    #[command(flatten)]
-    call: CallArgs,
+    list: ListArgs,
 }
 
 /// Runs the command.
 pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.list.call.open();
     let path = format!("/v1/audiences/{}", encode(&args.id));
-    let (mut rows, bar) = open_list(&args.file, &args.table.read_mapping()?, RowKind::Customers)?.rows()?;
-    let load = args.replace.then(|| client.post_empty::<AudienceLoadAnswer>(&format!("{path}/loads")));
-    let load = load.transpose()?.map(|answer| answer.load);
-    let (mut matched, mut unknown, mut rejected, mut is_last) = (0, 0, 0, false);
-    let note = |count: &mut u64, line: u64, why: &str| {
-        *count += 1;
-        if *count <= SHOWN_MAX {
-            say(&format!("{}: line {line}: {why}", args.file.display()));
-        }
+    let send = |Batch { add, remove, load }: Batch| -> Result<Misses, Failure> {
+        let change = AudienceChange { add, remove, load, staged: load.is_some() };
+        let answer = client.post::<AudienceChangeAnswer>(&path, &change)?.into_inner();
+        Ok(answer.unknown_indexes.into_iter().map(|index| (index, Miss::Unknown)).collect())
     };
-    while !is_last {
-        let (mut lines, mut ids) = (Vec::new(), Vec::new());
-        while ids.len() < REQUEST_IDS_MAX && !is_last {
-            match rows.next().transpose().map_err(|error| file_failure("read", &args.file, &error))? {
-                Some(Row::Ready(row)) => {
-                    lines.push(row.line);
-                    ids.push(row.customer.as_str().to_owned());
-                }
-                Some(Row::Rejected(reject)) => note(&mut rejected, reject.line, &reject.detail),
-                None => is_last = true,
-            }
-        }
-        if ids.is_empty() {
-            break;
-        }
-        let (add, remove) = if args.remove { (Vec::new(), ids) } else { (ids, Vec::new()) };
-        let answer = client.post::<AudienceChangeAnswer>(&path, &AudienceChange { add, remove, load })?;
-        matched += answer.matched;
-        for line in answer.unknown_indexes.iter().filter_map(|index| lines.get(*index)) {
-            note(&mut unknown, *line, "no customer has this id");
-        }
-    }
-    bar.finish_and_clear();
-    let all = matched + unknown + rejected;
-    let removed = match load {
-        // Such a file is the wrong one, or has the wrong kind of ids.
-        Some(_) if matched == 0 => {
-            let what =
-                format!("none of its {all} rows names a customer, so audience {} is unchanged", args.id);
-            return Err(Failure::Failed(format!("{}: {what}; check the file", args.file.display())));
-        }
-        Some(load) => Some(remove_others(&client, &format!("{path}/loads/{load}"))?),
-        None => None,
+    let list = ListTarget {
+        name: &format!("audience {}", args.id),
+        path: &path,
+        kind: RowKind::Customers,
+        request_entries_max: REQUEST_IDS_MAX,
+        previous_count: None,
+        send: &send,
     };
+    let (counts, load) = upload(&client, &args.file, &args.list, &list)?;
+    let removed = load.map(|load| commit(&client, &load)).transpose()?;
+    let (all, ListCounts { accepted: matched, unknown, rejected }) = (counts.rows(), counts);
     match shape {
         Shape::Json => print_json(
             &json!({"rows": all, "matched": matched, "unknown": unknown, "rejected": rejected, "removed": removed}),
@@ -107,10 +67,10 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
 }
 
 /// Commits a load, and returns how many members its job removed. The job goes on if the command is interrupted.
-fn remove_others(client: &Client, load: &str) -> Result<u64, Failure> {
+fn commit(client: &Client, load: &str) -> Result<u64, Failure> {
     let mut answer = client.post_empty::<AudienceLoadAnswer>(&format!("{load}/commit"))?;
     let job = answer.job.clone().unwrap_or_default();
-    say(&format!("job {job} removes the members who are not in the file"));
+    say(&format!("job {job} replaces the members"));
     while answer.state == Some(ScanState::Running) {
         std::thread::sleep(POLL_EVERY);
         answer = client.get(load)?;
@@ -118,7 +78,7 @@ fn remove_others(client: &Client, load: &str) -> Result<u64, Failure> {
     match answer.state {
         Some(ScanState::Complete) => Ok(answer.removed),
         _ => Err(Failure::Failed(format!(
-            "job {job} was cancelled, and former members may be left; import the file again"
+            "job {job} was cancelled, and the members are only partly replaced; import the file again"
         ))),
     }
 }

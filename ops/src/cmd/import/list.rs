@@ -5,7 +5,7 @@ use super::opened::{OpenedFile, table_failure};
 use crate::error::{Failure, file_failure};
 use crate::output::say;
 use node_tables::column_plan::TableSubject;
-use node_tables::fields::{FieldList, RowKind};
+use node_tables::fields::RowKind;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row};
@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// Opens a list of single values, and says how it is read.
 pub(super) fn open_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<OpenedFile, Failure> {
-    let subject = || Ok(TableSubject { kind, free_fields: FieldList::default(), defaults: Vec::new() });
+    let subject = || Ok(TableSubject::plain(kind));
     let read_line =
         |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value a line, not JSON"));
     let file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;
