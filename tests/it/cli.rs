@@ -493,6 +493,7 @@ fn numbers(said: &Said) -> BTreeMap<String, u64> {
     json.as_object()
         .expect("counts")
         .iter()
+        .filter(|(key, _)| *key != "created")
         .map(|(key, count)| (key.clone(), count.as_u64().expect("a count")))
         .collect()
 }

@@ -417,6 +417,8 @@ sections! {
         /// The keys that only a folder has.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         folder: BTreeMap<String, Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        unknown_subjects: Option<Text>,
     }
     /// The `mapping` of a source; `data` is a field, or a map of fields
     RecordMapping {

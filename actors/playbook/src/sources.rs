@@ -18,6 +18,7 @@ pub struct EventSource {
     pub mapping: Option<RecordMapping>,
     /// The topic that gets the records that can't be used; `None`: they are counted and logged.
     pub dead_letter: Option<Name>,
+    pub unknown_subjects: UnknownSubjects,
 }
 
 /// A folder whose files are tables of events.
@@ -45,6 +46,15 @@ pub struct FolderSource {
     pub skip_lines: u64,
     /// How long no file may arrive before an alert fires.
     pub alert_after_ms: i64,
+    pub unknown_subjects: UnknownSubjects,
+}
+
+/// What a source does with an event whose subject is neither a customer nor an alias.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum UnknownSubjects {
+    #[default]
+    Create,
+    Reject,
 }
 
 /// How brokers are reached.

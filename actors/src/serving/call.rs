@@ -39,6 +39,8 @@ pub struct Answer {
     pub reply: Reply,
     /// Saved turns of the customer so far; 0 for one never seen.
     pub revision: u64,
+    /// Whether this turn stored the first state under this id.
+    pub is_new_customer: bool,
     pub shard: u32,
     /// The owner's epoch.
     pub epoch: u64,

@@ -255,6 +255,9 @@ pub struct EventsAnswer {
     pub accepted: u64,
     /// Received before; no second effect.
     pub duplicate: u64,
+    /// Customers that did not exist before. Only imports report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub created: Option<u64>,
     /// How many were not applied.
     pub rejected_count: u64,
     /// The first 1,000 that were not applied.

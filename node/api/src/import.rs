@@ -1,4 +1,4 @@
-//! Imports of tags, contacts and consents: a line for each, and what became of the lines.
+//! Imports of tags, aliases, contacts and consents: a line for each, and what became of the lines.
 
 use crate::consent::{ConsentBody, ConsentWord};
 use crate::external_contact::ContactReport;
@@ -44,6 +44,18 @@ pub struct TagLine {
     /// Tags to remove.
     #[serde(default)]
     pub unset: Vec<String>,
+}
+
+/// One line of an import of aliases.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AliasLine {
+    /// The customer's id, 1 to 128 bytes.
+    pub customer: String,
+    /// Another id of the customer, 1 to 128 bytes.
+    pub alias: String,
+    /// The line that the alias belongs to, at most 64 bytes.
+    pub line: Option<String>,
 }
 
 /// One line of an import of contacts.
@@ -129,6 +141,9 @@ pub struct ImportAnswer {
     pub applied: u64,
     /// Lines that said nothing new.
     pub unchanged: u64,
+    /// Customers that did not exist before.
+    #[serde(default)]
+    pub created: u64,
     /// Opt-outs among both whose id is no known customer's. They are still stored.
     #[serde(default, skip_serializing_if = "is_none")]
     pub unmatched: u64,

@@ -196,6 +196,7 @@ pub const IDENTITY: Remedies = &[
     ("alias_is_merged", "Nothing, if the id is to stay. To separate it, undo the merge."),
     ("alias_removed", "Add the alias again if it is still wanted: somebody removed it meanwhile."),
     ("too_many_aliases", "Remove an alias first."),
+    ("unknown_subject", "Import the customer or the alias, and send the event again."),
     ("unknown_customer", "Correct the id. To give a customer a new id, add an alias instead."),
     ("same_customer", "Nothing: both ids are one customer already."),
     ("merge_id_taken", "Send a new `merge_id`."),

@@ -101,8 +101,9 @@ pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
     Ok(())
 }
 
-/// Applies events as for a stream, and returns the result of each. A failed event blocks its customer's later ones.
-pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> Vec<EventFate> {
+/// Applies events as for a stream, and returns the result of each and the number of customers created. A failed event blocks its
+/// customer's later ones.
+pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<EventFate>, u64) {
     let unanswered = || EventFate::Later("the event has no answer".to_owned());
     let mut fates: Vec<EventFate> = events.iter().map(|_| unanswered()).collect();
     let numbered = (0_u64..).zip(events).map(|(index, (customer, event))| (customer, (index, event)));
@@ -114,7 +115,7 @@ pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> Vec<Ev
         queue.results.remember(core, &queue.customer);
         queue.results.write_fates(&mut fates);
     };
-    batches::run_queues(core, queues, finished).await;
+    let created = batches::run_queues(core, queues, finished).await;
     for (customer, index, event) in retired {
         let mut results = EventResults::of_one(index, &event);
         results.add_reply(retire(core, &customer, &event).await);
@@ -127,7 +128,7 @@ pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> Vec<Ev
         count(|fate| matches!(fate, EventFate::Refused(_))),
     ];
     metrics::count_events(accepted, duplicate, refused);
-    fates
+    (fates, created)
 }
 
 /// The event of a line of a stream, and its customer.
@@ -179,7 +180,8 @@ async fn apply_events(
         }
         tally.add(queue.results);
     };
-    batches::run_queues(core, queues, finished).await;
+    let created = batches::run_queues(core, queues, finished).await;
+    tally.add_created(created);
     // After the events that came with them: those are the former owners'.
     let ended = retired.into_iter().map(|(customer, index, event)| async move {
         let mut results = EventResults::of_one(index, &event);
@@ -433,6 +435,18 @@ impl EventTally {
         EventTally { limited: caller.events().is_some().then_some(caller), ..EventTally::default() }
     }
 
+    /// Also counts the customers that are created.
+    pub(super) fn of_import() -> EventTally {
+        EventTally {
+            answer: EventsAnswer { created: Some(0), ..EventsAnswer::default() },
+            ..EventTally::default()
+        }
+    }
+
+    fn add_created(&mut self, count: u64) {
+        self.answer.created = self.answer.created.map(|created| created + count);
+    }
+
     fn add(&mut self, results: EventResults) {
         let without_outcome = results.events.len() - results.outcomes.len();
         let mut events = results.events.into_iter();
@@ -511,6 +525,7 @@ impl RowTally for EventTally {
             PartialAnswer::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
         self.answer.accepted += more.accepted;
         self.answer.duplicate += more.duplicate;
+        self.add_created(more.created.unwrap_or(0));
         self.answer.rejected_count += more.rejected_count.saturating_sub(more.rejected.len() as u64);
         more.rejected.into_iter().for_each(|rejected| self.list(rejected));
         Some(())

@@ -31,6 +31,7 @@ const SHARES_IN_PARALLEL: usize = 16;
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum ImportFormat {
     Tags,
+    Aliases,
     Contacts,
     Events,
     /// With the time at which the import began, and its mapping.

@@ -1,6 +1,8 @@
-//! Imports of tags, of contacts that other tools made, of consents and of events: lines or rows of a table.
+//! Imports of tags, of aliases, of contacts that other tools made, of consents and of events: lines or rows of a table.
 //!
 //! Leaves out what is held while consents are noted ([`super::import_hold`]).
+
+mod aliases;
 
 use crate::batches;
 use crate::batches::CommandQueue;
@@ -14,6 +16,7 @@ use crate::lines;
 use crate::lines::{Line, LineFormat};
 use actix_web::http::header::CONTENT_TYPE;
 use actix_web::{HttpRequest, web};
+use aliases::AliasLines;
 use engine::command::{Command, Reply};
 use futures_util::future::join;
 use learning::active::Active;
@@ -56,6 +59,18 @@ pub async fn tags(
     tally.answer()
 }
 
+/// `POST /v1/imports/aliases`
+pub async fn aliases(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ImportQuery>,
+    payload: web::Payload,
+) -> ApiResult<ImportAnswer> {
+    let mut tally = ImportTally::of(AliasLines);
+    import_rows(&request, &core, payload, &query, RowKind::Aliases, &mut tally).await?;
+    tally.answer()
+}
+
 /// `POST /v1/imports/contacts`
 pub async fn contacts(
     request: HttpRequest,
@@ -75,7 +90,7 @@ pub async fn events(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<EventsAnswer> {
-    let mut tally = EventTally::default();
+    let mut tally = EventTally::of_import();
     import_rows(&request, &core, payload, &query, RowKind::Events, &mut tally).await?;
     tally.answer()
 }
@@ -123,12 +138,13 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
     let active = core.node.playbook();
     match format {
         ImportFormat::Tags => apply(core, TagLines { active }, lines).await,
+        ImportFormat::Aliases => apply(core, AliasLines, lines).await,
         ImportFormat::Contacts => apply(core, ContactLines, lines).await,
         ImportFormat::Consents { now, mapping } => {
             apply(core, ConsentLines::new(now, active, mapping).ok()?, lines).await
         }
         ImportFormat::Events => {
-            let mut tally = EventTally::default();
+            let mut tally = EventTally::of_import();
             tally.apply(core, lines).await.ok()?;
             Some(PartialAnswer::encode(tally.answer, tally.failed_count, tally.first_failure))
         }
@@ -223,14 +239,44 @@ fn subject(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -
         RowKind::Tags => vec![("source", imported()), ("as_of", at)],
         RowKind::Consents => TableSubject::opt_out(imported(), at),
         RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", imported())],
+        RowKind::Aliases => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
     TableSubject { kind, free_fields, defaults }
 }
 
-/// Lines of which each is a command.
-trait ImportLines: LineFormat<Said = Command, Rejected = RejectedLine> + Clone {
+/// The lines of each customer, with their places in the body.
+type ByCustomer<T> = Vec<(CustomerId, Vec<(u64, T)>)>;
+
+/// Lines of which each changes one customer.
+trait ImportLines: LineFormat<Said: Change, Rejected = RejectedLine> + Clone {
     fn format(&self) -> ImportFormat;
+}
+
+/// What such a line says.
+trait Change: Sized {
+    /// Applies each customer's changes in order, and counts their outcomes.
+    async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>);
+}
+
+impl Change for Command {
+    async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
+        if let Some(active) = core.node.playbook() {
+            let commands = changes.iter().flat_map(|(_, commands)| commands);
+            commands.for_each(|(_, command)| tally.note_words(command, &active.playbook.vocabulary));
+        }
+        let queues = changes.into_iter().map(|(customer, commands)| LineQueue {
+            customer,
+            waiting: commands.into_iter(),
+            last_index: 0,
+            results: Vec::new(),
+        });
+        let finished = |LineQueue { customer, results, .. }: LineQueue| {
+            results.into_iter().for_each(|(index, result)| tally.add(index, &customer, result));
+        };
+        let created = batches::run_queues(core, queues.collect(), finished).await;
+        tally.answer.created += created;
+    }
 }
 
 impl ImportLines for TagLines {
@@ -476,21 +522,7 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         let read = lines::read_lines(core, self.format.clone(), lines, listed_max).await?;
         self.answer.rejected_count += read.unlisted_count;
         read.rejected.into_iter().for_each(|rejected| self.list(rejected));
-        if let Some(active) = core.node.playbook() {
-            let commands = read.by_customer.iter().flat_map(|(_, commands)| commands);
-            commands.for_each(|(_, command)| self.note_words(command, &active.playbook.vocabulary));
-        }
-        let queues = read.by_customer.into_iter().map(|(customer, commands)| LineQueue {
-            customer,
-            waiting: commands.into_iter(),
-            last_index: 0,
-            results: Vec::new(),
-        });
-        batches::run_queues(core, queues.collect(), |queue| {
-            let LineQueue { customer, results, .. } = queue;
-            results.into_iter().for_each(|(index, result)| self.add(index, &customer, result));
-        })
-        .await;
+        Change::apply_all(core, read.by_customer, self).await;
         Ok(())
     }
 
@@ -512,6 +544,7 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
             PartialAnswer::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
         self.answer.applied += more.applied;
         self.answer.unchanged += more.unchanged;
+        self.answer.created += more.created;
         self.answer.unmatched += more.unmatched;
         self.answer.understood_count += more.understood_count;
         self.answer.rejected_count += more.rejected_count.saturating_sub(more.rejected.len() as u64);

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 const EVENTS: &str = "node_events_total";
 const SEGMENT_CALLS: &str = "node_segment_calls_total";
 const SOURCE_RECORDS: &str = "node_source_records_total";
+const SOURCE_CREATED: &str = "node_source_customers_created_total";
 const SOURCE_RESETS: &str = "node_source_resets_total";
 const SOURCE_RECREATED: &str = "node_source_recreated_total";
 const SOURCE_FILES: &str = "node_source_files_total";
@@ -40,6 +41,7 @@ pub(crate) fn describe() {
         SOURCE_UP,
         "1 while the source is read, 0 while it or some of its partitions are stalled"
     );
+    describe_counter!(SOURCE_CREATED, "customers that were created by events of a source");
     describe_gauge!(SOURCE_PARTITIONS, "partitions of the source that this node reads");
     describe_gauge!(SOURCE_LAG, "records of these partitions that were not applied yet");
     describe_counter!(
@@ -80,6 +82,10 @@ pub(crate) fn count_segment_calls(applied: u64, passed_over: u64, rejected: u64)
 /// Records of a source were settled.
 pub(crate) fn count_source_records(source: &str, outcome: &'static str, count: u64) {
     counter!(SOURCE_RECORDS, "outcome" => outcome, "source" => source.to_owned()).increment(count);
+}
+
+pub(crate) fn count_created_customers(source: &str, count: u64) {
+    counter!(SOURCE_CREATED, "source" => source.to_owned()).increment(count);
 }
 
 /// A file of a folder source was settled.

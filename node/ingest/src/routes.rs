@@ -2,7 +2,7 @@
 
 use crate::{audiences, event_sink, events, imports, list_sizes, recent_events, segment};
 use node_api::event::CloudEvent;
-use node_api::import::{ConsentLine, ContactLine, TagLine};
+use node_api::import::{AliasLine, ConsentLine, ContactLine, TagLine};
 use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::{FILE, JSON, LINES, Route, shape};
@@ -59,6 +59,12 @@ pub(crate) const ROUTES: &[Route] = &[
             (FILE, shape::<CloudEvent>),
             ("text/csv", shape::<String>),
         ])
+        .errors(&[400, 413, 429, 503, 507]),
+    route!(Post, "/v1/imports/aliases", "importAliases", Ingest, imports::aliases)
+        .summary(
+            "Add aliases to many customers: a stream of lines, or a table. Returns once the data is durable.",
+        )
+        .takes_any(&[(LINES, shape::<AliasLine>), (FILE, shape::<AliasLine>), ("text/csv", shape::<String>)])
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/contacts", "importContacts", Ingest, imports::contacts)
         .summary(

@@ -14,6 +14,7 @@ mod record;
 #[cfg(feature = "kafka")]
 mod marks;
 pub mod health;
+mod subjects;
 pub(crate) mod folder;
 #[cfg(feature = "kafka")]
 mod connection;
@@ -66,8 +67,9 @@ pub enum EventFate {
 
 /// Applies events in per-customer order, and returns the result of each. An event that needs a retry blocks its customer's later
 /// ones.
-pub type ApplyEvents =
-    Arc<dyn Fn(Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventFate>> + Send + Sync>;
+pub type ApplyEvents = Arc<
+    dyn Fn(&EventSource, Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventFate>> + Send + Sync,
+>;
 
 /// What readers work with.
 #[derive(Clone)]
@@ -91,9 +93,10 @@ pub struct SourceContext {
 pub(crate) fn start_job(core: &Arc<Core>) {
     let applying = Arc::clone(core);
     let context = SourceContext {
-        apply: Arc::new(move |events| {
+        apply: Arc::new(move |source, events| {
+            let (id, policy) = (Name::clone(&source.id), source.unknown_subjects);
             let core = Arc::clone(&applying);
-            Box::pin(async move { crate::events::apply_each(&core, events).await })
+            Box::pin(async move { subjects::apply(&core, &id, policy, events).await.0 })
         }),
         store: Arc::clone(&core.store),
         clock: Arc::clone(&core.clock),

@@ -157,6 +157,9 @@ impl ColumnPlan {
                 commas, semicolons or tabs"
                 .to_owned());
         }
+        if subject.kind == RowKind::Aliases && !columns.iter().any(|column| column.rule.target == "alias") {
+            return Err("no column is called alias; the file needs the columns customer and alias".to_owned());
+        }
         let mut seen = BTreeSet::new();
         if let Some(twice) =
             columns.iter().find(|column| !seen.insert((column.part == Part::Own, &column.rule.target)))
@@ -394,6 +397,7 @@ impl PlannedColumn {
         // A text that the mapping asks for is taken as it stands.
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
+            (FieldKind::Id, _) if self.rule.target == "alias" => is_no_value(cell),
             (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_nothing(cell),
             _ => is_no_value(cell),
         };
@@ -529,6 +533,7 @@ fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String 
     let what = match subject.kind {
         RowKind::Tags => format!("the active playbook has no tag {target}"),
         RowKind::Events => format!("no event of the active playbook has a field {target}"),
+        RowKind::Aliases => format!("an alias has the fields customer, alias and line, and no {target}"),
         RowKind::Contacts => format!("a contact has no field {target}"),
         RowKind::Consents => format!("a consent has no field {target}"),
         RowKind::Offers => format!("an offer has no field {target}"),

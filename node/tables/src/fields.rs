@@ -11,6 +11,8 @@ pub enum RowKind {
     Tags,
     /// Events; their data are the free fields.
     Events,
+    /// Other ids of customers.
+    Aliases,
     /// Contacts that another tool made.
     Contacts,
     /// What customers consented to, or not.
@@ -81,13 +83,15 @@ impl RowKind {
             RowKind::Offers => "id",
             RowKind::Codes => "code",
             RowKind::Addresses => "address",
-            RowKind::Tags | RowKind::Contacts | RowKind::Consents | RowKind::Customers => "customer",
+            RowKind::Tags | RowKind::Aliases | RowKind::Contacts | RowKind::Consents | RowKind::Customers => {
+                "customer"
+            }
         }
     }
 
     /// Whether one column is a whole table of the kind. Such lists often come without a header.
     pub fn may_be_list(self) -> bool {
-        !matches!(self, RowKind::Tags | RowKind::Events | RowKind::Contacts)
+        !matches!(self, RowKind::Tags | RowKind::Events | RowKind::Aliases | RowKind::Contacts)
     }
 
     /// Fields that every row of the kind can have, beside the customer.
@@ -97,6 +101,7 @@ impl RowKind {
             RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
             RowKind::Tags => &[("as_of", Time)],
             RowKind::Events => &[("id", Id), ("source", Text), ("type", Text), ("time", Time)],
+            RowKind::Aliases => &[("alias", Id), ("line", Id)],
             RowKind::Contacts => &[
                 ("source", Text),
                 ("id", Id),

@@ -218,7 +218,7 @@ impl Effect<'_> {
             at: Some(at),
             data,
         };
-        match apply_each(core, vec![(self.party.view.customer.clone(), event)]).await.into_iter().next() {
+        match apply_each(core, vec![(self.party.view.customer.clone(), event)]).await.0.into_iter().next() {
             Some(EventFate::Accepted | EventFate::Duplicate) | None => Ok(()),
             Some(EventFate::Refused(unfit)) => {
                 Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, unfit.code, unfit.detail))

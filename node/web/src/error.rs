@@ -62,7 +62,7 @@ impl Problem {
 
     /// Some events of a batch are invalid.
     pub fn refused_events(answer: EventsAnswer) -> Self {
-        let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, found: _ } = answer;
+        let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, .. } = answer;
         rejected.sort_by_key(|event| event.index);
         let count = accepted + duplicate + rejected_count;
         let detail = format!(

@@ -1,10 +1,11 @@
-//! `rapport import`: a file of tags, events, contacts or consents, streamed to a node, every row accounted for; and another tool's
+//! `rapport import`: a file of tags, aliases, events, contacts or consents, streamed to a node, every row accounted for; and another tool's
 //! campaigns as draft offers.
 //!
 //! Rows in = applied + unchanged + rejected, always. A row that can't be read is rejected by its line number and the
 //! rest goes on. Memory stays the same whatever the size of the file. How tables are read is in [`node_tables`].
 
 mod tags;
+mod aliases;
 mod events;
 mod contacts;
 mod consents;
@@ -42,6 +43,9 @@ pub enum ImportCommand {
     /// Set customers' tags
     #[command(after_help = TAGS_HELP)]
     Tags(TagsArgs),
+    /// Give customers further ids, such as their phone numbers: customer, alias
+    #[command(after_help = aliases::ALIASES_HELP)]
+    Aliases(aliases::AliasesArgs),
     /// Send CloudEvents
     #[command(after_help = EVENTS_HELP)]
     Events(EventsArgs),
@@ -64,6 +68,7 @@ pub enum ImportCommand {
 pub fn run(command: &ImportCommand) -> Result<(), Failure> {
     match command {
         ImportCommand::Tags(args) => tags::run(args),
+        ImportCommand::Aliases(args) => aliases::run(args),
         ImportCommand::Events(args) => events::run(args),
         ImportCommand::Contacts(args) => contacts::run(args),
         ImportCommand::Consents(args) => consents::run(args),

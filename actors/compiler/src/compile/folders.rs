@@ -95,6 +95,7 @@ fn folder(written: &Written, look_up: &mut LookUp<'_>) -> Option<FolderSource> {
         trailer,
         skip_lines,
         alert_after_ms,
+        unknown_subjects: super::sources::unknown_subjects(written, &about, look_up),
     })
 }
 

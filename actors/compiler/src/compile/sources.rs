@@ -6,7 +6,7 @@ use crate::source::{EventSource as Written, RecordMapping as WrittenMapping, Sou
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::{Name, Value};
 use playbook::sources::{
-    BrokerAccess, BrokerUser, EventSource, Mechanism, RecordData, RecordMapping, RecordType,
+    BrokerAccess, BrokerUser, EventSource, Mechanism, RecordData, RecordMapping, RecordType, UnknownSubjects,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,11 +71,17 @@ fn event_source(written: &Written, events: &BTreeSet<&str>, look_up: &mut LookUp
         Some(mapping) => Some(record_mapping(mapping, &about, events, look_up)?),
         None => None,
     };
+    let unknown_subjects = unknown_subjects(written, &about, look_up);
     kind?;
     let tls = written.tls.as_ref().is_some_and(|flag| flag.value);
     let brokers = BrokerAccess { addresses: addresses?, tls, user };
     let id = written.id.value.as_str().into();
-    Some(EventSource { id, brokers, topic: read?, group: group?, mapping, dead_letter })
+    Some(EventSource { id, brokers, topic: read?, group: group?, mapping, dead_letter, unknown_subjects })
+}
+
+pub(super) fn unknown_subjects(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> UnknownSubjects {
+    let words = [("create", UnknownSubjects::Create), ("reject", UnknownSubjects::Reject)];
+    written.unknown_subjects.as_ref().and_then(|text| look_up.word(text, about, &words)).unwrap_or_default()
 }
 
 fn group(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {

@@ -164,6 +164,7 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
     let tls = fields.flag("tls");
     let mapping = fields.inner("mapping").map(record_mapping);
+    let unknown_subjects = fields.text("unknown_subjects");
     let skip_lines =
         fields.int("skip_lines").map(|count| Text { value: count.value.to_string(), at: count.at });
     let folder = ["path", "pattern", "node", "settle", "marker", "trailer", "alert_after"]
@@ -173,7 +174,20 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         .filter_map(|(key, text)| Some((key.to_owned(), text?)))
         .collect();
     let (id, kind) = (id?, kind?);
-    Some(EventSource { id, kind, brokers, topic, group, mapping, dead_letter, user, mechanism, tls, folder })
+    Some(EventSource {
+        id,
+        kind,
+        brokers,
+        topic,
+        group,
+        mapping,
+        dead_letter,
+        user,
+        mechanism,
+        tls,
+        folder,
+        unknown_subjects,
+    })
 }
 
 fn record_mapping(mut fields: Fields<'_>) -> RecordMapping {

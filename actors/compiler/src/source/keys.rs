@@ -276,6 +276,8 @@ keys! {
         "group": Text;
         /// What the fields of plain JSON or the columns of a file mean. Default: records are CloudEvents, and columns are named like their fields.
         "mapping": Object(&RECORD_MAPPING);
+        /// Whether an event for an id that is neither a customer nor an alias creates a customer, or is rejected.
+        "unknown_subjects": OneOf(&["create", "reject"]) => "create";
         /// The dead-letter topic for invalid records. Default: they are counted and logged.
         "dead_letter": Text;
         /// The SASL user name. The password is one of the node's secrets.

@@ -83,11 +83,19 @@ fn split_answer(
     counts: &[usize],
 ) -> Option<Vec<Result<Answer, TurnError>>> {
     match result {
-        Ok(Answer { reply: Reply::Events(outcomes), customer, revision, shard, epoch }) => {
+        Ok(Answer {
+            reply: Reply::Events(outcomes),
+            customer,
+            revision,
+            mut is_new_customer,
+            shard,
+            epoch,
+        }) => {
             let mut outcomes = outcomes.into_iter();
             let own = |count: &usize| {
                 let reply = Reply::Events(outcomes.by_ref().take(*count).collect());
-                Ok(Answer { customer: customer.clone(), reply, revision, shard, epoch })
+                let is_new_customer = std::mem::take(&mut is_new_customer);
+                Ok(Answer { customer: customer.clone(), reply, revision, is_new_customer, shard, epoch })
             };
             Some(counts.iter().map(own).collect())
         }

@@ -80,6 +80,7 @@ impl Shard {
         }
         let (mut outcome, after) = self.apply_within_totals(call, &customer).await?;
         *done = std::mem::take(&mut outcome.due.done);
+        let is_new_customer = customer.stored.is_none() && matches!(after, EntryAfter::Kept(_));
         let revision = match after {
             EntryAfter::Kept(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
             EntryAfter::Same => {
@@ -103,7 +104,7 @@ impl Shard {
         metrics::orders_moved(&outcome.orders);
         metrics::journeys_turned_away(outcome.turned_away);
         outcome.refused_by.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
-        Ok(self.answer(call, outcome.reply, revision))
+        Ok(Answer { is_new_customer, ..self.answer(call, outcome.reply, revision) })
     }
 
     /// Queues a message of another node here. It concerns no customer, so it needs no turn.
@@ -346,7 +347,14 @@ impl Shard {
     }
 
     fn answer(&self, call: &CustomerCall, reply: Reply, revision: u64) -> Answer {
-        Answer { customer: call.customer.clone(), reply, revision, shard: self.id.0, epoch: self.epoch.0 }
+        Answer {
+            customer: call.customer.clone(),
+            reply,
+            revision,
+            is_new_customer: false,
+            shard: self.id.0,
+            epoch: self.epoch.0,
+        }
     }
 }
 

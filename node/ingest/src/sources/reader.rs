@@ -398,7 +398,7 @@ impl<'a> GroupMember<'a> {
         if events.is_empty() {
             return fates.into_iter().flatten().collect();
         }
-        let mut applied = self.runtime.block_on((self.context.apply)(events)).into_iter();
+        let mut applied = self.runtime.block_on((self.context.apply)(self.source, events)).into_iter();
         let fate = |known: Option<RecordFate>| match known {
             Some(known) => known,
             None => match applied.next() {

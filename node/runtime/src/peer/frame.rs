@@ -124,6 +124,8 @@ pub struct OwnerHint {
 pub struct PeerAnswer {
     customer: CustomerId,
     revision: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_new_customer: bool,
     shard: u32,
     epoch: u64,
     reply: PeerReply,
@@ -163,7 +165,7 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
 impl CallOutcome {
     /// An answer, ready to travel.
     pub fn from_answer(answer: Answer) -> CallOutcome {
-        let Answer { customer, reply, revision, shard, epoch } = answer;
+        let Answer { customer, reply, revision, is_new_customer, shard, epoch } = answer;
         let reply = match reply {
             Reply::Export(export) => match state_as_json(&export.state) {
                 Ok(state) => PeerReply::Export { view: Box::new(export.view), state },
@@ -174,20 +176,20 @@ impl CallOutcome {
             },
             reply => PeerReply::Plain(reply),
         };
-        CallOutcome::Answered(PeerAnswer { customer, revision, shard, epoch, reply })
+        CallOutcome::Answered(PeerAnswer { customer, revision, is_new_customer, shard, epoch, reply })
     }
 }
 
 impl From<PeerAnswer> for Answer {
     fn from(answered: PeerAnswer) -> Answer {
-        let PeerAnswer { customer, revision, shard, epoch, reply } = answered;
+        let PeerAnswer { customer, revision, is_new_customer, shard, epoch, reply } = answered;
         let reply = match reply {
             PeerReply::Plain(reply) => reply,
             PeerReply::Export { view, state } => {
                 Reply::Export(Box::new(Export { view: *view, state: KeptState::Written(state) }))
             }
         };
-        Answer { customer, reply, revision, shard, epoch }
+        Answer { customer, reply, revision, is_new_customer, shard, epoch }
     }
 }
 

@@ -54,7 +54,14 @@ pub(super) fn call(text: &str) -> PeerCall {
 fn answered() -> CallOutcome {
     let refusal = CommandError { code: "unknown_tag", detail: "none".into() };
     let (customer, reply) = (customer("ann"), Reply::Refused(refusal));
-    CallOutcome::from_answer(Answer { customer, reply, revision: 3, shard: 4, epoch: 5 })
+    CallOutcome::from_answer(Answer {
+        customer,
+        reply,
+        revision: 3,
+        is_new_customer: false,
+        shard: 4,
+        epoch: 5,
+    })
 }
 
 fn frames() -> Vec<Frame> {
@@ -188,7 +195,14 @@ impl PeerHandler for Echo {
             let echo = |RoutedCall { epoch, call }: RoutedCall| {
                 let refusal = CommandError { code: "echo", detail: format!("{:?}", call.command) };
                 let (customer, reply) = (call.customer, Reply::Refused(refusal));
-                CallOutcome::from_answer(Answer { customer, reply, revision: 1, shard: 2, epoch })
+                CallOutcome::from_answer(Answer {
+                    customer,
+                    reply,
+                    revision: 1,
+                    is_new_customer: true,
+                    shard: 2,
+                    epoch,
+                })
             };
             calls.into_iter().map(echo).collect()
         })

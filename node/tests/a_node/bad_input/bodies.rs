@@ -173,6 +173,16 @@ pub fn all(client: &Client) -> Vec<Body> {
         Body {
             sent: vec![Sent::Lines],
             ..object(
+                "importAliases",
+                "POST",
+                "/v1/imports/aliases".into(),
+                json!({"customer": "ann", "alias": "sim-of-ann", "line": "l1"}),
+                &["line"],
+            )
+        },
+        Body {
+            sent: vec![Sent::Lines],
+            ..object(
                 "importContacts",
                 "POST",
                 "/v1/imports/contacts".into(),

@@ -30,6 +30,8 @@ const IN_GOOD_ANSWERS: &[&str] = &[
     "node/ingest/src/events.rs",
     "node/ingest/src/retirements.rs",
     "node/ingest/src/imports.rs",
+    "node/ingest/src/imports/aliases.rs",
+    "node/ingest/src/sources/subjects.rs",
     "node/ingest/src/segment/call.rs",
     "node/api/src/event.rs",
     "node/ingest/src/sources/record.rs",

@@ -109,7 +109,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     };
     let (client, shape) = args.call.open();
     let understood = Mutex::new(UnderstoodWords::default());
-    let unmatched = AtomicU64::new(0);
+    let (unmatched, created) = (AtomicU64::new(0), AtomicU64::new(0));
     let deliver = |lines: &[u8]| {
         let row = |index: u64, code, detail, retryable| RejectedRow {
             index: index as usize,
@@ -118,14 +118,16 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             retryable,
         };
         if path == ImportRoute::EVENTS.path {
-            let EventsAnswer { accepted, duplicate, rejected, .. } =
+            let EventsAnswer { accepted, duplicate, rejected, created: new, .. } =
                 client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
+            created.fetch_add(new.unwrap_or(0), Ordering::Relaxed);
             let rejected =
                 rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
             return Ok(ChunkAnswer { changed: accepted, unchanged: duplicate, rejected: rejected.collect() });
         }
         let answer = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
         unmatched.fetch_add(answer.unmatched, Ordering::Relaxed);
+        created.fetch_add(answer.created, Ordering::Relaxed);
         understood.lock().add(&answer);
         let rejected =
             answer.rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
@@ -135,7 +137,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     bar.finish_and_clear();
     let ended = ended.and(rejects.finish());
     let understood = understood.into_inner();
-    let unmatched = unmatched.into_inner();
+    let (unmatched, created) = (unmatched.into_inner(), created.into_inner());
     if unmatched > 0 {
         say(&format_args!(
             "{} opt-outs match no known customer, and are stored under their ids. If the file names \
@@ -146,6 +148,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     match shape {
         Shape::Text => {
             print(&summary(&counts, outcomes));
+            say(&format_args!("customers created: {}", format_count(created)));
             if understood.rows > 0 {
                 say(&understood);
             }
@@ -153,7 +156,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         Shape::Json => {
             let mut told = json!({
                 "in": counts.rows, outcomes[0]: counts.changed, outcomes[1]: counts.unchanged,
-                "rejected": counts.rejected, "unanswered": counts.unanswered(),
+                "rejected": counts.rejected, "unanswered": counts.unanswered(), "created": created,
             });
             if understood.rows > 0 {
                 told["understood_count"] = understood.rows.into();

@@ -107,7 +107,7 @@ async fn upload(visit: &Visit, form: &Form) -> Markup {
         if is_clean { Tone::Good } else { Tone::Warn },
         html! {
             bdi { (name) } ": " (many(answer.applied, "row")) " applied, " (grouped(answer.unchanged)) " unchanged, "
-            (grouped(answer.rejected_count)) " rejected."
+            (grouped(answer.rejected_count)) " rejected. " (many(answer.created, "customer")) " created."
             @if answer.hold.is_some() { " Marketing is paused until you upload this file again." }
             @if !answer.rejected.is_empty() {
                 ul { @for line in answer.rejected.iter().take(LISTED_MAX) {

@@ -5,12 +5,12 @@
 //! that grows after it was read adds only its new rows.
 
 use super::{Stamp, matches};
-use crate::events::{apply_each, read_line};
+use crate::events::read_line;
 use crate::import_body::{DISK_BYTES_MAX, KeptBody};
 use crate::import_rows::ImportRows;
 use crate::lines::Line;
 use crate::metrics;
-use crate::sources::EventFate;
+use crate::sources::{EventFate, subjects};
 use actix_web::web;
 use engine::command::event::Event;
 use node_runtime::store::kv::Document;
@@ -71,6 +71,8 @@ struct Progress {
     /// Rows that are settled, from the first.
     rows: u64,
     rejected: u64,
+    #[serde(default)]
+    created: u64,
     /// The length of the file of its rejected rows.
     rejects_bytes: u64,
     is_done: bool,
@@ -133,7 +135,8 @@ pub async fn apply(
         if rows_read <= progress.rows && !part.is_last {
             continue;
         }
-        let rejected = apply_events(core, source, read).await?;
+        let (rejected, created) = apply_events(core, source, read).await?;
+        progress.created += created;
         progress.rejected += rejected.len() as u64;
         if !rejected.is_empty() {
             let (path, offset) = (rejects.clone(), progress.rejects_bytes);
@@ -143,8 +146,8 @@ pub async fn apply(
         }
         progress = advance(&Progress { rows: rows_read, is_done: part.is_last, ..progress }).await?;
     }
-    let Progress { rows, rejected, .. } = progress;
-    info!(source = &*source.id, file = %path.display(), rows, rejected, "a file is applied");
+    let Progress { rows, rejected, created, .. } = progress;
+    info!(source = &*source.id, file = %path.display(), rows, rejected, created, "a file is applied");
     Ok(FileOutcome::Applied)
 }
 
@@ -258,18 +261,20 @@ fn events_of(
     events
 }
 
-/// Makes events durable, and returns the rows that never will be.
+/// Makes events durable, and returns the rows that never will be, and the number of customers created.
 async fn apply_events(
     core: &Core,
     source: &FolderSource,
     rows: Vec<RowEvent>,
-) -> Result<Vec<Reject>, Failure> {
-    let (mut waiting, mut rejected) = (Vec::new(), Vec::new());
+) -> Result<(Vec<Reject>, u64), Failure> {
+    let (mut waiting, mut rejected, mut created) = (Vec::new(), Vec::new(), 0);
     for row in rows {
         row.map_or_else(|reject| rejected.push(reject), |ready| waiting.push(ready));
     }
     for attempt in 1..=ATTEMPTS_MAX {
-        let fates = apply_each(core, waiting.iter().map(|(_, event)| event.clone()).collect()).await;
+        let events = waiting.iter().map(|(_, event)| event.clone()).collect();
+        let (fates, more) = subjects::apply(core, &source.id, source.unknown_subjects, events).await;
+        created += more;
         let (mut accepted, mut duplicate, mut obstacle) = (0, 0, None);
         for (row, fate) in std::mem::take(&mut waiting).into_iter().zip(fates) {
             match fate {
@@ -292,7 +297,7 @@ async fn apply_events(
     }
     metrics::count_source_records(&source.id, "refused", rejected.len() as u64);
     rejected.sort_by_key(|reject| reject.line);
-    Ok(rejected)
+    Ok((rejected, created))
 }
 
 /// Writes rejected rows at an offset, over those of an attempt that was cut short. Returns the new length. Blocks.

@@ -20,7 +20,8 @@ struct Customers {
 fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
     let customers = Arc::clone(customers);
     let apply =
-        move |events: Vec<(playbook::base::customer_id::CustomerId, engine::command::event::Event)>| {
+        move |_: &EventSource,
+              events: Vec<(playbook::base::customer_id::CustomerId, engine::command::event::Event)>| {
             let is_away = customers
                 .away_for
                 .fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
@@ -96,6 +97,7 @@ fn a_reader_goes_on_where_the_last_one_stopped() {
         group: "rapport".into(),
         mapping: Some(mapping),
         dead_letter: None,
+        unknown_subjects: playbook::sources::UnknownSubjects::Create,
     };
     let (customers, store) = (Arc::new(Customers::default()), Arc::new(Memory::default()));
     customers.away_for.store(4, Ordering::Release);

@@ -1,0 +1,116 @@
+//! The lines of an import of aliases. Each takes several turns, and repeating it completes one that was interrupted.
+
+use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, customer_of, read_object};
+use crate::import_relay::ImportFormat;
+use crate::lines::{Line, LineFormat};
+use actors::serving::identity::{self, IdentityChange};
+use engine::command::Reply;
+use futures_util::{StreamExt, stream};
+use node_api::identity::AliasBody;
+use node_api::import::{AliasLine, RejectedLine};
+use node_api::strict;
+use node_runtime::call_error::CallError;
+use node_runtime::routing::spelling::{is_nobody, who};
+use node_tables::row::lost_digits;
+use node_tables::words::was_taken_for_number;
+use node_web::Core;
+use playbook::Name;
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use std::sync::Arc;
+
+/// Customers whose aliases are added at once, so that their turns share commits.
+const CUSTOMERS_IN_PARALLEL: usize = 64;
+
+#[derive(Clone)]
+pub(super) struct AliasLines;
+
+pub(super) struct NewAlias {
+    alias: CustomerId,
+    line: Option<Name>,
+}
+
+enum AliasOutcome {
+    Unchanged,
+    Added { is_new_customer: bool },
+}
+
+impl ImportLines for AliasLines {
+    fn format(&self) -> ImportFormat {
+        ImportFormat::Aliases
+    }
+}
+
+impl LineFormat for AliasLines {
+    type Said = NewAlias;
+    type Rejected = RejectedLine;
+
+    fn read(&self, line: Line) -> Result<(CustomerId, NewAlias), RejectedLine> {
+        let index = line.index;
+        read_object(line).and_then(validate).map_err(|bad| bad.rejected(index))
+    }
+
+    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, NewAlias)> {
+        validate(strict::object_if_right(line.text.as_ref().ok()?)?).ok()
+    }
+}
+
+impl Change for NewAlias {
+    async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
+        let adding = changes.into_iter().map(|(customer, aliases)| async move {
+            let mut results = Vec::new();
+            for (index, alias) in aliases {
+                results.push((index, Box::pin(add(core, &customer, alias)).await));
+            }
+            (customer, results)
+        });
+        let mut added = stream::iter(adding).buffer_unordered(CUSTOMERS_IN_PARALLEL);
+        while let Some((customer, results)) = added.next().await {
+            for (index, result) in results {
+                match result {
+                    Ok(Ok(AliasOutcome::Unchanged)) => tally.answer.unchanged += 1,
+                    Ok(Ok(AliasOutcome::Added { is_new_customer })) => {
+                        tally.answer.applied += 1;
+                        tally.answer.created += u64::from(is_new_customer);
+                    }
+                    Ok(Err(refusal)) => tally.add(index, &customer, Ok(Reply::Refused(refusal))),
+                    Err(error) => tally.add(index, &customer, Err(error)),
+                }
+            }
+        }
+    }
+}
+
+fn validate(AliasLine { customer, alias, line }: AliasLine) -> Result<(CustomerId, NewAlias), BadLine> {
+    let bad = |code, detail| BadLine { customer: Some(customer.clone()), code, detail };
+    if was_taken_for_number(&alias) {
+        return Err(bad("id_lost_digits", lost_digits(&alias)));
+    }
+    let detail = "alias must be 1 to 128 bytes without control characters";
+    let alias = CustomerId::new(&alias).ok_or_else(|| bad("bad_alias", detail.to_owned()))?;
+    let line = AliasBody { line }.into_line().map_err(|error| bad(error.code, error.detail))?;
+    Ok((customer_of(&customer)?, NewAlias { alias, line }))
+}
+
+/// Checks for a conflict before anything is written, so that a file with swapped columns creates no customers.
+async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChange<AliasOutcome, CallError> {
+    let admitted = core.router.admit_bulk().await?;
+    let (customer, alias) = (admitted.find_id(customer).await?, admitted.find_id(&new.alias).await?);
+    let before = identity::call(&admitted, &customer, Arc::new(who())).await?;
+    let owner = identity::call(&admitted, &alias, Arc::new(who())).await?;
+    if !is_nobody(&owner) && owner.customer != before.customer {
+        return Ok(Err(if owner.customer == alias {
+            let detail = "the alias is a customer of its own; check the columns, or merge the two customers";
+            CommandError { code: "alias_is_customer", detail: detail.to_owned() }
+        } else {
+            let detail = "the alias belongs to another customer; remove or retire it there first";
+            CommandError { code: "alias_taken", detail: detail.to_owned() }
+        }));
+    }
+    Ok(match identity::add_alias(&admitted, &customer, &alias, new.line).await? {
+        Ok(added) if added.answer.revision == before.revision => Ok(AliasOutcome::Unchanged),
+        Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_nobody(&before) }),
+        Err(refusal) if refusal.code == "alias_is_merged" => Ok(AliasOutcome::Unchanged),
+        Err(refusal) => Err(refusal),
+    })
+}

@@ -1,0 +1,98 @@
+//! Applies a source's events according to its `unknown_subjects`, and counts the customers that they create.
+
+use super::EventFate;
+use crate::batches::{CommandQueue, run_queues};
+use crate::events::apply_each;
+use crate::metrics;
+use crate::recent_events::RecentEvents;
+use crate::retirements::RETIRED_EVENT;
+use engine::command::event::Event;
+use engine::command::{Command, Reply};
+use node_api::limits::FieldError;
+use node_runtime::call_error::CallError;
+use node_runtime::routing::spelling::who;
+use node_web::Core;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::IdentityReply;
+use playbook::sources::UnknownSubjects;
+use std::collections::{HashMap, HashSet};
+
+/// Returns the result of each event, and the number of customers created.
+pub(super) async fn apply(
+    core: &Core,
+    source: &str,
+    policy: UnknownSubjects,
+    events: Vec<(CustomerId, Event)>,
+) -> (Vec<EventFate>, u64) {
+    let obstacles = match policy {
+        UnknownSubjects::Create => HashMap::new(),
+        UnknownSubjects::Reject => check_subjects(core, &events).await,
+    };
+    let (mut fates, mut admitted) = (Vec::new(), Vec::new());
+    for (customer, event) in events {
+        let obstacle = obstacles.get(&customer).cloned();
+        match &obstacle {
+            None => admitted.push((customer, event)),
+            Some(EventFate::Refused(why)) => {
+                let sent = (event.id.as_str(), event.kind.as_str());
+                core.state::<RecentEvents>().note_refused(
+                    (core.clock)(),
+                    &customer,
+                    sent,
+                    (why.code, &why.detail),
+                );
+                metrics::count_events(0, 0, 1);
+            }
+            Some(_) => {}
+        }
+        fates.push(obstacle);
+    }
+    let (applied, created) = apply_each(core, admitted).await;
+    metrics::count_created_customers(source, created);
+    let mut applied = applied.into_iter();
+    (fates.into_iter().filter_map(|fate| fate.or_else(|| applied.next())).collect(), created)
+}
+
+/// The subjects that are unknown or could not be checked, each with the result for its events.
+async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<CustomerId, EventFate> {
+    // A retirement creates nobody, and its subject is unknown when it is repeated.
+    let events = events.iter().filter(|(_, event)| event.kind != RETIRED_EVENT);
+    let subjects: HashSet<&CustomerId> = events.map(|(subject, _)| subject).collect();
+    let checks =
+        subjects.into_iter().map(|subject| Check { subject: subject.clone(), reply: None }).collect();
+    let mut obstacles = HashMap::new();
+    let finished = |check: Check| {
+        let fate = match check.reply {
+            Some(Ok(Reply::Identity(IdentityReply::NotListed))) => {
+                let detail =
+                    "no customer has this id; import the customer or the alias, and send the event again";
+                EventFate::Refused(FieldError::new("unknown_subject", detail))
+            }
+            Some(Err(error)) if !error.needs_operator() => EventFate::Later(error.to_string()),
+            // An unreadable customer exists, and applying the event reports the error.
+            _ => return,
+        };
+        obstacles.insert(check.subject, fate);
+    };
+    run_queues(core, checks, finished).await;
+    obstacles
+}
+
+struct Check {
+    subject: CustomerId,
+    reply: Option<Result<Reply, CallError>>,
+}
+
+impl CommandQueue for Check {
+    fn customer(&self) -> &CustomerId {
+        &self.subject
+    }
+
+    fn next(&mut self) -> Option<Command> {
+        self.reply.is_none().then(who)
+    }
+
+    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
+        self.reply = Some(answer);
+    }
+}

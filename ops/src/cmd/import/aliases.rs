@@ -1,0 +1,34 @@
+//! `rapport import aliases`: further ids of customers, from a table or from lines of JSON.
+
+use super::json_row::read_with_defaults;
+use super::opened::OpenedFile;
+use super::send::{ImportRoute, TransferArgs, send};
+use crate::error::Failure;
+use clap::Args;
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::RowKind;
+use std::path::PathBuf;
+
+pub const ALIASES_HELP: &str = "\
+Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
+rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous. Repeating it is harmless.
+
+Columns are customer, alias and, optionally, line. A mapping can name them: `columns: {MSISDN: {field: alias}}`. \
+An id that belongs to another customer is rejected.";
+
+/// `rapport import aliases`.
+#[derive(Debug, Args)]
+pub struct AliasesArgs {
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    pub file: PathBuf,
+    #[command(flatten)]
+    pub transfer: TransferArgs,
+}
+
+/// Sends the file.
+pub fn run(args: &AliasesArgs) -> Result<(), Failure> {
+    let subject = || Ok(TableSubject::plain(RowKind::Aliases));
+    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
+    let file = OpenedFile::open(&args.file, &args.transfer.read_mapping()?, subject, read_line)?;
+    send(file, ImportRoute::import("/v1/imports/aliases"), &args.transfer)
+}
