@@ -188,14 +188,7 @@ impl KeptBody {
     /// The first `length` bytes of a file, named by their hash. Blocks.
     pub fn of_file(file: File, length: u64) -> io::Result<KeptBody> {
         let mut body = KeptBody { place: BodyPlace::Dropped(file, length), name: String::new() };
-        let (mut bytes, mut hash, mut buffer) = (body.open()?, Context::new(&SHA256), vec![0; MEMORY_BYTES]);
-        loop {
-            match bytes.read(&mut buffer)? {
-                0 => break,
-                read => hash.update(&buffer[..read]),
-            }
-        }
-        body.name = hex::encode(&hash.finish().as_ref()[..16]);
+        body.name = hash_of(&mut body.open()?)?;
         Ok(body)
     }
 
@@ -214,6 +207,17 @@ impl KeptBody {
             BodyPlace::Memory(bytes, _) => Ok(Box::new(Cursor::new(bytes.clone()))),
             BodyPlace::Disk(file, _) => Ok(Box::new(rewound(file)?)),
             BodyPlace::Dropped(file, length) => Ok(Box::new(rewound(file)?.take(*length))),
+        }
+    }
+}
+
+/// The hash that identifies a dropped file in the store. Blocks.
+pub fn hash_of(bytes: &mut dyn Read) -> io::Result<String> {
+    let (mut hash, mut buffer) = (Context::new(&SHA256), vec![0; MEMORY_BYTES]);
+    loop {
+        match bytes.read(&mut buffer)? {
+            0 => return Ok(hex::encode(&hash.finish().as_ref()[..16])),
+            read => hash.update(&buffer[..read]),
         }
     }
 }

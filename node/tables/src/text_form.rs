@@ -158,6 +158,12 @@ pub fn check_unpacked(reopen: &Reopen<'_>, bytes_max: u64) -> Result<(), TableEr
     }
 }
 
+/// The bytes of a file, decompressed if it is compressed.
+pub fn unpacked(reopen: &Reopen<'_>) -> Result<Box<dyn Read + Send>, TableError> {
+    let is_packed = is_packed(&head_of(reopen()?)?)?;
+    Ok(unpack(reopen()?, is_packed))
+}
+
 /// As much of a text as a message has room for.
 pub fn shown(text: &str) -> String {
     const LETTERS_MAX: usize = 60;
@@ -183,6 +189,11 @@ fn is_packed(head: &[u8]) -> Result<bool, TableError> {
         ),
         [0xd0, 0xcf, 0x11, 0xe0, ..] => {
             refuse("it is a legacy workbook (.xls); save the table as CSV in UTF-8")
+        }
+        [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..]
+        | [0xfd, b'7', b'z', b'X', b'Z', ..]
+        | [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+            refuse("it is compressed with bzip2, xz or zstd; decompress it, or use gzip")
         }
         [b'P', b'A', b'R', b'1', ..] => refuse("it is in Parquet; export the table as CSV"),
         _ => Ok(false),

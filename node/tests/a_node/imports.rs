@@ -4,17 +4,19 @@ use super::jobs::wait_until;
 use super::{Client, Json, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
+use node_runtime::store::kv::Document;
 use playbook::Timestamp;
 use std::fs;
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use storage::faulty::{Faulty, Operation};
 use storage::{Memory, Store};
 
 const PLAYBOOK: &str = r#"
 tags: [{id: age, type: int}, {id: recharged, type: number}, {id: last, type: time}]
-aliases: [{kind: phone, country: DE}]
+aliases: [{kind: phone, country: DE}, {kind: email}]
 audiences: [{id: vip, list: true}, {id: young, match: "t.age < 30"}]
 events:
   - {type: recharge, data: {amount: number}, updates: [{tag: recharged, add: data.amount}, {tag: last, set: event.time}]}
@@ -88,6 +90,16 @@ impl Setup {
         fs::write(self.folder.join(name), text).unwrap();
     }
 
+    /// Drops a file that was written at noon so many days after the start, and returns Ann's total.
+    fn deliver(&self, name: &str, bytes: &[u8], day: u64) -> u64 {
+        let start_ms = Timestamp::parse("2031-03-10T12:00:00Z").unwrap().ms() as u64;
+        let mut file = fs::File::create(self.folder.join(name)).unwrap();
+        file.write_all(bytes).unwrap();
+        file.set_modified(UNIX_EPOCH + Duration::from_millis(start_ms + day * 86_400_000)).unwrap();
+        self.settle(5);
+        self.recharged("ann") as u64
+    }
+
     fn source_error(&self) -> String {
         let of_node = |client: &Client| {
             client.get("/v1/cluster").json()["sources"][0]["last_error"].as_str().map(str::to_owned)
@@ -105,7 +117,8 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
     };
     let rows: String = (0..300).map(|n| format!("c{n},{}\n", n % 90)).collect::<Vec<_>>().concat();
     let (table, as_of) = (format!("customer,age\n{rows}"), "as_of=2031-03-10T10:00:00Z");
-    assert_eq!(import("tags", as_of, &table)["applied"], 300);
+    let first = import("tags", as_of, &table);
+    assert_eq!([&first["applied"], &first["created"]], [300, 300]);
     let metrics = String::from_utf8(setup.clients[0].get("/metrics").body).unwrap();
     let relayed = metrics.lines().find_map(|line| line.strip_prefix("node_import_relayed_rows_total "));
     assert!(relayed.unwrap().parse::<u64>().unwrap() >= 150, "{relayed:?}");
@@ -305,5 +318,93 @@ fn a_named_node_reads_only_files_with_their_marker_and_the_right_trailer() {
     check("subject, amount,", "subject, amont,", "did you mean amount?");
     check("header: false,", "header: false, time: at,", "has a key of Kafka sources");
     check("{count}", "N", "trailer lacks {count}");
+    setup.cluster.stop().unwrap();
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn compression_repeats_no_file_and_undated_rows_of_another_day_are_new() {
+    let setup = start(1, "");
+    let timed = b"ann;1;20310310093000\n";
+    assert_eq!(setup.deliver("r-20310301", timed, 0), 1);
+    assert_eq!(setup.deliver("r-20310301.gz", &gzip(timed), 1), 1);
+    assert_eq!(setup.deliver("r-20310302", timed, 1), 1);
+
+    let undated = b"ann;10;\n";
+    assert_eq!(setup.deliver("r-20310310", undated, 0), 11);
+    assert_eq!(setup.deliver("r-2031-03-11", undated, 1), 21);
+    assert_eq!(setup.deliver("r-2031-03-11.20310401.gz", &gzip(undated), 22), 21);
+
+    assert_eq!(setup.deliver("r", b"ann;100;\nbob;1;\n", 0), 121);
+    assert_eq!(setup.deliver("r", b"ann;100;\nbob;2;\n", 1), 221, "the next day begins alike");
+    assert_eq!(setup.source_error(), "");
+    assert_eq!(setup.deliver("r", b"ann;100;\nbob;2;\n", 2), 221);
+    assert!(setup.source_error().contains("no id or time"), "{}", setup.source_error());
+    assert_eq!(setup.deliver("r-new", b"ann;100;\nbob;2;\n\n", 2), 321);
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn a_file_with_a_trailer_grows_by_its_new_rows() {
+    let setup = start(1, "    trailer: \"TRL;{count}\"\n");
+    assert_eq!(setup.deliver("r20310310", b"ann;1;\nTRL;1\n", 0), 1);
+    assert_eq!(setup.deliver("r20310310", b"ann;7;\nTRL;2\n", 0), 1, "refused");
+    assert_eq!(setup.deliver("r20310310.gz", &gzip(b"ann;1;\nann;10;\nTRL;2\n"), 0), 11);
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn files_that_an_earlier_release_applied_stay_applied() {
+    let setup = start(1, "");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    for (name, bytes) in [("r20310308", b"ann;1;\n".to_vec()), ("r2.gz", gzip(b"ann;2;\n"))] {
+        let hash = ring::digest::digest(&ring::digest::SHA256, &bytes);
+        let key = format!("folder file recharges {}", hex::encode(&hash.as_ref()[..16]));
+        let stored = json!({"name": name, "rows": 1, "rejected": 0, "rejects_bytes": 0, "is_done": true});
+        runtime
+            .block_on(Document::<Json>::new(&*setup.store, &key).update(|it| *it = stored.clone()))
+            .unwrap();
+        assert_eq!(setup.deliver(name, &bytes, 0), 0);
+    }
+    assert_eq!(setup.deliver("r20310308.gz", &gzip(b"ann;1;\n"), 1), 0);
+    assert_eq!(setup.deliver("r2", b"ann;2;\n", 1), 0);
+    assert_eq!(setup.deliver("r20310309", b"ann;1;\n", 0), 0, "it was skipped before the upgrade");
+    assert_eq!(setup.deliver("r20310311", b"ann;1;\n", 1), 1);
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn imported_aliases_lead_recharges_to_their_customers_and_unknown_numbers_create_nobody() {
+    let setup = start(2, "    unknown_subjects: reject\n");
+    let import = |kind: &str, table: &str| {
+        let path = format!("/v1/imports/{kind}");
+        setup.clients[0].send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json()
+    };
+    let counts = |answer: Json| ["applied", "unchanged", "created"].map(|key| answer[key].clone());
+    import("tags", "customer,age\nann,30\n");
+    let aliases = "customer,alias\nann,0170 1111111\nann,Ann@Bücher.example\nbob,+491702222222\n";
+    assert_eq!(counts(import("aliases", aliases)), [3, 0, 1]);
+    assert_eq!(counts(import("aliases", aliases)), [0, 3, 0]);
+    let wrong = import("aliases", "customer,alias\ncyd,ann\ncyd,491702222222\ncyd,4.9E+11\n");
+    let codes = [0, 1, 2].map(|index| wrong["rejected"][index]["code"].clone());
+    assert_eq!(codes, ["alias_is_customer", "alias_taken", "id_lost_digits"]);
+    assert_eq!(setup.view("cyd")["revision"], 0);
+
+    let rows = b"491703333333;7;\n491701111111;10;\nann@xn--bcher-kva.example;5;\n";
+    assert_eq!(setup.deliver("r1", rows, 0), 15);
+    assert_eq!(setup.recharged("ann@xn--bcher-kva.example") as u64, 15);
+    assert_eq!(setup.view("491703333333")["revision"], 0);
+    let rejects = fs::read_dir(setup.folder.join("rejects")).unwrap().next().unwrap().unwrap().path();
+    let reject: Json = serde_json::from_slice(&fs::read(rejects).unwrap()).unwrap();
+    assert!(reject["line"] == 1 && reject["code"] == "unknown_subject", "{reject}");
+
+    let events = "subject,id,type,amount\ndan,1,recharge,1\ndan,2,recharge,1\n491702222222,3,recharge,1\n";
+    assert_eq!(import("events", events)["created"], 1);
+    assert_eq!(import("events", events)["created"], 0);
     setup.cluster.stop().unwrap();
 }

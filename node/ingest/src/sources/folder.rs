@@ -1,9 +1,10 @@
 //! Events from files that another system drops into a folder.
 //!
 //! One node reads a folder. It waits until a file is complete, applies it ([`mod@file`]), and leaves it where it is: the store knows a
-//! file by its content, so neither a restart nor a new name applies it again.
+//! file by its content, so neither a restart, a new name nor compression applies it again ([`history`]).
 
 mod file;
+mod history;
 
 use super::health::SourceHealth;
 use crate::metrics;
@@ -90,6 +91,7 @@ async fn read_folder(core: &Core, job: &JobContext, source: &FolderSource) -> Jo
     let now_ms = (core.clock)().ms();
     let since_ms = last_file(core, source).update(|at_ms| *at_ms.get_or_insert(now_ms)).await?;
     metrics::set_last_file(&source.id, since_ms);
+    history::start(core, source).await?;
     let mut files = BTreeMap::new();
     loop {
         let error = read_files(core, source, &mut files).await.err();

@@ -88,6 +88,33 @@ fn a_reply_goes_to_the_customer_last_sent_to() {
 }
 
 #[test]
+fn an_entry_blocks_every_spelling_of_its_address_and_a_stop_needs_no_valid_number() {
+    let site = with_list();
+    for (id, own, listed) in [
+        ("eva", "+52 55 2345 6789", "+52 1 55 2345 6789"),
+        ("leo", "+54 9 11 2345 6789", "+54 11 15 2345 6789"),
+        ("ida", "15112345678", "0151 12345678"),
+    ] {
+        site.add(id, own);
+        site.call("POST", "/v1/blocklists/dnd", &json!({"add": [listed]}));
+        assert_eq!(site.obstacle(id, "sms").as_deref(), Some("blocklisted"), "{own}");
+        site.call("POST", "/v1/blocklists/dnd", &json!({"remove": [own]}));
+        assert_eq!(site.obstacle(id, "sms"), None, "{own}");
+    }
+    let odd = "+999123456";
+    assert_eq!(site.call("POST", "/v1/blocklists/dnd", &json!({"add": [odd]}))["applied"], 0);
+    site.call(
+        "POST",
+        "/v1/replies",
+        &json!({"address": odd, "reply_id": "r", "channel": "sms", "text": "STOP"}),
+    );
+    assert_eq!(
+        site.call("POST", "/v1/blocklists/suppression/lookup", &json!({"address": odd}))["listed"],
+        true
+    );
+}
+
+#[test]
 fn a_whole_list_is_switched_at_once_and_keeps_the_changes_made_meanwhile() {
     let site = with_list();
     let listed =

@@ -2,8 +2,9 @@
 //!
 //! A record under the hash of its content says how far it is applied, and is advanced after each batch. A batch that is repeated after
 //! a crash has the same event ids. A row without an id gets a hash of the file's first name and of all rows up to itself, so a file
-//! that grows after it was read adds only its new rows.
+//! that grows after it was read adds only its new rows. For a row without a time, the hash includes the file's salt.
 
+use super::history::{Arrival, Progress, stem};
 use super::{Stamp, matches};
 use crate::events::read_line;
 use crate::import_body::{DISK_BYTES_MAX, KeptBody};
@@ -13,7 +14,6 @@ use crate::metrics;
 use crate::sources::{EventFate, subjects};
 use actix_web::web;
 use engine::command::event::Event;
-use node_runtime::store::kv::Document;
 use node_tables::TableError;
 use node_tables::column_plan::TableSubject;
 use node_tables::folder::{NO_ID, reading};
@@ -24,14 +24,13 @@ use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::sources::FolderSource;
 use ring::digest::{Context, SHA256};
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use storage::StoreError;
 use tracing::info;
 
@@ -63,21 +62,6 @@ pub enum Failure {
     Later(String),
 }
 
-/// How far a file is applied.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-struct Progress {
-    /// Its name when it was first read.
-    name: String,
-    /// Rows that are settled, from the first.
-    rows: u64,
-    rejected: u64,
-    #[serde(default)]
-    created: u64,
-    /// The length of the file of its rejected rows.
-    rejects_bytes: u64,
-    is_done: bool,
-}
-
 pub async fn apply(
     core: &Core,
     source: &FolderSource,
@@ -91,32 +75,31 @@ pub async fn apply(
     let playbook = core.node.require_playbook().map_err(later)?.playbook;
     let (mapping, subject) = reading(source, &playbook).map_err(Failure::Refused)?;
     let of_thread = path.to_owned();
-    let body = Arc::new(web::block(move || open(&of_thread, stamp, needs_line_end)).await.map_err(later)??);
-    let (content, key) = (body.name.clone(), format!("folder file {} {}", source.id, body.name));
-    let record = || Document::<Progress>::new(&*core.store, &key);
-    let mut progress = record().get_or_default().await?;
+    let (body, created_ms) =
+        web::block(move || open(&of_thread, stamp, needs_line_end)).await.map_err(later)??;
+    let (body, modified_ms) = (Arc::new(body), stamp.modified.0.saturating_mul(1_000));
+    let created_ms = created_ms.unwrap_or(modified_ms);
+    let file = Arrival { core, source, name: name_of(path), modified_ms, created_ms, body };
+    let open_rows = async || -> Result<ImportRows, Failure> {
+        let (body, source, mapping, subject) =
+            (Arc::clone(&file.body), source.clone(), mapping.clone(), subject.clone());
+        web::block(move || rows_of(&body, &source, &mapping, &subject)).await.map_err(later)?
+    };
+    let has_undated_rows = async || -> Result<bool, Failure> {
+        let (part, _) = open_rows().await?.next_part().await.map_err(refused)?;
+        let first = part.lines.into_iter().find_map(|line| read_line(line).ok());
+        Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
+    };
+    let (id, mut progress) = Box::pin(file.identify(has_undated_rows)).await?;
     if progress.is_done {
+        file.register(&id, &progress).await?;
         // Files without rows are all alike, and still show that their sender is alive.
-        let is_heartbeat = progress.rows == 0 && progress.name != name_of(path);
+        let is_heartbeat = progress.rows == 0 && stem(&progress.name) != stem(&file.name);
         return Ok(if is_heartbeat { FileOutcome::Applied } else { FileOutcome::Duplicate });
     }
-    let of_thread = source.clone();
-    let mut rows =
-        web::block(move || rows_of(&body, &of_thread, &mapping, &subject)).await.map_err(later)??;
-    // Two nodes may read a file for a moment, while its source moves. The one that is further counts.
-    let advance = async |progress: &Progress| {
-        let edit = |stored: &mut Progress| {
-            if stored.name.is_empty() || (progress.rows, progress.is_done) > (stored.rows, stored.is_done) {
-                *stored = progress.clone();
-            }
-            stored.clone()
-        };
-        record().update(edit).await
-    };
-    if progress.name.is_empty() {
-        progress = advance(&Progress { name: name_of(path), ..Progress::default() }).await?;
-    }
-    let rejects = path.with_file_name(REJECTS).join(format!("{}.{}.ndjson", progress.name, &content[..8]));
+    let mut rows = open_rows().await?;
+    progress = file.register(&id, &progress).await?;
+    let rejects = path.with_file_name(REJECTS).join(format!("{}.{}.ndjson", progress.name, &id[..8]));
     let (mut chain, mut rows_read) = (Context::new(&SHA256), 0);
     chain.update(progress.name.as_bytes());
     while !progress.is_done {
@@ -128,8 +111,9 @@ pub async fn apply(
         all.sort_by_key(|row| row.as_ref().map_or_else(|reject| reject.line, |line| line.index + 1));
         let (settled, bytes_max) = (progress.rows.saturating_sub(rows_read), core.options.line_bytes_max);
         rows_read += all.len() as u64;
+        let salt = progress.salt.clone();
         let read;
-        (read, chain) = web::block(move || (events_of(all, settled, bytes_max, &mut chain), chain))
+        (read, chain) = web::block(move || (events_of(all, settled, bytes_max, &salt, &mut chain), chain))
             .await
             .map_err(later)?;
         if rows_read <= progress.rows && !part.is_last {
@@ -144,15 +128,16 @@ pub async fn apply(
             progress.rejects_bytes =
                 written.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
         }
-        progress = advance(&Progress { rows: rows_read, is_done: part.is_last, ..progress }).await?;
+        progress =
+            file.advance(&id, &Progress { rows: rows_read, is_done: part.is_last, ..progress }).await?;
     }
     let Progress { rows, rejected, created, .. } = progress;
     info!(source = &*source.id, file = %path.display(), rows, rejected, created, "a file is applied");
     Ok(FileOutcome::Applied)
 }
 
-/// The file as it was listed. Blocks.
-fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<KeptBody, Failure> {
+/// The file as it was listed, and when it was created, if that is known. Blocks.
+fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(KeptBody, Option<i64>), Failure> {
     let file = File::open(path).map_err(|error| {
         if error.kind() == io::ErrorKind::NotFound { Failure::Changed } else { refused(error) }
     })?;
@@ -169,7 +154,10 @@ fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<KeptBody, Fai
         return Err(Failure::Unterminated);
     }
     let body = file.try_clone().and_then(|file| KeptBody::of_file(file, stamp.length)).map_err(refused)?;
-    if is_unchanged(&file) { Ok(body) } else { Err(Failure::Changed) }
+    let created = file.metadata().and_then(|metadata| metadata.created()).ok();
+    let created_ms =
+        created.and_then(|at| i64::try_from(at.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok());
+    if is_unchanged(&file) { Ok((body, created_ms)) } else { Err(Failure::Changed) }
 }
 
 /// The rows between the skipped lines and the trailer, if they are as many as that says. Blocks.
@@ -232,6 +220,7 @@ fn events_of(
     rows: Vec<Result<Line, Reject>>,
     settled: u64,
     bytes_max: usize,
+    salt: &str,
     chain: &mut Context,
 ) -> Vec<RowEvent> {
     let mut events = Vec::new();
@@ -253,7 +242,11 @@ fn events_of(
             let (customer, mut event) =
                 read_line(line.clone()).map_err(|error| reject(&line, error.code, error.detail))?;
             if event.id.as_str() == NO_ID {
-                event.id = hex::encode(&chain.clone().finish().as_ref()[..12]).as_str().into();
+                let mut hash = chain.clone();
+                if event.at.is_none() {
+                    hash.update(salt.as_bytes());
+                }
+                event.id = hex::encode(&hash.finish().as_ref()[..12]).as_str().into();
             }
             Ok((line, (customer, event)))
         }));
@@ -329,11 +322,11 @@ fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-fn refused(why: impl std::fmt::Display) -> Failure {
+pub fn refused(why: impl std::fmt::Display) -> Failure {
     Failure::Refused(why.to_string())
 }
 
-fn later(why: impl std::fmt::Display) -> Failure {
+pub fn later(why: impl std::fmt::Display) -> Failure {
     Failure::Later(why.to_string())
 }
 

@@ -1,0 +1,225 @@
+//! Whether a file is new, a repeat, or an earlier file that has grown.
+//!
+//! A file is identified by its decompressed content. That is not enough for *undated* rows, which have neither id nor time: those
+//! of two days can be equal. The dates in the files' names then decide, and a file that remains ambiguous is refused, because a
+//! wrong guess either loses events or applies them twice.
+
+use super::file::{Failure, later, refused};
+use crate::import_body::{DISK_BYTES_MAX, KeptBody, hash_of};
+use actix_web::web;
+use node_runtime::store::kv::Document;
+use node_tables::TableError;
+use node_tables::text_form::{check_unpacked, unpacked};
+use node_web::Core;
+use playbook::base::timestamp::HOUR_MS;
+use playbook::sources::FolderSource;
+use serde::{Deserialize, Serialize};
+use std::io::{self, BufReader, Read};
+use std::sync::Arc;
+use storage::StoreError;
+
+/// A file that was written so much later than another may be another day's.
+const OTHER_DAY_MS: i64 = 12 * HOUR_MS;
+
+/// How far a file is applied.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Progress {
+    /// Its name when it was first read.
+    pub name: String,
+    /// Rows that are settled, from the first.
+    pub rows: u64,
+    pub rejected: u64,
+    /// Customers that it created.
+    #[serde(default)]
+    pub created: u64,
+    /// The length of the file of its rejected rows.
+    pub rejects_bytes: u64,
+    pub is_done: bool,
+    /// Sets the ids of its undated rows apart from those of earlier files with its name.
+    #[serde(default)]
+    pub salt: String,
+    /// When it was written. `None` in records from before [`start`].
+    pub modified_ms: Option<i64>,
+}
+
+/// The latest file with a name.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct LatestFile {
+    /// The id of its [`Progress`].
+    id: String,
+    /// The length and hash of its content, without the trailer.
+    rows_bytes: u64,
+    rows_hash: String,
+}
+
+/// A complete file in a source's folder.
+pub struct Arrival<'a> {
+    pub core: &'a Core,
+    pub source: &'a FolderSource,
+    pub name: String,
+    pub modified_ms: i64,
+    /// Where the file system does not record it, the time of the last modification.
+    pub created_ms: i64,
+    pub body: Arc<KeptBody>,
+}
+
+/// Since when a source records the times of its files. The first call stores it.
+pub async fn start(core: &Core, source: &FolderSource) -> Result<i64, StoreError> {
+    let (key, now_ms) = (format!("folder history {}", source.id), (core.clock)().ms());
+    Document::<Option<i64>>::new(&*core.store, &key).update(|at_ms| *at_ms.get_or_insert(now_ms)).await
+}
+
+impl Arrival<'_> {
+    /// The id of the file's record, and that record or a new one.
+    pub async fn identify(
+        &self,
+        has_undated_rows: impl AsyncFn() -> Result<bool, Failure>,
+    ) -> Result<(String, Progress), Failure> {
+        let mut id = self.hash(u64::MAX).await?;
+        let mut known = self.record(&id).get().await?;
+        if known.is_none() && id != self.body.name {
+            // Earlier releases identified a compressed file by its compressed bytes.
+            known = self.record(&self.body.name).get().await?;
+        }
+        if let Some(first) = known.clone().filter(|first| first.rows > 0) {
+            let first_ms = self.modified_ms_of(&first).await?;
+            let (first_dates, dates) = (dates_in(&first.name), dates_in(&self.name));
+            let was_skipped = first.modified_ms.is_none() && self.modified_ms <= first_ms;
+            let is_archive = self.name != first.name && stem(&self.name) == stem(&first.name);
+            let is_repeat = was_skipped || is_archive || dates.iter().any(|date| first_dates.contains(date));
+            let are_dated = !first_dates.is_empty() && !dates.is_empty();
+            let is_later = self.modified_ms - first_ms >= OTHER_DAY_MS;
+            if !is_repeat && (are_dated || is_later) && has_undated_rows().await? {
+                // An archive's name may add a later date.
+                let date = dates.iter().min().filter(|_| are_dated).ok_or_else(|| ambiguous(&first))?;
+                id = format!("{id} {date}");
+                known = self.record(&id).get().await?;
+            }
+        }
+        let progress = match known {
+            Some(progress) => progress,
+            None => self.begin(&id, has_undated_rows).await?,
+        };
+        Ok((id, progress))
+    }
+
+    /// Stores the record of a file that is not refused, and returns what is stored. Safe to repeat.
+    pub async fn register(&self, id: &str, progress: &Progress) -> Result<Progress, Failure> {
+        let progress = self.advance(id, progress).await?;
+        if !progress.is_done || self.latest().get().await?.is_none() {
+            self.record_as_latest(id).await?;
+        }
+        Ok(progress)
+    }
+
+    /// Stores progress, and returns what is stored. Two nodes may read a file while its source moves; the one that is further counts.
+    pub async fn advance(&self, id: &str, progress: &Progress) -> Result<Progress, StoreError> {
+        let edit = |stored: &mut Progress| {
+            if stored.name.is_empty() || (progress.rows, progress.is_done) > (stored.rows, stored.is_done) {
+                *stored = progress.clone();
+            }
+            stored.clone()
+        };
+        self.record(id).update(edit).await
+    }
+
+    /// The record of new content. A file that has grown keeps the ids of its rows.
+    async fn begin(
+        &self,
+        id: &str,
+        has_undated_rows: impl AsyncFn() -> Result<bool, Failure>,
+    ) -> Result<Progress, Failure> {
+        let new =
+            Progress { name: self.name.clone(), modified_ms: Some(self.modified_ms), ..Progress::default() };
+        let Some(latest) = self.latest().get().await? else { return Ok(new) };
+        let before = self.record(&latest.id).get_or_default().await?;
+        let was_empty = before.is_done && before.rows == 0;
+        if was_empty || self.hash(latest.rows_bytes).await? != latest.rows_hash {
+            return Ok(Progress { salt: id.to_owned(), ..new });
+        }
+        let is_later = self.created_ms - self.modified_ms_of(&before).await? >= OTHER_DAY_MS;
+        if is_later && dates_in(&self.name).is_empty() && has_undated_rows().await? {
+            return Err(ambiguous(&before));
+        }
+        Ok(Progress { name: before.name, salt: before.salt, ..new })
+    }
+
+    async fn record_as_latest(&self, id: &str) -> Result<(), Failure> {
+        let (length, last_line_at) = self.read(measure).await?;
+        let rows_bytes = if self.source.trailer.is_some() { last_line_at } else { length };
+        let file = LatestFile { id: id.to_owned(), rows_bytes, rows_hash: self.hash(rows_bytes).await? };
+        Ok(self.latest().update(|latest| latest.clone_from(&file)).await?)
+    }
+
+    async fn modified_ms_of(&self, progress: &Progress) -> Result<i64, StoreError> {
+        match progress.modified_ms {
+            Some(at_ms) => Ok(at_ms),
+            None => start(self.core, self.source).await,
+        }
+    }
+
+    async fn hash(&self, bytes_max: u64) -> Result<String, Failure> {
+        self.read(move |content| hash_of(&mut content.take(bytes_max))).await
+    }
+
+    /// Reads the decompressed content on another thread.
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(Box<dyn Read + Send>) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let body = Arc::clone(&self.body);
+        let read = move || -> Result<T, TableError> {
+            check_unpacked(&|| body.open(), DISK_BYTES_MAX)?;
+            let content = unpacked(&|| body.open())?;
+            Ok(read(content)?)
+        };
+        web::block(read).await.map_err(later)?.map_err(refused)
+    }
+
+    fn record(&self, id: &str) -> Document<'_, Progress> {
+        Document::new(&*self.core.store, &format!("folder file {} {id}", self.source.id))
+    }
+
+    fn latest(&self) -> Document<'_, LatestFile> {
+        Document::new(&*self.core.store, &format!("folder name {} {}", self.source.id, stem(&self.name)))
+    }
+}
+
+/// A file's name before it was compressed.
+pub fn stem(name: &str) -> &str {
+    name.strip_suffix(".gz").unwrap_or(name)
+}
+
+fn ambiguous(earlier: &Progress) -> Failure {
+    refused(format!(
+        "it repeats all rows of the earlier file {}, and they have no id or time. If they are new events, give it a \
+         new name and append an empty line, and have the sender put the date in its file names",
+        earlier.name
+    ))
+}
+
+/// The dates in a name, as `YYYYMMDD`. Their parts may be separated by one character.
+fn dates_in(name: &str) -> Vec<String> {
+    let numbers: Vec<&str> = name.split(|letter: char| !letter.is_ascii_digit()).collect();
+    let is_separated = |parts: &&[&str]| parts.iter().map(|part| part.len()).eq([4, 2, 2]);
+    let separated = numbers.windows(3).filter(is_separated).map(|parts| parts.concat());
+    let compact = numbers.iter().filter_map(|number| number.get(..8)).map(str::to_owned);
+    let is_date = |date: &String| {
+        date.starts_with("20") && ("01"..="12").contains(&&date[4..6]) && ("01"..="31").contains(&&date[6..])
+    };
+    compact.chain(separated).filter(is_date).collect()
+}
+
+/// The length of a text, and where its last line that is not blank begins. Blocks.
+fn measure(content: Box<dyn Read + Send>) -> io::Result<(u64, u64)> {
+    let (mut length, mut line_at, mut last_line_at) = (0, 0, 0);
+    for byte in BufReader::new(content).bytes() {
+        length += 1;
+        match byte? {
+            b'\n' | b'\r' => line_at = length,
+            b' ' | b'\t' | 0 => {}
+            _ => last_line_at = line_at,
+        }
+    }
+    Ok((length, last_line_at))
+}
