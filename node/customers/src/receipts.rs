@@ -22,6 +22,7 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
 use playbook::Playbook;
+use playbook::address_forms::comparison_key;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
@@ -159,7 +160,7 @@ fn find_contact<'a>(
     let went_there = |contact: &&ContactView| {
         let used = view.addresses.of_contact(&contact.channel, contact.at);
         // Without `to`, the address is the customer's id.
-        let is_there = used == address
+        let is_there = used.map(comparison_key) == address.map(comparison_key)
             || used.is_none() && playbook.address_source(&contact.channel).is_none() && channel.is_some();
         is_there
             && contact.direction == Some(Direction::Outbound)

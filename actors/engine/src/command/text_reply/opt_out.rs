@@ -8,6 +8,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::consent::REPLY_SOURCE;
 use crate::customer::contact_history::Contact;
+use playbook::address_forms::comparison_key;
 use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::lawful::needs_consent;
 use playbook::replies::Meaning;
@@ -119,9 +120,12 @@ impl Customer {
     /// The channels besides `own` whose messages to this customer go to the address.
     pub(super) fn other_channels_to(&self, address: Option<&str>, own: &Name, turn: Turn<'_>) -> Vec<Name> {
         let channels = turn.active.playbook.channels.iter();
+        let key = address.map(comparison_key);
         channels
             .filter(|(name, channel)| *name != own && !channel.orders_only && !channel.inbound_only)
-            .filter(|(name, _)| address.is_some() && self.destination(name, turn).as_deref() == address)
+            .filter(|(name, _)| {
+                key.is_some() && self.destination(name, turn).as_deref().map(comparison_key) == key
+            })
             .map(|(name, _)| Name::clone(name))
             .collect()
     }
