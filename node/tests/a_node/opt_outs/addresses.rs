@@ -115,6 +115,26 @@ fn an_entry_blocks_every_spelling_of_its_address_and_a_stop_needs_no_valid_numbe
 }
 
 #[test]
+fn an_entry_that_an_earlier_release_stored_under_any_form_blocks_until_it_is_removed() {
+    let site = Site::start("marketing", "");
+    site.add("eva", "+525523456789");
+    // A removal leaves a row under each form, which reveals the partitions.
+    let remove = || site.call("POST", "/v1/blocklists/suppression", &json!({"remove": ["+5215523456789"]}));
+    remove();
+    let (rows, runtime) = (stored(&site), tokio::runtime::Builder::new_current_thread().build().unwrap());
+    assert_eq!(rows.lines().count(), 4, "{rows}");
+    for partition in rows.lines().filter_map(|row| row.split(' ').next()) {
+        let mut row = runtime.block_on(site.store.rows(RowRange::all(partition), 0)).unwrap().remove(0);
+        (row.version, row.value) = (row.version + 1, "listed".to_owned().into());
+        runtime.block_on(site.store.write_rows(vec![row], 0)).unwrap();
+        assert_eq!(site.obstacle("eva", "sms").as_deref(), Some("blocklisted"));
+        site.clock.advance(MINUTE);
+        remove();
+        assert_eq!(site.obstacle("eva", "sms"), None);
+    }
+}
+
+#[test]
 fn a_whole_list_is_switched_at_once_and_keeps_the_changes_made_meanwhile() {
     let site = with_list();
     let listed =
