@@ -145,6 +145,35 @@ fn texts_arrive_whole_over_tls_and_receipts_find_their_contacts_in_any_form() {
 
 #[test]
 #[ignore = "needs npm"]
+fn a_long_text_is_delivered_only_when_all_its_parts_are() {
+    let (good, bad) = ("DELIVRD", "UNDELIV");
+    let of_all = vec![
+        (vec![(0, good), (0, good), (2, good)], "sent"),
+        (vec![(0, good), (1, bad), (2, bad)], "failed"),
+        (vec![(0, bad), (1, good), (2, good)], "failed"),
+        (vec![(2, good), (0, good), (1, good)], "delivered"),
+    ];
+    for (keys, cases) in [("binds: 1", of_all), ("part_receipts: one", vec![(vec![(2, good)], "delivered")])]
+    {
+        let smsc = Smsc::start(&json!({}));
+        let (_home, node) = start(&smsc, keys, &[]);
+        for (place, (receipts, expected)) in cases.into_iter().enumerate() {
+            send(node.client(), "sms", &number(place), &"ł".repeat(150));
+            until_seen(node.client(), &number(place), STATE, "sent");
+            let parts: Vec<Json> = smsc.texts().pop().unwrap().parts;
+            assert_eq!(parts.len(), 3);
+            for &(part, state) in &receipts {
+                let part: &Json = &parts[part];
+                smsc.command("/receipt", &json!({"id": part["id"], "stat": state}));
+            }
+            let view = node.client().view(&format!("c-{}", number(place)));
+            assert_eq!(view["contacts"][0]["state"], expected, "{keys}: {receipts:?}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs npm"]
 fn an_acknowledged_stop_outlasts_a_kill_and_replies_may_come_in_parts() {
     let smsc = Smsc::start(&json!({}));
     let (home, node) = start(&smsc, "", &[]);

@@ -25,6 +25,8 @@ pub struct Smpp {
     /// Whether texts have a `validity_period`.
     pub sends_validity: bool,
     pub concatenation: Concatenation,
+    /// False if one receipt stands for all parts of a text.
+    pub has_receipt_per_part: bool,
     /// Statuses that blame the recipient, besides the standard ones.
     pub permanent_statuses: Vec<u32>,
 }

@@ -3,14 +3,15 @@
 use engine::command::send_and_retry::OutboundMessage;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::Core;
-use node_web::personal_rows::RowWrites;
+use node_web::personal_rows::{self, RowWrites, digest};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
-use storage::{RowRange, StoreError};
+use storage::{RowRange, StoreError, customer_partition};
 
 /// Longer than gateways try to deliver a message.
 const KEPT_MS: i64 = 7 * DAY_MS;
 /// The key of a partition's only row. Its value is the contact's id, the customer's id and the address, with tabs between them.
+/// The attempt and the number of receipts follow, if it takes several.
 const KEY: &str = "contact";
 
 /// The message that has a gateway's id.
@@ -19,14 +20,44 @@ pub struct SentMessage {
     pub contact_id: String,
     /// Where it went: the customer's id if the channel has no `to`.
     pub to: String,
+    /// If it was sent in parts: the attempt, and the number of receipts that prove its delivery.
+    parts: Option<(u32, usize)>,
+}
+
+impl SentMessage {
+    /// Records that the part with this id was delivered, and returns whether all parts are. Safe to repeat. Each caller writes
+    /// before it reads, so of concurrent callers at least one sees all parts.
+    pub async fn record_delivered_part(&self, core: &Core, id: &str) -> Result<bool, StoreError> {
+        let Some((attempt, count)) = self.parts else { return Ok(true) };
+        let prefix = format!("delivered/{}/{attempt}/", self.contact_id);
+        let mut writes = RowWrites::new(core, 0);
+        writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+        writes.put(&self.customer, format!("{prefix}{}", digest(id)), vec![1]);
+        writes.commit().await?;
+        let partition = customer_partition(self.customer.as_str());
+        Ok(personal_rows::with_prefix(core, &partition, &prefix, count).await?.len() == count)
+    }
 }
 
 /// Stores a message's ids, and skips those that are too long or hold control characters.
 pub async fn remember(core: &Core, message: &OutboundMessage, ids: &[String]) -> Result<(), StoreError> {
+    remember_parts(core, message, ids, 1).await
+}
+
+/// Like [`remember`], for a message that is delivered only when `receipt_count` of its ids are.
+pub async fn remember_parts(
+    core: &Core,
+    message: &OutboundMessage,
+    ids: &[String],
+    receipt_count: usize,
+) -> Result<(), StoreError> {
     let mut writes = RowWrites::new(core, 0);
     writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
     let customer = message.customer.as_str();
-    let value = [&message.contact_id, customer, message.to.as_deref().unwrap_or(customer)].join("\t");
+    let mut value = [&message.contact_id, customer, message.to.as_deref().unwrap_or(customer)].join("\t");
+    if receipt_count > 1 {
+        value = format!("{value}\t{}\t{receipt_count}", message.attempt);
+    }
     for partition in ids.iter().filter_map(|id| partition(&message.channel, id)) {
         writes.put_shared(std::slice::from_ref(&message.customer), &partition, KEY, value.clone().into());
     }
@@ -38,12 +69,14 @@ pub async fn find(core: &Core, channel: &str, id: &str) -> Result<Option<SentMes
     let Some(partition) = partition(channel, id) else { return Ok(None) };
     let rows = core.store.rows(RowRange::one(&partition, KEY), (core.clock)().ms()).await?;
     Ok(rows.first().and_then(|row| {
-        let (contact_id, rest) = std::str::from_utf8(&row.value).ok()?.split_once('\t')?;
-        let (customer, to) = rest.split_once('\t')?;
+        let mut fields = std::str::from_utf8(&row.value).ok()?.split('\t');
+        let (contact_id, customer, to) = (fields.next()?, fields.next()?, fields.next()?);
+        let parts = fields.next().and_then(|attempt| attempt.parse().ok().zip(fields.next()?.parse().ok()));
         Some(SentMessage {
             customer: CustomerId::new(customer)?,
             contact_id: contact_id.to_owned(),
             to: to.to_owned(),
+            parts,
         })
     }))
 }

@@ -91,10 +91,19 @@ impl SmppChannel {
             return Err(Attempt { is_about_recipient: true, ..Attempt::not_sent(why) });
         }
         let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, begin_by).await;
-        let ids: Vec<String> =
+        let is_complete = ids.len() == parts.len();
+        let mut ids: Vec<String> =
             ids.iter().filter(|id| !id.is_empty()).map(|id| receipt::canonical_id(id)).collect();
+        // Some SMSCs give all parts one id.
+        ids.dedup();
+        let receipt_count = match is_complete {
+            true if self.smpp.has_receipt_per_part => ids.len(),
+            true => 1,
+            // More than can arrive: a text with a missing part is never delivered.
+            false => parts.len(),
+        };
         if !outgoing.is_test()
-            && let Err(error) = gateway_ids::remember(&self.core, message, &ids).await
+            && let Err(error) = gateway_ids::remember_parts(&self.core, message, &ids, receipt_count).await
         {
             warn!(%error, channel = %message.channel, "the id of a text was not stored, so its receipt will be dropped");
         }

@@ -82,9 +82,11 @@ impl Smsc {
         texts
     }
 
-    /// Delivers a receipt such as `DELIVRD` or `UNDELIV` for a text's last part, and waits until it is acknowledged.
+    /// Delivers a receipt such as `DELIVRD` or `UNDELIV` for each part of a text, and waits until they are acknowledged.
     pub fn receipt(&self, text: &Submitted, state: &str) {
-        self.command("/receipt", &json!({"id": text.parts.last().unwrap()["id"], "stat": state}));
+        for part in &text.parts {
+            self.command("/receipt", &json!({"id": part["id"], "stat": state}));
+        }
     }
 
     /// Delivers a customer's text, and waits until it is acknowledged. `from` has no plus sign.

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The keys that only one of the two kinds has.
-const SMPP_KEYS: [&str; 18] = [
+const SMPP_KEYS: [&str; 19] = [
     "system_id",
     "system_type",
     "sender",
@@ -31,6 +31,7 @@ const SMPP_KEYS: [&str; 18] = [
     "destination_ton",
     "destination_npi",
     "concatenation",
+    "part_receipts",
     "permanent_statuses",
 ];
 const SMTP_KEYS: [&str; 3] = ["from", "reply_to", "return_path"];
@@ -80,6 +81,7 @@ pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
         ("message_payload", Concatenation::Payload),
     ];
     let concatenation = keys.word("concatenation", &ways);
+    let has_receipt_per_part = keys.word("part_receipts", &[("all", true), ("one", false)]);
     let permanent_statuses: Option<Vec<u32>> =
         keys.optional("permanent_statuses", "give error statuses such as 0x410", |list| {
             list.split(", ").map(|status| smpp_number(status).filter(|status| *status != 0)).collect()
@@ -121,6 +123,7 @@ pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
         destination_type,
         sends_validity,
         concatenation,
+        has_receipt_per_part,
         permanent_statuses: permanent_statuses.unwrap_or_default(),
     })))
 }

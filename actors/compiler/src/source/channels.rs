@@ -48,7 +48,9 @@ fn server(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
     let words =
         ["host", "keep_alive", "validity", "receipt_ids", "alphabet", "from", "reply_to", "return_path"];
     let mut found = words.map(|key| (key, fields.text(key))).to_vec();
-    found.extend(["failover_host", "bind", "concatenation"].map(|key| (key, fields.text(key))));
+    found.extend(
+        ["failover_host", "bind", "concatenation", "part_receipts"].map(|key| (key, fields.text(key))),
+    );
     let statuses = fields.texts("permanent_statuses").into_iter();
     let joined =
         statuses.reduce(|all, next| Text { value: format!("{}, {}", all.value, next.value), at: all.at });

@@ -1123,6 +1123,8 @@ keys! {
         "destination_npi": Int, min(0), max(18) => 1;
         /// With `smpp`: a long text is submitted in parts with a user data header or SAR parameters, or whole.
         "concatenation": OneOf(&["udh", "sar", "message_payload"]) => "udh";
+        /// With `smpp`: for how many parts of a long text the SMSC sends a receipt. The text is delivered when all of these are.
+        "part_receipts": OneOf(&["all", "one"]) => "all";
         /// With `smpp`: further statuses that blame the recipient, such as `["0x410"]`. Such a text is not retried.
         "permanent_statuses": List(&Expression), title("list of statuses");
         /// With `smpp`: binds of the whole cluster. `in_flight` is the window of each, and `rate` counts the parts of all.

@@ -114,6 +114,9 @@ impl Incoming {
                     let Some(sent) = gateway_ids::find(&self.core, channel, id).await? else { continue };
                     if receipt.may_be_about(&sent.to) {
                         count_smpp("receipt");
+                        if state == DELIVERED && !sent.record_delivered_part(&self.core, id).await? {
+                            return Ok(());
+                        }
                         let word =
                             if state == DELIVERED { ResponseWord::Delivered } else { ResponseWord::Failed };
                         let (contact_id, reason) =
