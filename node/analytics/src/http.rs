@@ -2,6 +2,7 @@
 
 pub mod backtest;
 pub mod experiments;
+mod journey_messages;
 pub mod learning;
 pub mod reports;
 pub mod what_if;
@@ -48,6 +49,9 @@ pub(crate) const ROUTES: &[Route] = &[
              group or between its arms.",
         )
         .errors(&[400, 404]),
+    route!(Get, "/v1/journeys/{journey}/messages", "showJourneyMessages", Report, journey_messages::show)
+        .summary("Get the messages of each step of a journey: withheld, waiting, sent and not sent.")
+        .errors(&[400, 404, 503]),
     route!(Get, "/v1/kpis", "showKpis", Report, reports::kpis)
         .summary("Get KPIs over time: decisions, clicks, acceptances, outcomes and exclusion reasons.")
         .errors(&[400]),

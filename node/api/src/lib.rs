@@ -45,6 +45,7 @@ pub mod decision;
 pub mod look;
 pub mod explanation;
 pub mod outbound;
+pub mod delivery;
 pub mod order;
 pub mod voucher;
 pub mod blocklist;

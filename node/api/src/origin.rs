@@ -1,5 +1,6 @@
 //! What caused a message, and the totals of one cause.
 
+use crate::plain_words::not_sent;
 use crate::report::ShareAnswer;
 use crate::words::Word;
 use playbook::Name;
@@ -25,6 +26,18 @@ pub struct OriginAnswer {
     /// The step of that journey.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<Name>,
+}
+
+impl OriginAnswer {
+    /// In words, such as `campaign spring, round 2`.
+    pub fn summary(&self) -> String {
+        match (self.journey.as_ref().zip(self.step.as_ref()), &self.campaign, self.round) {
+            (Some((journey, step)), ..) => format!("journey {journey}, step {step}"),
+            (_, Some(run), Some(round @ 2..)) => format!("campaign {run}, round {round}"),
+            (_, Some(run), _) => format!("campaign {run}"),
+            _ => self.kind.to_string(),
+        }
+    }
 }
 
 impl From<&Origin> for OriginAnswer {
@@ -76,6 +89,16 @@ impl MessageTotals {
     /// Acceptances per offer presented; `None`: there was neither.
     pub fn acceptance_rate(&self) -> Option<ShareAnswer> {
         ShareAnswer::of(self.accepted, self.offered.max(self.accepted))
+    }
+
+    /// The messages that have not been sent, by state and reason in words.
+    pub fn unsent_reasons(&self) -> Vec<(String, u64)> {
+        let mut reasons = Vec::from_iter((self.waiting > 0).then(|| ("waiting".to_owned(), self.waiting)));
+        for (state, counts) in [("withheld", &self.withheld), ("not sent", &self.not_sent)] {
+            reasons
+                .extend(counts.iter().map(|(code, count)| (format!("{state}: {}", not_sent(code)), *count)));
+        }
+        reasons
     }
 
     /// Makes stored sums fit to be read: none is negative, and no code has a count of zero.

@@ -79,8 +79,30 @@ pub fn reason(code: &str) -> String {
         "run_ended" => "the campaign run ended first",
         "entry_condition" => "the journey's entry condition does not hold",
         "entered_before" => "in the journey already, or may not enter it again",
+        "budget" => "the campaign's budget is used up",
+        "not_in_audience" => "not in the campaign's audience",
+        "not_reached" => "in the audience, but not reached yet, or joined it later",
+        "too_many_decisions" => "the customer has too many later decisions to search",
         "shown" => "chosen",
         other => return other.replace('_', " "),
+    };
+    words.to_owned()
+}
+
+/// Why a message was withheld or abandoned.
+pub fn not_sent(code: &str) -> String {
+    let words = match code {
+        "expired" => "it waited too long",
+        "failed" => "the gateway rejected it",
+        "doubtful" => "unconfirmed, may have been sent",
+        "held" => "sending is on hold",
+        "no_adapter" => "the channel is not connected",
+        "offer_gone" => "the offer was removed",
+        "journey_gone" => "the journey was removed",
+        "id_retired" => "the number has a new owner",
+        "erased" => "the customer was erased",
+        "decided_again" => "replaced by a new decision",
+        other => return reason(other),
     };
     words.to_owned()
 }
@@ -90,11 +112,12 @@ pub fn waiting(reason: &str) -> String {
     let words = match reason {
         "gateway_down" => "the gateway is down",
         "retry" => "the last attempt failed",
+        "caller" => "the system that requested it has not reported it as sent",
         "in_hand" => "the gateway has not answered yet",
         "queue_full" => "the gateway's queue is full",
         "quiet_hours" => "quiet hours",
         "best_hour" => "it waits for the customer's best send time",
-        "in_order" => "an earlier billing instruction must be delivered first",
+        "in_order" => "an earlier message or billing instruction must be delivered first",
         "held" => "sending is on hold",
         other => return other.replace('_', " "),
     };

@@ -57,6 +57,10 @@ words! {
     NoPlanWord: "not_begun", "expired", "cancelled";
     /// An entry in the ledger of plans.
     LedgerWord: "issued", "cancelled";
+    /// Whether a message has left.
+    DeliveryStateWord: "sent", "waiting", "not_sent";
+    /// What a campaign run did with a customer.
+    RunResultWord: "queued", "deferred", "withheld", "entered", "no_decision";
     /// Why a message waits.
     WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist";
     /// What became of a message that was tried out.

@@ -154,7 +154,7 @@ impl Asker {
 }
 
 impl AskOutcome {
-    fn of_logged(logged: &LoggedDecision) -> Self {
+    pub fn of_logged(logged: &LoggedDecision) -> Self {
         AskOutcome::of(&logged.decision, logged.request.run.as_ref().map(|terms| terms.parts_paid))
     }
 

@@ -18,6 +18,7 @@ mod rounds;
 mod rounding;
 mod pass;
 mod http;
+mod explain;
 mod routes;
 
 use node_web::feature::Feature;

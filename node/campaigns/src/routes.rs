@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::http;
+use crate::{explain, http};
 use node_web::route;
 use node_web::routes::Route;
 
@@ -23,6 +23,9 @@ pub(crate) const ROUTES: &[Route] = &[
              that it has decided and that are not sent yet. archive or unarchive one that has ended.",
         )
         .errors(&[400, 404, 409, 503]),
+    route!(Get, "/v1/customers/{id}/campaigns/{run}", "explainCampaign", SeeCustomer, explain::explain)
+        .summary("Explain what a campaign run did with a customer, or why it left the customer out.")
+        .errors(&[400, 404, 422, 429, 503]),
     route!(Post, "/v1/reach", "countReach", Count, http::reach)
         .summary(
             "Preview a campaign's reach: who is eligible, who would be contacted, and why the others are \

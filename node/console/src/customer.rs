@@ -71,8 +71,9 @@ async fn render(
     failure: Option<&ApiRefusal>,
 ) -> Result<HttpResponse, ApiRefusal> {
     let (looks, decisions) = (api_path(visit, "/looks")?, api_path(visit, "/decisions")?);
-    let asked = why_not::ExplainedOffer::of(visit, visit.query().text("why_not"));
-    let offer = asked.to_explain().map(Name::from);
+    // Unless one offer is named, the API explains all of them.
+    let offer =
+        visit.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
     let question = LookQuestion { channel: DESK.into(), offer, ..LookQuestion::default() };
     let newest = PageQuery { limit: Some(20), ..PageQuery::default() };
     let (look, decided, consents, data) = join4(
@@ -83,6 +84,8 @@ async fn render(
     )
     .await;
     let (decided, title) = (decided.map(|page| page.decisions).unwrap_or_default(), name(customer));
+    let history = Box::pin(past::section(visit, customer, &decided)).await;
+    let why_not = Box::pin(why_not::section(visit, &looks)).await;
     let body = html! {
         (header(visit, customer, &title))
         @if let Some(why) = failure {
@@ -92,10 +95,11 @@ async fn render(
         div.columns {
             div {
                 @match &look {
-                    Ok(look) => { (offers::now(visit, look, customer)) (why_not::section(visit, &asked, look)) }
+                    Ok(look) => (offers::now(visit, look, customer)),
                     Err(why) => (ui::card("Best offer", refusal("The best offer", why))),
                 }
-                (past::section(visit, customer, &decided))
+                (why_not)
+                (history)
                 div.halves { (standing::next(visit, customer, look.as_ref().ok())) (known::owned(visit, customer)) }
             }
             div { (consents) (standing::overrides(visit, customer)) (standing::caps(&visit.formatter, customer)) (data) }

@@ -18,6 +18,7 @@ mod visit;
 mod assets;
 mod sign_in;
 mod customer;
+mod deliveries;
 mod campaigns;
 mod sample;
 mod operations;

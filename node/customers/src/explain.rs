@@ -4,18 +4,16 @@
 //! decision is explained ([`super::history`]).
 
 use crate::history::explain_logged;
-use crate::scans::waiting_answer;
+use crate::scans::waiting_of;
 use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use engine::customer::contact_history::{Contact, MESSAGE};
 use engine::customer::trace::{TraceStep, read_row_with_steps};
-use engine::decision::holds::holds_on;
 use engine::decision::log::LoggedDecision;
 use node_api::explanation::ExplanationAnswer;
 use node_api::history::OfferQuery;
 use node_api::outbound::UnsentAnswer;
 use node_api::trace::{TraceAnswer, TraceStepAnswer, TracedMessage};
-use node_delivery::gateway::Gateway;
 use node_web::customer::load_customer;
 use node_web::customer::load_view;
 use node_web::customer_rows::{CustomerRows, first_page};
@@ -167,15 +165,8 @@ fn describe_message(core: &Core, customer: &Customer, contact: &Contact) -> Trac
         message.journey = customer.journeys.offering(&contact.offer).map(|one| Name::clone(&one.journey));
     }
     message.step = customer.sending_step(&contact.id).map(|(_, step)| Name::clone(step));
-    if let Some(active) = core.node.playbook() {
-        let pending = customer.pending_dispatches(&active.playbook, now);
-        let waits = pending.into_iter().find(|one| one.contact_id.as_ref() == Some(&contact.id));
-        let (gateways, holds) =
-            (core.state::<Gateway>().health.statuses(&active.playbook, now), core.node.holds());
-        let holds = holds_on(customer, &active.playbook, &holds);
-        let waits = waits.map(|one| one.held_by(&holds, &active.playbook));
-        message.waiting = waits.map(|one| waiting_answer(customer.id(), one, &gateways));
-    }
+    message.waiting =
+        waiting_of(core, customer).into_iter().find(|one| one.contact_id.as_ref() == Some(&contact.id));
     message.given_up = customer.outbox.abandoned(&contact.id).map(UnsentAnswer::of);
     message
 }

@@ -17,6 +17,7 @@ mod plans;
 mod orders;
 pub mod history;
 mod explain;
+mod deliveries;
 mod export;
 mod scans;
 mod counts;

@@ -2,7 +2,8 @@
 
 use crate::{counts, erasure_requests, receipts, replies, search};
 use crate::{
-    customers, decisions, explain, export, history, identity, looks, orders, plans, scans, tag_quality,
+    customers, decisions, deliveries, explain, export, history, identity, looks, orders, plans, scans,
+    tag_quality,
 };
 use node_api::history::ExportAnswer;
 use node_web::limits::{BodyLimit, Limits};
@@ -117,6 +118,11 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 413, 422, 429, 503]),
     route!(Get, "/v1/customers/{id}/contacts", "listContacts", SeeCustomer, history::contacts)
         .summary("List a customer's contacts, newest first.")
+        .errors(&[400, 429, 503]),
+    route!(Get, "/v1/customers/{id}/deliveries", "listDeliveries", SeeCustomer, deliveries::list)
+        .summary(
+            "List a customer's messages, newest first: sent, waiting or not sent, with origin and reason.",
+        )
         .errors(&[400, 429, 503]),
     route!(Put, "/v1/customers/{id}/overrides", "putOverride", Override, customers::put_override)
         .summary("Override decisions: pin or block an offer, with a reason and an expiry.")

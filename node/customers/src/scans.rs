@@ -148,8 +148,18 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
     Ok(reply::json(&WaitingPage { waiting: waiting.into_iter().flatten().collect(), walked, next_cursor }))
 }
 
+/// Everything that waits for one customer.
+pub(super) fn waiting_of(core: &Core, customer: &Customer) -> Vec<WaitingDispatch> {
+    let Some(active) = core.node.playbook() else { return Vec::new() };
+    let (playbook, now) = (&active.playbook, (core.clock)());
+    let (gateways, holds) = (core.state::<Gateway>().health.statuses(playbook, now), core.node.holds());
+    let holds = holds_on(customer, playbook, &holds);
+    let pending = customer.pending_dispatches(playbook, now).into_iter();
+    pending.map(|one| waiting_answer(customer.id(), one.held_by(&holds, playbook), &gateways)).collect()
+}
+
 /// What waits, with the reason as it is now.
-pub(super) fn waiting_answer(
+fn waiting_answer(
     customer: &str,
     pending: PendingDispatch,
     gateways: &BTreeMap<Name, GatewayStatus>,

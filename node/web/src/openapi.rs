@@ -60,7 +60,7 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
     ("facts", "The fact log and its feeds.", &["/v1/facts", "/v1/feeds", "/v1/hubs"]),
     ("holds", "Holds, which pause sending.", &["/v1/holds"]),
     ("playbooks", "Playbooks: offers, rules and journeys.", &["/v1/playbooks", "/v1/drafts"]),
-    ("results", "Models, experiments and reports.", &["/v1/learning", "/v1/experiments"]),
+    ("results", "Models, experiments and reports.", &["/v1/learning", "/v1/experiments", "/v1/journeys/"]),
     ("cluster", "Nodes and shards.", &["/v1/cluster"]),
     ("access", "Tokens and the audit log.", &["/v1/access", "/v1/audit"]),
     ("node", "Status and metrics of this node.", &["/"]),

@@ -6,6 +6,7 @@ pub mod decide;
 mod decision_text;
 mod explain;
 mod history;
+mod deliveries;
 mod export_text;
 mod identity;
 mod duplicates;
@@ -52,6 +53,8 @@ pub enum CustomerCommand {
         #[command(flatten)]
         call: CallArgs,
     },
+    /// List the messages that were sent, are waiting or were not sent, with origin and reason
+    Deliveries(deliveries::DeliveriesArgs),
     /// Explain a past message or decision: reasons, channel, delivery attempts, receipts and response
     Explain {
         /// The customer's id
@@ -128,6 +131,7 @@ pub fn run(command: CustomerCommand) -> Result<(), Failure> {
         CustomerCommand::Show { id, call } => show(&id, &call),
         CustomerCommand::Decide(args) => decide::run(&args),
         CustomerCommand::Events { id, limit, call } => history(&id, limit, &call),
+        CustomerCommand::Deliveries(args) => deliveries::run(&args),
         CustomerCommand::Explain { id, what, offer, call } => {
             explain::run(&id, &what, offer.as_deref(), &call)
         }

@@ -9,10 +9,11 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
+use node_api::delivery::{JourneyMessages, StepMessages};
 use node_api::journey::{
     JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, MoveJourneyAnswer,
 };
-use node_api::url::customer_path;
+use node_api::url::{customer_path, encode};
 use playbook::Name;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,13 @@ pub enum JourneyCommand {
     Plan(JourneyArgs),
     /// Move customers from older versions of the journey to the active one, as the plan says
     Migrate(JourneyArgs),
+    /// Count each step's messages: sent, waiting, withheld and not sent
+    Messages {
+        /// The journey's id
+        journey: String,
+        #[command(flatten)]
+        call: CallArgs,
+    },
 }
 
 /// `rapport journey plan` and `migrate`.
@@ -54,7 +62,22 @@ pub fn run(command: &JourneyCommand) -> Result<(), Failure> {
     match command {
         JourneyCommand::Plan(args) => plan(args),
         JourneyCommand::Migrate(args) => migrate(args),
+        JourneyCommand::Messages { journey, call } => messages(journey, call),
     }
+}
+
+fn messages(journey: &str, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
+    let answer = client.get::<JourneyMessages>(&format!("/v1/journeys/{}/messages", encode(journey)))?;
+    let mut table = Table::new(&["step", "messages>", "result"]);
+    for StepMessages { step, messages } in &answer.steps {
+        table.push(&[step, &format_count(messages.sent), &"sent"]);
+        for (why, count) in messages.unsent_reasons() {
+            table.push(&[step, &format_count(count), &why]);
+        }
+    }
+    answer.print(shape, &table.to_string());
+    Ok(())
 }
 
 /// Who stands at a step of a version, and where a migration leads.

@@ -2,6 +2,7 @@
 
 use super::{LIST, NEW, path, plan, status, title};
 use crate::chart;
+use crate::deliveries;
 use crate::formatting::{grouped, many, percent, sentence};
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
@@ -51,6 +52,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     };
     let ((state, tone), title) = (status(&run), title(&run));
     let refresh_s = REFRESH_S[usize::from(["Scheduled", "Paused"].contains(&state))];
+    let lookup = deliveries::customer_lookup(&visit, &id).await;
     let body = html! {
         div #run data-refresh=[(run.state != "ended").then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&visit, &run)))
@@ -72,6 +74,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
                         (ui::card("", ui::empty("No results yet", "The funnel and the effect appear once customers have been evaluated.", "")))
                     } @else {
                         @if !run.legacy { (ui::card("Funnel", funnel(&run))) }
+                        (deliveries::unsent_card(&run.messages))
                         (lift)
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
@@ -79,6 +82,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
                 (ui::card("Settings", ui::facts(&settings)))
             }
         }
+        (lookup)
     };
     Ok(visit.page(&title, Place::Campaigns, &body))
 }

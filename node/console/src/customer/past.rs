@@ -1,44 +1,80 @@
-//! The contact history: messages and impressions with their channel, text and response.
+//! The contact history: the delivery log and the impressions, with their text and response.
 
 use crate::formatting::{channel, plain, sentence};
+use crate::layout::refusal;
 use crate::visit::Visit;
 use engine::customer::trace::words_of;
 use maud::{Markup, html};
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::DecisionAnswer;
+use node_api::delivery::{DeliveriesPage, DeliveryAnswer};
 use node_api::plain_words::answer;
+use node_api::time::Time;
+use node_api::url::customer_path;
+use playbook::Name;
 
-/// Messages that are shown; older ones are counted.
+/// Entries that are shown; older ones are folded.
 const SHOWN_MAX: usize = 12;
 
-/// The last messages, the newest first.
-pub(super) fn section(visit: &Visit, customer: &CustomerAnswer, decisions: &[DecisionAnswer]) -> Markup {
-    let contacts = customer
-        .contacts
-        .iter()
-        .map(|one| (one.at, Some(&one.channel), outcome(one, customer), words(visit, one, decisions)));
+/// The latest messages and responses, newest first.
+pub(super) async fn section(
+    visit: &Visit,
+    customer: &CustomerAnswer,
+    decisions: &[DecisionAnswer],
+) -> Markup {
+    let log = visit.api.get::<DeliveriesPage>(&customer_path(&customer.customer, "/deliveries")).await;
+    let deliveries = log.as_ref().map_or(&[][..], |page| &page.deliveries[..]);
+    let is_of =
+        |one: &DeliveryAnswer, contact: &ContactAnswer| one.contact_id.as_ref() == Some(&contact.contact_id);
+    let messages = deliveries.iter().map(|one| {
+        let contact = customer.contacts.iter().find(|contact| is_of(one, contact));
+        let response = contact.and_then(|contact| contact.response(&customer.answers));
+        let result = response.filter(|_| one.state == "sent").map_or_else(|| one.summary(), answer);
+        let body = html! {
+            @if let Some(contact) = contact { (words(visit, contact, decisions)) }
+            @else if let Some(offer) = &one.offer { p { bdi { (visit.formatter.offer(offer)) } } }
+            p.quiet.small {
+                @if let Some(origin) = &one.origin { bdi { (sentence(&origin.summary())) } ". " }
+                @if let Some(detail) = &one.detail { bdi { (sentence(detail)) } }
+            }
+        };
+        (one.at, entry(visit, one.at, Some(&one.channel), &result, &body))
+    });
+    let others = customer.contacts.iter().filter(|contact| !deliveries.iter().any(|one| is_of(one, contact)));
+    let others = others.map(|one| {
+        (
+            one.at,
+            entry(visit, one.at, Some(&one.channel), &outcome(one, customer), &words(visit, one, decisions)),
+        )
+    });
     let answers = customer.answers.iter().filter(|one| one.contact_id.is_none()).map(|one| {
         let title = html! { p { bdi { (visit.formatter.titled(&one.offer, one.title.as_deref())) } } };
-        (one.at, one.channel.as_ref(), answer(&one.answer), title)
+        (one.at, entry(visit, one.at, one.channel.as_ref(), &answer(&one.answer), &title))
     });
-    let mut all = Vec::from_iter(contacts.chain(answers));
-    all.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
+    let mut all = Vec::from_iter(messages.chain(others).chain(answers));
+    all.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+    let (latest, earlier) = all.split_at(all.len().min(SHOWN_MAX));
     html! {
-        section.card {
+        section.card #history {
             h2 { "Contact history" }
+            @if let Err(why) = &log { (refusal("The delivery log", why)) }
             @if all.is_empty() { p.quiet { "No recent contacts." } }
-            ol.past {
-                @for (at, by, outcome, words) in all.iter().take(SHOWN_MAX) {
-                    li {
-                        span.quiet { (visit.formatter.moment(*at)) }
-                        div {
-                            p { strong { @if let Some(by) = by { (sentence(&channel(by))) } @else { "Several channels" } } " · " (outcome) }
-                            (words)
-                        }
-                    }
-                }
+            ol.past { @for (_, entry) in latest { (entry) } }
+            @if !earlier.is_empty() {
+                details { summary { (earlier.len()) " earlier" } ol.past { @for (_, entry) in earlier { (entry) } } }
             }
-            @if all.len() > SHOWN_MAX { p.quiet { "and " (all.len() - SHOWN_MAX) " earlier ones" } }
+        }
+    }
+}
+
+fn entry(visit: &Visit, at: Time, by: Option<&Name>, result: &str, body: &Markup) -> Markup {
+    html! {
+        li {
+            span.quiet { (visit.formatter.moment(at)) }
+            div {
+                p { strong { @if let Some(by) = by { (sentence(&channel(by))) } @else { "Several channels" } } " · " (result) }
+                (body)
+            }
         }
     }
 }

@@ -1,77 +1,75 @@
-//! "Why not that one?": what became of an offer that somebody asks for by its name.
+//! "Why not that one?": what became of an offer that somebody asks for by its name, in a channel.
 
+use super::DESK;
 use super::answering::button;
-use crate::formatting::sentence;
+use crate::formatting::{channel, sentence};
+use crate::layout::refusal;
 use crate::rules;
 use crate::visit::Visit;
 use maud::{Markup, html};
+use node_api::decision::DirectionWord;
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
+use node_api::look::LookQuestion;
 use node_api::plain_words::reason;
 use node_web::access::rights::Right;
-use playbook::Playbook;
+use playbook::{Name, Playbook};
 
 /// With more offers than this, the page suggests no names.
 const LISTED_MAX: usize = 500;
 
-/// An offer that was asked for.
-pub(super) struct ExplainedOffer {
-    words: String,
-    /// Its id; `None`: no offer is called so.
-    offer: Option<String>,
-    /// Any offer: unless one is named, the API explains all of them.
-    any: Option<String>,
-}
-
-impl ExplainedOffer {
-    /// The offer that is called so, else the first in whose title the words stand.
-    pub(super) fn of(visit: &Visit, words: &str) -> Self {
-        let words = words.to_owned();
-        let playbook = visit.formatter.playbook();
-        let offer = playbook.filter(|_| !words.is_empty()).and_then(|playbook| find(playbook, &words));
-        let any = playbook.and_then(|playbook| Some(playbook.offers.first()?.id.to_string()));
-        ExplainedOffer { words, offer, any }
-    }
-
-    /// The offer that the API is to explain.
-    pub(super) fn to_explain(&self) -> Option<&str> {
-        self.offer.as_deref().or(self.any.as_deref())
-    }
-}
-
-fn find(playbook: &Playbook, words: &str) -> Option<String> {
-    let words = words.to_lowercase();
-    let is_called = |name: &str| name.to_lowercase() == words;
-    let exact = playbook.offers.iter().find(|offer| is_called(&offer.title) || is_called(&offer.id));
-    let near = || playbook.offers.iter().find(|offer| offer.title.to_lowercase().contains(&words));
-    exact.or_else(near).map(|offer| offer.id.to_string())
-}
-
-/// The question and its answer.
-pub(super) fn section(visit: &Visit, asked: &ExplainedOffer, look: &ExplanationAnswer) -> Markup {
-    let offers = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.offers);
+/// The form, and the answer to what was entered into it. `looks` is the customer's path for dry runs.
+pub(super) async fn section(visit: &Visit, looks: &str) -> Markup {
+    let Some(playbook) = visit.formatter.playbook() else { return html! {} };
+    let query = visit.query();
+    let words = query.text("why_not");
+    let chosen = Some(query.text("channel")).filter(|name| !name.is_empty()).unwrap_or(DESK);
+    let result = match find(playbook, words) {
+        _ if words.is_empty() => html! {},
+        None => html! { p role="status" { "No offer is called “" bdi { (words) } "”." } },
+        offer => {
+            let sends = chosen != DESK && playbook.channels.get(chosen).is_some_and(|one| !one.inbound_only);
+            let direction = sends.then_some(DirectionWord::Outbound);
+            let question =
+                LookQuestion { channel: chosen.into(), direction, offer, ..LookQuestion::default() };
+            match visit.api.post::<ExplanationAnswer>(looks, &question).await {
+                Ok(look) => html! { @for fate in &look.candidates { (answer(visit, fate, &look)) } },
+                Err(why) => refusal("The explanation", &why),
+            }
+        }
+    };
+    let declared = playbook.channels.iter().filter(|(_, one)| !one.orders_only).map(|(name, _)| &**name);
+    let channels = std::iter::once(DESK).chain(declared.filter(|name| *name != DESK));
     html! {
         section.card #why-not {
             h2 { "Why not another offer?" }
             form action={ (visit.request.path()) "#why-not" } {
                 label for="why" { "Offer that the customer asks for" }
                 div.ask {
-                    input #why name="why_not" list="offers" value=(asked.words) required maxlength="200" dir="auto";
+                    input #why name="why_not" list="offers" value=(words) required maxlength="200" dir="auto";
+                    select name="channel" aria-label="Channel of the offer" {
+                        @for name in channels { option value=(name) selected[name == chosen] { (sentence(&channel(name))) } }
+                    }
                     button { "Explain" }
                 }
-                @if offers.len() <= LISTED_MAX {
-                    datalist #offers { @for offer in offers { option value=(offer.title) {} } }
+                @if playbook.offers.len() <= LISTED_MAX {
+                    datalist #offers { @for offer in &playbook.offers { option value=(offer.title) {} } }
                 }
             }
-            @if !asked.words.is_empty() { (answer(visit, asked, look)) }
+            (result)
         }
     }
 }
 
-fn answer(visit: &Visit, asked: &ExplainedOffer, look: &ExplanationAnswer) -> Markup {
-    let fate = look.candidates.iter().find(|one| Some(&*one.offer) == asked.offer.as_deref());
-    let Some(fate) = fate else {
-        return html! { p role="status" { "No offer is called “" bdi { (asked.words) } "”." } };
-    };
+/// The offer with this title or id, or else the first whose title contains the words.
+fn find(playbook: &Playbook, words: &str) -> Option<Name> {
+    let words = words.to_lowercase();
+    let is_called = |name: &str| name.to_lowercase() == words;
+    let exact = playbook.offers.iter().find(|offer| is_called(&offer.title) || is_called(&offer.id));
+    let near = || playbook.offers.iter().find(|offer| offer.title.to_lowercase().contains(&words));
+    exact.or_else(near).map(|offer| Name::clone(&offer.id))
+}
+
+fn answer(visit: &Visit, fate: &CandidateAnswer, look: &ExplanationAnswer) -> Markup {
     let lacks_profiling = fate.code == "missing_tag" && look.decision.basis == "context_only";
     html! {
         div role="status" {

@@ -19,7 +19,7 @@ use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
-use crate::{results, rules, used_by};
+use crate::{deliveries, results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use diagram::Diagram;
 use dry_run::DryRun;
@@ -144,6 +144,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         }
     };
     let used = Box::pin(used_by::card(visit, UsedSection::Journeys, id)).await;
+    let messages = Box::pin(deliveries::steps_table(visit, id)).await;
     let lift = Box::pin(results::lift_card(visit, "journey", id)).await;
     let body = html! {
         (Header::new(&title).back("Journeys", &format!("{PAGES}/journeys")).badge(ui::badge(state.0, state.1))
@@ -181,6 +182,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
                 }
             }
         }
+        (messages)
         (lift)
         (used)
     };

@@ -82,6 +82,9 @@ pub fn in_full(run: &CampaignAnswer) -> String {
         run.messages.cost
     ));
     lines.extend(run.rounded.then(|| format!("  {ROUNDED}")));
+    for (why, count) in run.messages.unsent_reasons() {
+        lines.push(format!("  {} {why}", format_count(count)));
+    }
     if run.waiting > 0 {
         lines.push(format!(
             "  {} messages wait for the gateway of {channel}",
@@ -168,7 +171,7 @@ mod tests {
             "run": "spring", "state": "running", "progress": 0.25, "customers_total": 4000, "round": 1, "asked_per_minute": 600,
             "segment": "t.age < 30", "channel": "sms", "purpose": "marketing", "offers": ["data-xl"], "rate": 10, "budget": 5000,
             "trouble": {"why": "the store is gone", "since": "2026-03-01T09:00:00Z"}, "waiting": 7,
-            "control_share": 0.07, "messages": {"sent": 693, "delivered": 600, "accepted": 9, "cost": 28.1},
+            "control_share": 0.07, "messages": {"sent": 693, "delivered": 600, "accepted": 9, "cost": 28.1, "not_sent": {"expired": 7}},
             "counts": {"walked": 1000, "asked": 900, "delivered": 700, "nothing": 200, "parts": 710, "not_looked_at": 3,
                        "reasons": {"consent": 50, "cap": 150}}
         }));
@@ -182,6 +185,7 @@ mod tests {
             "710 of 5,000 billable",
             "control group: 7 %",
             "693 sent, 600 delivered, 9 accepted; cost 28.10",
+            "7 not sent: it waited too long",
             "7 messages wait for the gateway of sms",
         ] {
             assert!(told.contains(expected), "{expected:?} in\n{told}");

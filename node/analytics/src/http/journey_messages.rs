@@ -1,0 +1,30 @@
+//! The message totals of a journey's steps.
+
+use actix_web::web;
+use futures_util::future::try_join_all;
+use node_api::delivery::{JourneyMessages, StepMessages};
+use node_web::error::Problem;
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, origin_totals, path_parameter};
+use playbook::Name;
+use playbook::base::origin::Origin;
+use playbook::journeys::Action;
+
+path_parameter!(JourneyPath, "journey", "the journey's id");
+
+/// `GET /v1/journeys/{journey}/messages`
+pub async fn show(core: web::Data<Core>, JourneyPath(id): JourneyPath) -> ApiResult<JourneyMessages> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let unknown = || Problem::missing("unknown_journey", format!("the active playbook has no journey {id}"));
+    let journey = playbook.journeys.get(&id).ok_or_else(unknown)?;
+    let read = async |step: Name| {
+        let origin =
+            Origin::Journey { journey: Name::clone(&journey.id), step: Name::clone(&step), entered_by: None };
+        let messages = origin_totals::read(&*core.store, &origin.to_string()).await?;
+        Ok::<_, Problem>(StepMessages { step, messages })
+    };
+    let sending =
+        journey.steps.iter().filter(|step| matches!(step.action, Action::Message(_) | Action::Offer(_)));
+    let steps = try_join_all(sending.map(|step| read(Name::clone(&step.id)))).await?;
+    Ok(reply::json(&JourneyMessages { steps }))
+}

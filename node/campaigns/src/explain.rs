@@ -1,0 +1,143 @@
+//! Explains on request what a run did with one customer, so that a run stores nothing for those whom it leaves out.
+//!
+//! The decision log answers for customers whom the run evaluated. For the others, the reason is derived from their current data.
+
+use crate::asking::AskOutcome;
+use crate::audience::{BELOW_CUTOFF, Member};
+use crate::http::RunPath;
+use crate::rounds::registry;
+use crate::run::{CampaignRun, RunEnd};
+use actix_web::{HttpRequest, web};
+use engine::command::campaign::{OVER_BUDGET, RUN_ENDED};
+use engine::command::journey::entry::RunEntry;
+use engine::command::outcome::Turn;
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use engine::decision::log::LoggedDecision;
+use engine::decision::obstacle::PROFILING;
+use engine::decision::segment::{is_hidden, is_in};
+use learning::active::Active;
+use node_api::campaign::audience_rule;
+use node_api::delivery::RunExplanation;
+use node_api::time::Time;
+use node_web::Core;
+use node_web::customer::{load_customer, load_view};
+use node_web::customer_rows::{CustomerRows, first_page};
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
+use node_web::scan::read_segment;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Rule, Timestamp};
+use storage::Page;
+
+/// Pages of 100 decisions that one request searches.
+const PAGES_MAX: usize = 10;
+
+/// `GET /v1/customers/{id}/campaigns/{run}`
+pub async fn explain(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    customer: CustomerId,
+    RunPath(name): RunPath,
+) -> ApiResult<RunExplanation> {
+    let run = registry(&core).get(&name).await?;
+    let (served_by, view) = load_view(&core, &customer).await?;
+    if run.question.journey.is_none()
+        && let Some(logged) = search_log(&core, &CustomerRows::of_customer(&view), &run).await?
+    {
+        return Ok(reply::customer_json(served_by, &logged));
+    }
+    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let customer = load_customer(&core, &view.customer).await?;
+    let rule = audience_rule(run.question.audience.as_deref(), run.question.segment.as_deref());
+    let rule = rule.map(|text| read_segment(&text, &active)).transpose()?;
+    let since_start = run.entry().map(|entry| RunEntry { since: run.created_at, ..entry });
+    let mask = TagMask::of_request(&request, &core);
+    let journey = run.question.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
+    let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));
+    let answer = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {
+        without_decision("entered", None)
+    } else if view.revision == 0 {
+        without_decision("no_decision", Some("unknown_customer".to_owned()))
+    } else if rules.any(|rule| mask.check_rule(rule).is_err()) {
+        without_decision("no_decision", None)
+    } else {
+        without_decision("no_decision", Some(reason_now(customer, &run, rule.as_ref(), &active, now)))
+    };
+    Ok(reply::customer_json(served_by, &answer))
+}
+
+/// Explains the run's latest decision; `None` if the log certainly has none.
+async fn search_log(
+    core: &Core,
+    rows: &CustomerRows,
+    run: &CampaignRun,
+) -> Result<Option<RunExplanation>, Problem> {
+    let mut page = Page { from_ms: run.created_at.ms(), ..first_page() };
+    for _ in 0..PAGES_MAX {
+        let found = rows.decisions(&*core.store, &page).await?;
+        for row in &found.rows {
+            let logged = LoggedDecision::decode(&row.body)?;
+            if logged.request.run.as_ref().is_some_and(|terms| *terms.run == *run.run) {
+                return Ok(Some(of_decision(&logged)));
+            }
+        }
+        let Some(next) = found.next else { return Ok(None) };
+        page.after = Some(next);
+    }
+    Ok(Some(without_decision("no_decision", Some("too_many_decisions".to_owned()))))
+}
+
+fn of_decision(logged: &LoggedDecision) -> RunExplanation {
+    let (result, reason) = match AskOutcome::of_logged(logged) {
+        AskOutcome::Deferred(code, _) => ("deferred", Some(code)),
+        AskOutcome::Nothing(code) => ("withheld", Some(code)),
+        _ => ("queued", None),
+    };
+    RunExplanation {
+        result: result.into(),
+        reason,
+        decision_id: Some(logged.decision.decision_id.clone()),
+        at: Some(Time(logged.decision.at)),
+        round: logged.request.origin().run().map(|of| of.round).filter(|round| *round > 0),
+    }
+}
+
+fn without_decision(result: &'static str, reason: Option<String>) -> RunExplanation {
+    RunExplanation { result: result.into(), reason, decision_id: None, at: None, round: None }
+}
+
+/// The first obstacle that the run would meet now. The customer is a copy, and is not saved.
+fn reason_now(
+    mut customer: Customer,
+    run: &CampaignRun,
+    rule: Option<&Rule>,
+    active: &Active,
+    now: Timestamp,
+) -> String {
+    let (playbook, channel) = (&active.playbook, &run.question.channel);
+    customer.refresh(playbook, now);
+    if let Some(rule) = rule.filter(|rule| !is_in(rule, &customer, playbook, channel, now)) {
+        let lacks_consent = is_hidden(rule, &customer, playbook, channel, now);
+        return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
+    }
+    let obstacle = match run.entry() {
+        None => customer.forecast(&run.request(&Member::default()), active, now).priority.err(),
+        Some(entry) => {
+            let before = customer.encode();
+            let turn = Turn { active, now, before: &before, left: &[], addresses: None };
+            match customer.apply(&Command::EnterJourney(Box::new(entry)), turn).reply {
+                Reply::JourneyEntered { obstacle } => obstacle,
+                _ => Some("journey_gone".to_owned()),
+            }
+        }
+    };
+    let otherwise = match run.ended_by {
+        Some(RunEnd::Budget | RunEnd::Done) if run.pace.best_first == Some(true) => BELOW_CUTOFF,
+        Some(RunEnd::Budget) => OVER_BUDGET,
+        Some(RunEnd::Done) | None => "not_reached",
+        Some(_) => RUN_ENDED,
+    };
+    obstacle.unwrap_or_else(|| otherwise.to_owned())
+}

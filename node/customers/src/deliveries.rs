@@ -1,0 +1,144 @@
+//! A customer's delivery log. It has no storage of its own: it merges the contact rows with the entries of the outbox that have
+//! no contact. For the attempts of one message, see [`super::explain`].
+
+use crate::scans::waiting_of;
+use actix_web::web;
+use engine::command::at_most_once::DOUBTFUL;
+use engine::customer::Customer;
+use engine::customer::contact_history::{Contact, MESSAGE};
+use engine::customer::outbox::UnsentMessage;
+use engine::customer::trace::{TraceEvent, TraceStep, read_row_with_steps};
+use node_api::cursor::write_row_cursor;
+use node_api::delivery::{DeliveriesPage, DeliveryAnswer};
+use node_api::history::PageQuery;
+use node_api::origin::OriginAnswer;
+use node_api::time::Time;
+use node_api::waiting::WaitingDispatch;
+use node_web::Core;
+use node_web::customer::{load_customer, load_view};
+use node_web::customer_rows::CustomerRows;
+use node_web::reply::{self, ApiResult};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::Direction;
+use playbook::{Name, Timestamp};
+use std::collections::BTreeMap;
+
+/// `GET /v1/customers/{id}/deliveries`
+pub async fn list(
+    core: web::Data<Core>,
+    query: web::Query<PageQuery>,
+    customer: CustomerId,
+) -> ApiResult<DeliveriesPage> {
+    let (page, now) = (query.page()?, (core.clock)());
+    let (served_by, view) = load_view(&core, &customer).await?;
+    let customer = load_customer(&core, &view.customer).await?;
+    let waiting = waiting_of(&core, &customer);
+    let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
+    let mut entries = BTreeMap::new();
+    for row in &found.rows {
+        let (stored, steps) = read_row_with_steps(&row.body)?;
+        // The row may be of a later turn than the outbox.
+        let contact = customer.contacts.get(&stored.id).unwrap_or(&stored);
+        if contact.direction == Direction::Outbound {
+            entries.insert(
+                (row.at_ms, contact.id.clone()),
+                of_contact(contact, &steps, &customer, &waiting, now),
+            );
+        }
+    }
+    let unsent = customer.outbox.unsent().iter().filter(|one| one.contact_id.is_none()).map(of_unsent);
+    let deferred = waiting.iter().filter(|one| one.contact_id.is_none()).map(of_waiting);
+    for (number, entry) in unsent.chain(deferred).enumerate() {
+        let position = (entry.at.0.ms(), format!("outbox-{number:04}"));
+        let is_in_page = (page.from_ms..page.to_ms).contains(&position.0)
+            && page.after.as_ref().is_none_or(|after| position < *after)
+            && found.next.as_ref().is_none_or(|last| position > *last);
+        if is_in_page {
+            entries.insert(position, entry);
+        }
+    }
+    let cut_at = entries.keys().nth_back(page.rows_max - 1).filter(|_| entries.len() > page.rows_max);
+    let next_cursor = cut_at.or(found.next.as_ref()).map(|(at_ms, id)| write_row_cursor(*at_ms, id));
+    let deliveries = entries.into_values().rev().take(page.rows_max).collect();
+    Ok(reply::customer_json(served_by, &DeliveriesPage { deliveries, next_cursor }))
+}
+
+fn of_contact(
+    contact: &Contact,
+    steps: &[TraceStep],
+    customer: &Customer,
+    waiting: &[WaitingDispatch],
+    now: Timestamp,
+) -> DeliveryAnswer {
+    let state = contact.state(now);
+    let base = |state| entry(state, contact.reserved_at, &contact.channel);
+    let status = if contact.sent_at.is_some() {
+        DeliveryAnswer { receipt: (state != "sent").then(|| state.into()), ..base("sent") }
+    } else if let Some(queued) = waiting.iter().find(|one| one.contact_id.as_ref() == Some(&contact.id)) {
+        of_waiting(queued)
+    } else if let Some(unsent) = customer.outbox.abandoned(&contact.id) {
+        of_unsent(unsent)
+    } else if state == "reserved" {
+        DeliveryAnswer { reason: Some("caller".into()), ..base("waiting") }
+    } else {
+        let (code, detail) = reason_in_row(contact, state, steps);
+        DeliveryAnswer { reason: Some(code.into()), detail: detail.map(str::to_owned), ..base("not_sent") }
+    };
+    DeliveryAnswer {
+        at: Time(contact.reserved_at),
+        origin: contact.origin.as_ref().map(OriginAnswer::from),
+        contact_id: Some(contact.id.clone()),
+        offer: (*contact.kind != *MESSAGE).then(|| Name::clone(&contact.offer)),
+        sent_at: contact.sent_at.map(Time),
+        ..status
+    }
+}
+
+/// The code and detail of an unsent contact that the outbox does not list.
+fn reason_in_row<'a>(
+    contact: &Contact,
+    state: &'a str,
+    steps: &'a [TraceStep],
+) -> (&'a str, Option<&'a str>) {
+    let note = |event| steps.iter().rfind(|step| step.event == event).and_then(|step| step.note.as_deref());
+    match note(TraceEvent::GivenUp).and_then(|note| note.split_once(": ")) {
+        Some((code, detail)) => (code, Some(detail)),
+        None if contact.holds_slot() => (DOUBTFUL, Some("no result was reported")),
+        None => (state, note(TraceEvent::Refused).or_else(|| note(TraceEvent::NotTaken))),
+    }
+}
+
+fn of_waiting(waiting: &WaitingDispatch) -> DeliveryAnswer {
+    DeliveryAnswer {
+        origin: waiting.origin.clone(),
+        reason: Some(Name::from(&*waiting.reason)),
+        detail: waiting.last_error.as_deref().map(str::to_owned),
+        next_at: Some(waiting.next_at),
+        ..entry("waiting", waiting.since.0, &waiting.channel)
+    }
+}
+
+fn of_unsent(unsent: &UnsentMessage) -> DeliveryAnswer {
+    DeliveryAnswer {
+        origin: unsent.origin.as_ref().map(OriginAnswer::from),
+        reason: Some(unsent.counted_code().into()),
+        detail: Some(unsent.detail.clone()),
+        ..entry("not_sent", unsent.at, &unsent.channel)
+    }
+}
+
+fn entry(state: &'static str, at: Timestamp, channel: &Name) -> DeliveryAnswer {
+    DeliveryAnswer {
+        state: state.into(),
+        at: Time(at),
+        channel: Name::clone(channel),
+        origin: None,
+        contact_id: None,
+        offer: None,
+        reason: None,
+        detail: None,
+        sent_at: None,
+        receipt: None,
+        next_at: None,
+    }
+}
