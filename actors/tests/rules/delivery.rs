@@ -7,6 +7,7 @@ use engine::command::outcome::Outcome;
 use engine::command::respond::Response;
 use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
 use engine::command::{Command, Reply};
+use engine::customer::fact::FactKind;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -463,4 +464,59 @@ fn a_text_for_an_smsc_expires_when_the_next_quiet_hours_begin() {
     ann.tag("age", Value::Int(34));
     ann.now = at("2026-11-10T15:00:00Z");
     assert_eq!(sent_out(&deliver(&mut ann, "sms")).expires_at, at("2026-11-10T20:00:00Z"));
+}
+
+/// The codes of a turn's `delivery` facts, with a minus for a retraction.
+fn counted(outcome: &Outcome) -> Vec<String> {
+    let bodies = outcome.facts.iter().filter(|fact| fact.kind == FactKind::Delivery).map(|fact| &fact.body);
+    let sign = |is_retracted| if is_retracted { "-" } else { "" };
+    bodies
+        .filter_map(|body| Some(format!("{}{}", sign(body.flag("retracted")), body.text("code")?)))
+        .collect()
+}
+
+#[test]
+fn a_late_result_corrects_the_count_of_a_doubtful_message() {
+    for (receipt, expected) in [
+        (None, &["-doubtful"][..]),
+        (Some(ResponseKind::Delivered), &["-doubtful"][..]),
+        (Some(ResponseKind::Failed), &["-doubtful", "failed"][..]),
+    ] {
+        let mut ann = ann();
+        let message = sent_out(&deliver(&mut ann, "sms")).clone();
+        ann.wait(25 * HOUR_MS);
+        assert_eq!(counted(&fire_timer(&mut ann)), ["doubtful"]);
+        let receive = |ann: &mut Subject| match receipt {
+            Some(kind) => {
+                ann.apply(&Command::Respond(Response::to_contact(&message.contact_id, kind, ann.now)))
+            }
+            None => report(ann, &message, DispatchResult::Sent),
+        };
+        assert_eq!(counted(&receive(&mut ann)), expected, "{receipt:?}");
+        assert_eq!(counted(&receive(&mut ann)), [""; 0], "{receipt:?} again");
+        assert_eq!(unsent(&ann).len(), expected.len() - 1);
+    }
+}
+
+#[test]
+fn a_message_reported_as_failed_while_it_is_queued_is_counted_as_not_sent() {
+    let mut ann = ann();
+    let message = sent_out(&deliver(&mut ann, "sms")).clone();
+    ann.receipt(&message.contact_id, ResponseKind::Failed);
+    assert_eq!(counted(&fire_timer(&mut ann)), ["failed"]);
+    assert_eq!(unsent(&ann), [("failed".to_owned(), false)]);
+}
+
+#[test]
+fn an_offer_step_counts_as_withheld_once_and_only_until_it_sends() {
+    let journey = "{id: sell, entry: {on: usage}, steps: [{id: ask, offer: coupon, send: sms, on_ignore: {after: 9d, then: end}}]}";
+    let mut ann = Subject::new(playbook_with(&[("holdouts: []", &format!("{CHANNELS}\n  - {journey}"))]));
+    ann.event("usage", &[("mb", Value::Int(1))]);
+    assert_eq!(counted(&fire_timer(&mut ann)), ["consent"]);
+    assert_eq!(counted(&fire_timer(&mut ann)), [""; 0]);
+    assert_eq!(unsent(&ann), [("consent".to_owned(), false)]);
+    ann.consent_all();
+    let sent = fire_timer(&mut ann);
+    assert_eq!((counted(&sent), &*sent_out(&sent).offer), (vec!["-consent".to_owned()], "coupon"));
+    assert_eq!(unsent(&ann), []);
 }

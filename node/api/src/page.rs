@@ -1,6 +1,8 @@
 //! Answers that come in pages.
 
-use crate::{audit, campaign, customer_export, experiment, journey, plan, scan, tag_quality, waiting};
+use crate::{
+    audit, campaign, customer_export, delivery, experiment, journey, plan, scan, tag_quality, waiting,
+};
 
 /// One page of a paginated answer.
 pub trait Page {
@@ -22,6 +24,7 @@ pages![
     audit::AuditPage,
     campaign::ReachPage,
     customer_export::CustomerExportPage,
+    delivery::DeliveriesPage,
     experiment::ExperimentReport,
     journey::JourneyPositionsPage,
     plan::LedgerPage,

@@ -5,8 +5,10 @@
 use crate::asking::AskOutcome;
 use crate::audience::{BELOW_CUTOFF, Member};
 use crate::http::RunPath;
+use crate::rounding::rounding_of;
 use crate::rounds::registry;
 use crate::run::{CampaignRun, RunEnd};
+use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use engine::command::campaign::{OVER_BUDGET, RUN_ENDED};
 use engine::command::journey::entry::RunEntry;
@@ -42,6 +44,12 @@ pub async fn explain(
     RunPath(name): RunPath,
 ) -> ApiResult<RunExplanation> {
     let run = registry(&core).get(&name).await?;
+    let mask = TagMask::of_request(&request, &core);
+    if rounding_of(&run, &mask).is_rounded() {
+        let detail =
+            format!("run {name} selects by a private tag; ask with a token that may see private tags");
+        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+    }
     let (served_by, view) = load_view(&core, &customer).await?;
     if run.question.journey.is_none()
         && let Some(logged) = search_log(&core, &CustomerRows::of_customer(&view), &run).await?
@@ -53,7 +61,6 @@ pub async fn explain(
     let rule = audience_rule(run.question.audience.as_deref(), run.question.segment.as_deref());
     let rule = rule.map(|text| read_segment(&text, &active)).transpose()?;
     let since_start = run.entry().map(|entry| RunEntry { since: run.created_at, ..entry });
-    let mask = TagMask::of_request(&request, &core);
     let journey = run.question.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
     let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));
     let answer = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {

@@ -57,6 +57,9 @@ fn round_messages(totals: &MessageTotals, rounding: Rounding) -> MessageTotals {
     let message_cost = rounding.scale(totals.message_cost, totals.sent);
     MessageTotals {
         offered: rounding.apply(totals.offered),
+        withheld: round_each(&totals.withheld, rounding),
+        waiting: rounding.apply(totals.waiting),
+        not_sent: round_each(&totals.not_sent, rounding),
         sent: rounding.apply(totals.sent),
         delivered: rounding.apply(totals.delivered),
         opened: rounding.apply(totals.opened),

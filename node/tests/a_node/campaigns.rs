@@ -3,6 +3,7 @@
 mod tenant;
 mod dependencies;
 mod origins;
+mod deliveries;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};

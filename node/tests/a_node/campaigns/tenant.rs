@@ -158,6 +158,17 @@ impl Tenant {
         })
     }
 
+    /// Activates the first playbook with some texts replaced.
+    pub fn publish_with(&self, changes: &[(&str, &str)]) {
+        let mut text = std::fs::read_to_string(self.dir.path().join("playbook/all.yaml")).unwrap();
+        for (from, to) in changes {
+            assert!(text.contains(from), "the playbook has no {from}");
+            text = text.replace(from, to);
+        }
+        let file = json!({"name": "all.yaml", "text": text});
+        self.post("/v1/playbooks", &json!({"files": [file], "activate": true}));
+    }
+
     pub fn hold(&self, scope: &str, id: &str) {
         self.post("/v1/holds", &json!({"scope": scope, "id": id, "reason": "a test"}));
     }

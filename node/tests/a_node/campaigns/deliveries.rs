@@ -1,0 +1,133 @@
+//! Every message of a run or a journey step is waiting, sent or not sent, in its totals and in its customer's delivery log.
+
+use super::tenant::Tenant;
+use super::{DAY, MORNING, NIGHT, with_customers};
+use crate::opt_outs::site::{ok, until};
+use crate::{Json, json};
+use std::time::Duration;
+
+fn get(tenant: &Tenant, path: &str) -> Json {
+    ok(&tenant.client().get(path)).json()
+}
+
+fn totals(tenant: &Tenant, run: &str) -> Json {
+    tenant.catch_up();
+    let messages = tenant.show(run)["messages"].take();
+    json!([messages["waiting"], messages["sent"], messages["not_sent"]])
+}
+
+/// The state, reason and campaign of each entry, which must be the same in one page as in pages of one.
+fn log(tenant: &Tenant, customer: &str) -> Json {
+    let path = format!("/v1/customers/{customer}/deliveries");
+    let (mut entries, mut query) = (Vec::new(), String::new());
+    for _ in 0..20 {
+        let page = get(tenant, &format!("{path}?limit=1{query}"));
+        entries.extend(page["deliveries"].as_array().unwrap().clone());
+        let Some(cursor) = page["next_cursor"].as_str() else { break };
+        query = format!("&cursor={cursor}");
+    }
+    assert_eq!(get(tenant, &path)["deliveries"], json!(entries));
+    entries.iter().map(|one| json!([one["state"], one["reason"], one["origin"]["campaign"]])).collect()
+}
+
+fn explained(tenant: &Tenant, customer: &str, run: &str) -> Json {
+    let answer = get(tenant, &format!("/v1/customers/{customer}/campaigns/{run}"));
+    json!([answer["result"], answer["reason"]])
+}
+
+fn opt_out(tenant: &Tenant, customer: &str) {
+    let withdrawal = json!([{"purpose": "marketing", "channel": "any", "state": "withdrawn"}]);
+    ok(&tenant.client().json("PUT", &format!("/v1/customers/{customer}/consents"), &withdrawal));
+}
+
+#[test]
+fn a_publication_loses_no_waiting_message_of_a_stock() {
+    // What is published while the whole stock waits, and how many messages may leave.
+    for (from, to, expected) in [("text: Renew", "text: Stay", 3..=3), ("limit: 3", "limit: 2", 0..=2)] {
+        let stock = "caps: [{id: stock, match: \"c.offer == 'sale'\", subject: offer_total, limit: 3}]\n";
+        let tenant = Tenant::start(1, DAY, stock);
+        tenant.populate([1.0; 5]);
+        tenant.gateway.lock().unwrap().status = Some(429);
+        tenant.begin("spring", &json!({}));
+        assert_eq!(tenant.ended("spring")["counts"]["delivered"], 3);
+        let has_failed = |number: &usize| tenant.outbox(*number)["waiting"][0]["last_error"].is_string();
+        until("all attempts have failed", || ((0..5).filter(has_failed).count() == 3).then_some(()));
+        tenant.hold("channel", "sms");
+        assert_eq!(totals(&tenant, "spring"), json!([3, 0, {}]));
+        tenant.publish_with(&[(from, to)]);
+        tenant.gateway.lock().unwrap().status = None;
+        tenant.release("channel:sms");
+        tenant.clock.advance(Duration::from_secs(3_600));
+        tenant.settle(5);
+        let sent = tenant.message_count();
+        assert!(expected.contains(&sent), "{to}: {sent} sent");
+        let not_sent = if sent == 3 { json!({}) } else { json!({"cap": 3 - sent}) };
+        assert_eq!(totals(&tenant, "spring"), json!([0, sent, not_sent]), "{to}");
+        assert_eq!(get(&tenant, "/v1/unsent")["unsent"].as_array().unwrap().len(), 3 - sent);
+        tenant.stop();
+    }
+}
+
+#[test]
+fn deferred_deliveries_are_accounted_for_through_an_opt_out_an_erasure_and_a_merge() {
+    let tenant = with_customers(DAY, 5);
+    tenant.begin("day", &json!({"segment": "t.score < 2"}));
+    tenant.ended("day");
+    tenant.settle(1);
+    tenant.advance_to(NIGHT);
+    tenant.begin("night", &json!({"segment": "t.score < 5"}));
+    tenant.ended("night");
+    assert_eq!(totals(&tenant, "night"), json!([4, 0, {}]));
+    assert_eq!(log(&tenant, "c0"), json!([["waiting", "quiet_hours", "night"], ["sent", null, "day"]]));
+    assert_eq!(explained(&tenant, "c0", "night"), json!(["deferred", "quiet_hours"]));
+    assert_eq!(explained(&tenant, "c4", "night"), json!(["no_decision", "not_in_audience"]));
+
+    opt_out(&tenant, "c0");
+    ok(&tenant.client().send("DELETE", "/v1/customers/c1", &[], b""));
+    tenant.post("/v1/customers/c4/merge", &json!({"from": "c2", "merge_id": "m1"}));
+    assert_eq!(totals(&tenant, "night"), json!([3, 0, {"erased": 1}]));
+    tenant.advance_to(MORNING);
+    tenant.settle(5);
+    assert_eq!(totals(&tenant, "night"), json!([0, 2, {"consent": 1, "erased": 1}]));
+    assert_eq!((totals(&tenant, "day"), tenant.message_count()), (json!([0, 1, {}]), 3));
+    assert_eq!(log(&tenant, "c0"), json!([["not_sent", "consent", "night"], ["sent", null, "day"]]));
+    assert_eq!((log(&tenant, "c1"), log(&tenant, "c2")), (json!([]), json!([["sent", null, "night"]])));
+    assert_eq!(explained(&tenant, "c0", "night"), json!(["withheld", "consent"]));
+    assert_eq!(explained(&tenant, "c0", "day"), json!(["queued", null]));
+    tenant.stop();
+}
+
+#[test]
+fn a_journey_message_without_an_address_or_consent_leaves_a_trace() {
+    let tenant = with_customers(DAY, 5);
+    opt_out(&tenant, "c2");
+    tenant.publish_with(&[
+        ("tags: [", "tags: [{id: phone, type: string}, "),
+        ("retry_first", "to: t.phone, retry_first"),
+    ]);
+    let phone = json!({"source": "crm", "set": {"phone": "+491701234567"}});
+    ok(&tenant.client().json("PATCH", "/v1/customers/c4/tags", &phone));
+    tenant.begin("renew", &json!({"journey": "renewal", "offers": null}));
+    assert_eq!(tenant.ended("renew")["counts"]["entered"], 3);
+    tenant.settle(5);
+    assert_eq!(totals(&tenant, "renew"), json!([0, 1, {}]));
+    let step = get(&tenant, "/v1/journeys/renewal/messages")["steps"][0].take();
+    assert_eq!(step["messages"]["withheld"], json!({"consent": 1, "no_address": 1}), "{step}");
+    assert_eq!(step["messages"], tenant.show("renew")["messages"]);
+    assert_eq!(log(&tenant, "c2"), json!([["not_sent", "consent", "renew"]]));
+    assert_eq!(log(&tenant, "c3"), json!([["not_sent", "no_address", "renew"]]));
+    let unsent = get(&tenant, "/v1/unsent")["unsent"].take();
+    assert_eq!((&unsent[0]["customer"], &unsent[1]), (&json!("c3"), &Json::Null), "{unsent}");
+    assert_eq!(explained(&tenant, "c0", "renew"), json!(["no_decision", "entry_condition"]));
+    assert_eq!(explained(&tenant, "c3", "renew"), json!(["entered", null]));
+    for (page, expected) in [
+        ("customers/c3", "not sent: no address on this channel"),
+        ("customers/c3?why_not=sale&channel=sms", "</strong>: no address on this channel"),
+        ("journeys/id/renewal", "1 withheld: no consent"),
+        ("campaigns/id/renew?customer=c3", "Entered the journey."),
+    ] {
+        let text = tenant.client().get(&format!("/console/{page}")).body;
+        assert!(text.contains(expected), "{page}: {text}");
+    }
+    tenant.stop();
+}
