@@ -126,7 +126,7 @@ fn a_journey_message_without_an_address_or_consent_leaves_a_trace() {
         ("journeys/id/renewal", "1 withheld: no consent"),
         ("campaigns/id/renew?customer=c3", "Entered the journey."),
     ] {
-        let text = tenant.client().get(&format!("/console/{page}")).body;
+        let text = String::from_utf8(tenant.client().get(&format!("/console/{page}")).body).unwrap();
         assert!(text.contains(expected), "{page}: {text}");
     }
     tenant.stop();
