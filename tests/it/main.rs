@@ -58,3 +58,4 @@ mod recovery;
 mod blocklists;
 mod learning;
 mod docs;
+mod year;

@@ -42,7 +42,11 @@ pub enum Answer {
     Hold,
 }
 
+type Script = Box<dyn Fn(&Json) -> u16 + Send>;
+
 struct State {
+    /// Overrides `answer`.
+    script: Option<Script>,
     received: Vec<Posted>,
     /// Posts that wait for their answer.
     held: usize,
@@ -60,7 +64,13 @@ pub struct Gateway {
 impl Gateway {
     /// One that takes everything.
     pub fn new() -> Self {
-        let state = State { received: Vec::new(), held: 0, answer: Answer::Status(200), stopping: false };
+        let state = State {
+            script: None,
+            received: Vec::new(),
+            held: 0,
+            answer: Answer::Status(200),
+            stopping: false,
+        };
         // An OS-assigned port could be reassigned while the gateway is stopped.
         let listener = until("a port", || TcpListener::bind(("127.0.0.1", free_port())).ok());
         let mut gateway = Gateway {
@@ -69,6 +79,13 @@ impl Gateway {
             listening: None,
         };
         gateway.listen(listener);
+        gateway
+    }
+
+    /// One that responds to each body with the status that `script` returns.
+    pub fn scripted(script: impl Fn(&Json) -> u16 + Send + 'static) -> Self {
+        let gateway = Gateway::new();
+        gateway.state().script = Some(Box::new(script));
         gateway
     }
 
@@ -141,13 +158,14 @@ impl Drop for Gateway {
 fn serve(mut connection: TcpStream, state: &(Mutex<State>, Condvar)) {
     let Some(posted) = read(&connection) else { return };
     let mut open = state.0.lock();
+    let scripted = open.script.as_ref().map(|script| Answer::Status(script(&posted.body)));
     open.received.push(posted);
     open.held += 1;
     while open.answer == Answer::Hold && !open.stopping {
         state.1.wait(&mut open);
     }
     open.held -= 1;
-    let (status, said) = match open.answer {
+    let (status, said) = match scripted.unwrap_or(open.answer) {
         Answer::Status(status) => (status, ""),
         Answer::Says(said) => (200, said),
         Answer::Hold => return,

@@ -1,0 +1,320 @@
+//! The daily comparison of the books with the API, the fact log, the console and the CLI.
+
+use super::books::{Figures, Message};
+use super::campaigns::{DRAIN_HOURS, Run};
+use super::customers;
+use super::site::{count, items, text};
+use super::world::{DAY, World, date};
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Facts pass through several jobs before they are in all totals, so a difference counts once it outlasts this many passes.
+const PASSES_MAX: usize = 20;
+
+type Sums = BTreeMap<String, Figures>;
+
+#[derive(Default)]
+pub struct Audit {
+    /// The fact log so far, by origin.
+    facts: Sums,
+    fact_ids: BTreeSet<String>,
+    position: Option<String>,
+    /// The books of the day before, by origin.
+    yesterday: Sums,
+    /// Sent messages and their cost, of runs that have ended and have nothing waiting.
+    closed: BTreeMap<String, (u64, u64)>,
+}
+
+impl Audit {
+    pub fn close_day(&mut self, world: &World) {
+        let of_actions = world.discrepancies.take();
+        let books = world.books.figures_by(|message| &message.origin, "inbound");
+        let mut runs = Json::Null;
+        for _ in 0..PASSES_MAX {
+            world.discrepancies.take();
+            world.site.catch_up();
+            self.read_facts(world);
+            compare_sums(world, "facts", &self.facts, &books);
+            check_totals(world, &books);
+            runs = world.site.get("/v1/campaigns")["campaigns"].take();
+            check_origins(world, items(&runs), &books);
+            if world.discrepancies.is_empty() {
+                break;
+            }
+        }
+        self.check_closed(world, items(&runs));
+        self.check_views(world, &books);
+        check_delivery_logs(world);
+        of_actions.iter().for_each(|found| world.discrepancies.require(false, found));
+        self.yesterday = books;
+    }
+
+    fn read_facts(&mut self, world: &World) {
+        for _ in 0..100 {
+            let after =
+                self.position.as_ref().map_or_else(String::new, |position| format!("&after={position}"));
+            let page =
+                world.site.client().get(&format!("/v1/facts?types=contact,response&limit=1000{after}"));
+            assert_eq!(page.status, 200, "{page}");
+            for fact in serde_json::Deserializer::from_slice(&page.body).into_iter::<Json>() {
+                self.add_fact(&fact.unwrap());
+            }
+            let position = Some(page.header("x-rapport-position").to_owned()).filter(|next| !next.is_empty());
+            self.position = position.or(self.position.take());
+            if page.body.is_empty() {
+                return;
+            }
+        }
+    }
+
+    fn add_fact(&mut self, fact: &Json) {
+        if self.fact_ids.insert(text(&fact["id"]).to_owned()) {
+            let data = &fact["data"];
+            let reached = |stage: &str| u64::from(items(&data["reached"]).iter().any(|one| one == stage));
+            let accepted = u64::from(data["response"] == "accepted" && data["applied"] == true);
+            let sum = self.facts.entry(text(&data["origin"]).to_owned()).or_default();
+            let (sent, delivered) = (reached("sent"), reached("delivered"));
+            *sum = sum.plus(Figures { sent, delivered, accepted, cents: cents(&data["cost"]) });
+        }
+    }
+
+    fn check_closed(&mut self, world: &World, runs: &[Json]) {
+        for run in runs {
+            let (name, messages) = (text(&run["run"]), &run["messages"]);
+            let now = (count(&messages["sent"]), cents(&messages["message_cost"]));
+            if let Some(closed) = self.closed.get(name) {
+                world.discrepancies.compare(format_args!("{name} after its end (sent, cents)"), &now, closed);
+            } else if run["state"] == "ended" && count(&messages["waiting"]) == 0 {
+                self.closed.insert(name.to_owned(), now);
+            }
+        }
+    }
+
+    /// Checks the lists for all runs, the reports of those that changed, and everything for a new and an old run in turn.
+    fn check_views(&self, world: &World, books: &Sums) {
+        if world.runs.is_empty() {
+            return;
+        }
+        let (site, found) = (&world.site, &world.discrepancies);
+        let (csv, table) =
+            (site.get_text("/console/campaigns?csv=campaigns"), site.cli(&["campaign", "list"]).done());
+        let day = (world.hour / DAY) as usize;
+        let in_turn = if day.is_multiple_of(2) { day / 2 % world.runs.len() } else { world.runs.len() - 1 };
+        for (index, run) in world.runs.iter().enumerate() {
+            let (name, expected) = (&run.name, figures_of(books, &run.origin()));
+            let listed = [expected.sent as f64, expected.accepted as f64, expected.cents as f64 / 100.0];
+            let exported = ["Sent", "Accepted", "Cost"].map(|column| csv_cell(&csv, name, column));
+            found.compare(
+                format_args!("{name} in the CSV (sent, accepted, cost)"),
+                &exported,
+                &listed.map(Some),
+            );
+            let line = table.stdout.lines().find(|line| line.contains(name.as_str())).unwrap_or_default();
+            let cells = Vec::from_iter(line.split_whitespace().map(number));
+            found.require(
+                cells.ends_with(&listed),
+                format_args!("campaign list: {line}, expected {listed:?}"),
+            );
+            if expected.sent > 0
+                && (index == in_turn || expected != figures_of(&self.yesterday, &run.origin()))
+            {
+                check_report(world, run, expected);
+            }
+            if expected.sent > 0 && index == in_turn {
+                check_page(world, run, expected);
+            }
+        }
+    }
+}
+
+/// Prints what the simulation has exercised, and fails if that is too little to prove anything.
+pub fn summarise(world: &World) {
+    let mut reasons = BTreeMap::<String, u64>::new();
+    for run in items(&world.site.get("/v1/campaigns")["campaigns"]) {
+        for (state, counts) in
+            [("withheld", &run["counts"]["reasons"]), ("not sent", &run["messages"]["not_sent"])]
+        {
+            for (reason, number) in counts.as_object().into_iter().flatten() {
+                *reasons.entry(format!("{state}: {reason}")).or_default() += count(number);
+            }
+        }
+    }
+    let by_offer = world.books.figures_by(|message| &message.offer, "data");
+    println!("{} runs, {:?}\n{by_offer:?}\n{reasons:?}", world.runs.len(), total(&by_offer));
+    if world.hour >= 59 * DAY {
+        for offer in ["data", "sample", "renewal", "gift", "bill"] {
+            assert!(figures_of(&by_offer, offer).delivered > 0, "no message of {offer} was delivered");
+        }
+        for reason in ["cap", "holdout", "consent", "blocklisted", "no_address", "quiet_hours"] {
+            assert!(reasons.contains_key(&format!("withheld: {reason}")), "nobody was withheld for {reason}");
+        }
+        assert!(total(&by_offer).accepted > world.books.accepted_in_app, "no message was accepted");
+    }
+}
+
+/// The programme's totals by origin, and once a week by channel.
+fn check_totals(world: &World, by_origin: &Sums) {
+    let check = |by: &str, books: &Sums| {
+        let kpis = world.site.get(&format!("/v1/kpis?by={by}&from={}&to={}", date(0), date(world.hour)));
+        let rows = items(&kpis["items"]).iter().map(|row| (text(&row["id"]).to_owned(), figures(row)));
+        compare_sums(world, "/v1/kpis", &rows.collect(), books);
+        world.discrepancies.compare(
+            format_args!("the total by {by}"),
+            &figures(&kpis["total"]),
+            &total(books),
+        );
+        let purchases = count(&kpis["total"]["outcomes"]["purchase"]["events"]);
+        world.discrepancies.compare("purchases", &purchases, &world.books.purchases);
+    };
+    check("origin", by_origin);
+    if (world.hour / DAY).is_multiple_of(7) {
+        check("channel", &world.books.figures_by(|message| &message.channel, "app"));
+    }
+}
+
+/// Every customer whom a run or a journey step evaluated is withheld, waiting, sent or not sent.
+fn check_origins(world: &World, runs: &[Json], books: &Sums) {
+    let (found, mut waiting) = (&world.discrepancies, 0);
+    let mut check = |origin: &str, messages: &Json| {
+        found.compare(origin, &figures(messages), &figures_of(books, origin));
+        let refused = world.books.refused.get(origin).unwrap_or(&0);
+        found.compare(format_args!("{origin} refused"), &count(&messages["not_sent"]["failed"]), refused);
+        waiting += count(&messages["waiting"]);
+        sum(&messages["withheld"])
+            + count(&messages["waiting"])
+            + count(&messages["sent"])
+            + sum(&messages["not_sent"])
+    };
+    for run in &world.runs {
+        let shown = runs.iter().find(|shown| shown["run"] == run.name).expect("every run is listed");
+        let (name, counts, messages) = (&run.name, &shown["counts"], &shown["messages"]);
+        // Deferred customers have a reason too, and are among the messages.
+        let accounted = check(&run.origin(), messages) + sum(&counts["reasons"]) - count(&counts["deferred"]);
+        found.compare(
+            format_args!("{name} {counts} {messages} accounts for"),
+            &accounted,
+            &count(&counts["asked"]),
+        );
+        let is_done = shown["state"] == "ended" && count(&messages["waiting"]) == 0;
+        found.require(
+            is_done || world.hour < run.ends_at + DRAIN_HOURS,
+            format_args!("{name} is overdue: {shown}"),
+        );
+    }
+    for step in items(&world.site.get("/v1/journeys/renewal/messages")["steps"]) {
+        let (id, messages) = (text(&step["step"]), &step["messages"]);
+        let accounted = check(&format!("journey:renewal/{id}"), messages);
+        if let Some(arrivals) = world.books.arrivals.get(id) {
+            found.compare(format_args!("step {id} {messages} accounts for"), &accounted, arrivals);
+        }
+    }
+    let queued = world.site.get_all("/v1/messages/waiting", "waiting");
+    let queued = queued.iter().filter(|message| message["offer"] != "bill").count() as u64;
+    found.compare("waiting messages of all origins, against the queue", &waiting, &queued);
+}
+
+fn check_report(world: &World, run: &Run, expected: Figures) {
+    let report = world.site.get(&format!("/v1/reports/campaign/{}", run.name));
+    let of_group = |group: &Json| {
+        let [sent, delivered, accepted] =
+            ["sent", "delivered", "accepted"].map(|stage| count(&group["responses"][stage]["events"]));
+        Figures { sent, delivered, accepted, cents: cents(&group["cost"]) }
+    };
+    let shown = items(&report["groups"]).iter().map(of_group).fold(Figures::default(), Figures::plus);
+    world.discrepancies.compare(format_args!("the report of {}", run.name), &shown, &expected);
+}
+
+/// The run's page in the console, and `campaign show`.
+fn check_page(world: &World, run: &Run, expected: Figures) {
+    let page = world.site.get_text(&format!("/console/campaigns/id/{}", run.name));
+    let figure = |label: &str| {
+        let (_, rest) = page.split_once(&format!(">{label}</span><strong>")).unwrap_or_default();
+        number(rest.split(['<', '(']).next().unwrap())
+    };
+    let [sent, delivered, accepted] = ["Sent", "Delivered", "Accepted"].map(|label| figure(label) as u64);
+    let shown = Figures { sent, delivered, accepted, cents: cents(&figure("Cost").into()) };
+    world.discrepancies.compare(format_args!("the page of {}", run.name), &shown, &expected);
+
+    let Figures { sent, delivered, accepted, .. } = expected;
+    let cost = expected.cents as f64 / 100.0;
+    let line = format!(" {sent} sent, {delivered} delivered, {accepted} accepted; cost {cost:.2}");
+    let printed = world.site.cli(&["campaign", "show", &run.name]).done().stdout;
+    world.discrepancies.require(printed.contains(&line), format_args!("expected{line} in {printed}"));
+}
+
+/// Each customer's log is read once a month.
+fn check_delivery_logs(world: &World) {
+    let today = (world.hour / DAY % 30) as usize;
+    for person in world.books.customers(|_| true).into_iter().filter(|person| person % 30 == today) {
+        let log = world.site.get_all(&customers::path(person, "/deliveries"), "deliveries");
+        let (sent, others): (Vec<&Json>, Vec<&Json>) = log.iter().partition(|entry| entry["state"] == "sent");
+        let shown = BTreeSet::from_iter(
+            sent.iter().map(|entry| (text(&entry["contact_id"]), origin_key(&entry["origin"]))),
+        );
+        let received = world.books.messages.iter().filter(|message| message.person == person);
+        let expected = received
+            .map(|Message { contact_id, origin, .. }| (contact_id.as_str(), origin.clone()))
+            .collect();
+        let differing = Vec::from_iter(shown.symmetric_difference(&expected));
+        world
+            .discrepancies
+            .require(differing.is_empty(), format_args!("the log of c{person} differs in {differing:?}"));
+        for entry in others {
+            let is_explained = entry["reason"].is_string() && entry["origin"].is_object();
+            world
+                .discrepancies
+                .require(is_explained, format_args!("c{person}: no reason or origin in {entry}"));
+        }
+    }
+}
+
+fn origin_key(origin: &Json) -> String {
+    match text(&origin["kind"]) {
+        "campaign" => format!("campaign:{}", text(&origin["campaign"])),
+        "journey" => format!("journey:{}/{}", text(&origin["journey"]), text(&origin["step"])),
+        kind => kind.to_owned(),
+    }
+}
+
+fn compare_sums(world: &World, place: &str, shown: &Sums, books: &Sums) {
+    for key in BTreeSet::from_iter(shown.keys().chain(books.keys())) {
+        world.discrepancies.compare(
+            format_args!("{key} in {place}"),
+            &figures_of(shown, key),
+            &figures_of(books, key),
+        );
+    }
+}
+
+fn figures(row: &Json) -> Figures {
+    let [sent, delivered, accepted] = ["sent", "delivered", "accepted"].map(|field| count(&row[field]));
+    Figures { sent, delivered, accepted, cents: cents(&row["cost"]) }
+}
+
+fn figures_of(sums: &Sums, key: &str) -> Figures {
+    sums.get(key).copied().unwrap_or_default()
+}
+
+fn total(sums: &Sums) -> Figures {
+    sums.values().copied().fold(Figures::default(), Figures::plus)
+}
+
+fn sum(by_reason: &Json) -> u64 {
+    by_reason.as_object().map_or(0, |counts| counts.values().map(count).sum())
+}
+
+fn cents(amount: &Json) -> u64 {
+    (amount.as_f64().unwrap_or(0.0) * 100.0).round() as u64
+}
+
+/// No cell of this table contains a comma.
+fn csv_cell(csv: &str, run: &str, column: &str) -> Option<f64> {
+    let index =
+        csv.lines().next()?.split(',').position(|title| title.trim_matches('"').starts_with(column))?;
+    csv.lines().find(|line| line.contains(run))?.split(',').nth(index).map(number)
+}
+
+/// Ignores units and separators. An empty cell is 0.
+fn number(cell: &str) -> f64 {
+    cell.replace(|letter: char| !letter.is_ascii_digit() && letter != '.', "").parse().unwrap_or(0.0)
+}

@@ -1,0 +1,231 @@
+//! Campaign runs, and the checks of each round.
+//!
+//! Runs share offers, channels and customers, but only one at a time sends a given offer on a given channel. That is how the books
+//! know a message's origin without asking the product.
+
+use super::books::{Books, Message};
+use super::customers::{self, COHORTS};
+use super::marketers::{self, OFFERS};
+use super::site::{count, items, text};
+use super::world::{DAY, World, time};
+use super::{gateway, operations};
+use crate::harness::until;
+use serde_json::{Value as Json, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// After a run's end, its last messages have been sent or abandoned within this time.
+pub const DRAIN_HOURS: u64 = 2 * DAY;
+pub const CHANNELS: [&str; 2] = ["brand", "email"];
+
+#[derive(Default)]
+pub struct Run {
+    pub name: String,
+    /// The request that started it.
+    pub request: Json,
+    pub ends_at: u64,
+    is_cancelled: bool,
+    /// Whether it will evaluate nobody else.
+    is_over: bool,
+    evaluated: u64,
+    /// How many rounds each customer was in the audience of.
+    rounds: BTreeMap<usize, usize>,
+    /// Customers whom the first round withheld as a control group.
+    control: BTreeSet<usize>,
+}
+
+impl Run {
+    pub fn origin(&self) -> String {
+        format!("campaign:{}", self.name)
+    }
+
+    /// What should have kept this run from sending a new message.
+    pub fn violation(&self, new: &Message, books: &Books) -> Option<&'static str> {
+        let earlier = || books.messages.iter().filter(|old| old.origin == new.origin);
+        let own_rounds = self.rounds.iter().filter(|(person, _)| books.survivor(**person) == new.person);
+        let rounds: usize = own_rounds.map(|(_, rounds)| *rounds).sum();
+        let parts = earlier().map(Message::parts).sum::<u64>() + new.parts();
+        let rules = [
+            ("a cancellation", self.is_cancelled),
+            ("the campaign's control group", self.control.contains(&new.person)),
+            (
+                "one message per member and round",
+                earlier().filter(|old| old.person == new.person).count() >= rounds,
+            ),
+            ("the budget", self.request["budget"].as_u64().is_some_and(|budget| parts > budget)),
+        ];
+        rules.into_iter().find(|(_, is_violated)| *is_violated).map(|(rule, _)| rule)
+    }
+
+    fn path(&self, rest: &str) -> String {
+        format!("/v1/campaigns/{}{rest}", self.name)
+    }
+}
+
+/// The run that may be sending this offer on this channel.
+pub fn sender<'a>(world: &'a World, offer: &str, channel: &str) -> Option<&'a Run> {
+    let mut active = world.runs.iter().filter(|run| world.hour <= run.ends_at + DRAIN_HOURS);
+    active.find(|run| run.request["offers"][0] == offer && run.request["channel"] == channel)
+}
+
+pub fn launch_once(world: &mut World) {
+    let start = time(world.hour + world.rng.below(3) * DAY).to_string();
+    launch(world, &OFFERS, 4, json!({"start": start}));
+}
+
+pub fn launch_with_budget(world: &mut World) {
+    let (budget, best_first) = (world.rng.within(10, 70), world.rng.percent(30));
+    launch(world, &OFFERS, 3, json!({"budget": budget, "best_first": best_first, "every": "2d"}));
+}
+
+pub fn launch_recurring(world: &mut World) {
+    let (every, days) = world.pick(&[("week", 22), ("3d", 10), ("day", 3)]).unwrap();
+    launch(world, &OFFERS, days, json!({"every": every}));
+}
+
+pub fn launch_daily(world: &mut World, offer: &'static str) -> Option<usize> {
+    launch(world, &[offer], 3, json!({"every": "day"}))
+}
+
+/// Messages wait while the playbook and the customers change, so they are decided again.
+pub fn launch_into_outage(world: &mut World) {
+    operations::break_gateway(world);
+    launch(world, &["sample", "data"], 2, json!({}));
+    world.after(0, operations::pause_sending);
+    world.after(0, marketers::edit_audience);
+    world.after(0, customers::merge);
+    world.after(0, customers::erase);
+}
+
+/// Pauses a recurring run for two days.
+pub fn pause(world: &mut World) {
+    let is_lasting = |run: &Run| run.request["every"].is_string() && run.ends_at > world.hour + 3 * DAY;
+    let Some(index) = world.runs.iter().position(is_lasting) else { return };
+    let change = move |world: &mut World, verb: &str| {
+        let run = &world.runs[index];
+        if !run.is_over {
+            world.log(format_args!("{verb} {}", run.name));
+            world.site.post(&run.path(&format!("/{verb}")), &json!({}));
+            finish_rounds(world);
+        }
+    };
+    change(world, "pause");
+    world.after(2 * DAY, move |world| change(world, "resume"));
+}
+
+pub fn cancel(world: &mut World) {
+    if let Some(index) = world.runs.iter().rposition(|run| run.ends_at > world.hour) {
+        cancel_run(world, index);
+    }
+}
+
+pub fn cancel_run(world: &mut World, index: usize) {
+    world.log(format_args!("cancel {}", world.runs[index].name));
+    let run = &mut world.runs[index];
+    world.site.post(&run.path("/cancel"), &json!({}));
+    (run.is_cancelled, run.is_over, run.ends_at) = (true, true, world.hour);
+    world.site.catch_up();
+}
+
+/// Another campaign under an old name is refused, so it can't inherit any figures.
+pub fn reuse_name(world: &mut World) {
+    let names = Vec::from_iter(world.runs.iter().map(|run| run.name.clone()));
+    let Some(name) = world.pick(&names) else { return };
+    world.log(format_args!("the name {name} is used again"));
+    let body = json!({"run": name, "channel": "email", "offers": ["data"]});
+    let answer = world.site.client().json("POST", "/v1/campaigns", &body).json();
+    world.discrepancies.compare(format_args!("reusing {name}"), &text(&answer["code"]), &"run_taken");
+}
+
+/// After an offer was withdrawn: the review names each run that has a round to come, and so does the run itself.
+pub fn check_warned(world: &World, offer: &str, review: &Json) {
+    for run in world.runs.iter().filter(|run| !run.is_over && run.request["offers"][0] == offer) {
+        let shown = world.site.get(&run.path(""));
+        if shown["next_start"].as_str().is_some_and(|next| next < text(&run.request["end"])) {
+            let is_named = items(&review["breaks"]).iter().any(|one| one["id"] == run.name);
+            let is_warned = items(&shown["warnings"]).iter().any(|one| one["code"] == "cannot_send");
+            let what = format!("{} loses {offer}; (in the review, on the run)", run.name);
+            world.discrepancies.compare(what, &(is_named, is_warned), &(true, true));
+        }
+    }
+}
+
+/// Completes the rounds that are due, and books their messages.
+pub fn finish_rounds(world: &mut World) {
+    let now = time(world.hour).to_string();
+    let is_busy = |shown: &Json| {
+        let is_due = shown["next_start"].as_str().is_some_and(|next| next <= now.as_str());
+        let may_work = shown["state"] != "paused" && shown["held_by"].is_null();
+        may_work && (is_due || shown["state"] == "running" || !shown["job"].is_null())
+    };
+    for index in Vec::from_iter((0..world.runs.len()).filter(|index| !world.runs[*index].is_over)) {
+        let path = world.runs[index].path("");
+        let if_done = || Some(world.site.get(&path)).filter(|shown| !is_busy(shown));
+        let catch_up = || {
+            world.site.catch_up();
+            if_done()
+        };
+        let shown = if_done().unwrap_or_else(|| until(&format!("the round of {path}"), catch_up));
+        world.runs[index].is_over = shown["state"] == "ended";
+        if count(&shown["counts"]["asked"]) != world.runs[index].evaluated {
+            book_round(world, index, &shown);
+        }
+    }
+    gateway::collect(world);
+}
+
+pub fn cohort_rule(cohort: u64) -> String {
+    format!("t.cohort == {cohort}")
+}
+
+/// Starts a run for one of the offers, if any has a free channel.
+fn launch(world: &mut World, offers: &[&'static str], days: u64, mut request: Json) -> Option<usize> {
+    let pairs = offers.iter().flat_map(|offer| CHANNELS.map(|channel| (*offer, channel)));
+    let free = Vec::from_iter(pairs.filter(|(offer, channel)| {
+        world.catalogue.is_available(offer) && sender(world, offer, channel).is_none()
+    }));
+    let (offer, channel) = world.pick(&free)?;
+    match world.rng.below(4) {
+        0 => request["audience"] = json!("vip"),
+        1 => request["audience"] = json!("focus"),
+        _ => request["segment"] = json!(cohort_rule(world.rng.below(COHORTS))),
+    }
+    // The end never coincides with a round.
+    let (name, ends_at) = (format!("run-{:03}", world.runs.len()), world.hour + days * DAY + 3);
+    let common = json!({"run": name, "offers": [offer], "channel": channel, "rate": 100_000,
+                        "end": time(ends_at).to_string(), "control_share": world.pick(&[0.0, 0.1, 0.2])});
+    request.as_object_mut().unwrap().extend(common.as_object().unwrap().clone());
+    world.log(format_args!("launch {request}"));
+    world.site.post("/v1/campaigns", &request);
+    world.runs.push(Run { name, request, ends_at, ..Run::default() });
+    finish_rounds(world);
+    Some(world.runs.len() - 1)
+}
+
+/// A round evaluates each member of the audience, unless the budget runs out.
+fn book_round(world: &mut World, index: usize, shown: &Json) {
+    let (run, found) = (&mut world.runs[index], &world.discrepancies);
+    let rule = match run.request["audience"].as_str() {
+        Some(id) => world.catalogue.item("audiences", id)["match"].as_str(),
+        None => run.request["segment"].as_str(),
+    };
+    let members =
+        world.books.customers(|one| rule.map_or(one.is_on_list, |rule| rule == cohort_rule(one.cohort)));
+    let (evaluated, expected) = (count(&shown["counts"]["asked"]), run.evaluated + members.len() as u64);
+    if shown["ended_by"] != "budget" || evaluated > expected {
+        found.compare(format_args!("{} evaluated", run.name), &evaluated, &expected);
+    }
+    if run.evaluated == 0 && run.request["budget"].is_null() {
+        let mut reasons = BTreeMap::<String, u64>::new();
+        for &member in &members {
+            let explained = world.site.get(&customers::path(member, &format!("/campaigns/{}", run.name)));
+            if let Some(reason) = explained["reason"].as_str() {
+                *reasons.entry(reason.to_owned()).or_default() += 1;
+                run.control.extend((reason == "holdout").then_some(member));
+            }
+        }
+        let what = format!("{}: reasons against its customers' explanations", run.name);
+        found.compare(what, &shown["counts"]["reasons"], &json!(reasons));
+    }
+    run.evaluated = evaluated;
+    members.into_iter().for_each(|member| *run.rounds.entry(member).or_default() += 1);
+}

@@ -1,0 +1,117 @@
+//! The carrier: takes, throttles or refuses messages, and enters them in the books.
+
+use super::books::{Message, Status};
+use super::site::text;
+use super::world::World;
+use super::{campaigns, customers};
+use crate::harness::Gateway;
+use serde_json::Value as Json;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
+use tests::rng::Rng;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+const TAKEN: u16 = 200;
+const REFUSED: u16 = 422;
+const THROTTLED: u16 = 429;
+/// The message was taken, but the node can't know that.
+const RESPONSE_LOST: u16 = 502;
+
+pub struct Carrier {
+    pub server: Gateway,
+    throttled_percent: Arc<AtomicU64>,
+    attempts: mpsc::Receiver<(Json, u16)>,
+}
+
+impl Carrier {
+    pub fn start(seed: u64) -> Carrier {
+        let (throttled_percent, (record, attempts)) = (Arc::new(AtomicU64::new(0)), mpsc::channel());
+        let percent = Arc::clone(&throttled_percent);
+        let server = Gateway::scripted(move |body| {
+            let mut rng = rng_of(seed, body);
+            let status = match rng.below(100) {
+                _ if rng.percent(percent.load(Ordering::Acquire)) => THROTTLED,
+                0..3 => REFUSED,
+                3..5 => RESPONSE_LOST,
+                _ => TAKEN,
+            };
+            // Nobody receives this after the simulation has failed.
+            let _ = record.send((body.clone(), status));
+            status
+        });
+        Carrier { server, throttled_percent, attempts }
+    }
+
+    pub fn throttle(&self, percent: u64) {
+        self.throttled_percent.store(percent, Ordering::Release);
+    }
+}
+
+/// Waits for all attempts that are due, and books them.
+pub fn collect(world: &mut World) {
+    world.site.cluster.settle().unwrap();
+    for (body, status) in Vec::from_iter(world.carrier.attempts.try_iter()) {
+        let message = read(world, &body);
+        match status {
+            THROTTLED => {}
+            REFUSED => *world.books.refused.entry(message.origin).or_default() += 1,
+            _ => {
+                check(world, &message);
+                let index = world.books.messages.len();
+                world.books.messages.push(message);
+                if status == RESPONSE_LOST {
+                    world.after(0, move |world| customers::report(world, index, "delivered"));
+                } else {
+                    let mut rng = rng_of(!world.seed, &body);
+                    customers::plan_reaction(world, index, &mut rng);
+                }
+            }
+        }
+    }
+}
+
+/// The fate of an attempt does not depend on the order in which attempts arrive.
+fn rng_of(seed: u64, body: &Json) -> Rng {
+    let key = ["customer", "offer", "channel", "at"].map(|field| text(&body[field])).join(" ");
+    Rng::of(xxh3_64_with_seed(key.as_bytes(), seed))
+}
+
+fn read(world: &World, body: &Json) -> Message {
+    let (offer, channel) = (text(&body["offer"]), text(&body["channel"]));
+    let origin = match (offer, channel) {
+        ("bill", _) => "request".to_owned(),
+        ("renewal", "shortcode") => "journey:renewal/thanks".to_owned(),
+        ("renewal", _) => "journey:renewal/tips".to_owned(),
+        ("gift", _) => "journey:renewal/gift".to_owned(),
+        _ => campaigns::sender(world, offer, channel).map_or_else(String::new, campaigns::Run::origin),
+    };
+    Message {
+        contact_id: text(&body["contact_id"]).to_owned(),
+        person: world.books.survivor(text(&body["customer"])[1..].parse().unwrap()),
+        to: text(&body["to"]).to_owned(),
+        channel: channel.to_owned(),
+        offer: offer.to_owned(),
+        text: text(&body["content"]["text"]).to_owned(),
+        is_marketing: body["purpose"] == "marketing",
+        origin,
+        hour: world.hour,
+        status: Status::Sent,
+    }
+}
+
+fn check(world: &World, message: &Message) {
+    let found = &world.discrepancies;
+    let mut violations = world.books.violations(message);
+    if let Some(run) = campaigns::sender(world, &message.offer, &message.channel) {
+        violations.extend(run.violation(message, &world.books));
+    }
+    found.require(violations.is_empty(), format_args!("sent despite {violations:?}: {message:?}"));
+    found.require(!message.origin.is_empty(), format_args!("sent by no campaign: {message:?}"));
+    let is_repeat = world.books.messages.iter().any(|old| old.contact_id == message.contact_id);
+    found.require(!is_repeat, format_args!("sent twice: {message:?}"));
+    let texts = world.catalogue.texts(&message.offer, &message.channel);
+    found.require(
+        texts.contains(&message.text.as_str()),
+        format_args!("the active texts are {texts:?}: {message:?}"),
+    );
+}

@@ -1,0 +1,43 @@
+# What never changes. marketers.rs adds offers, audiences, journeys and experiments.
+tenant: {zone: Europe/Berlin, currency: EUR}
+kpi: {active: clv}
+explore: {start: 0, steady: 0, ramp: 1d}
+learning: {enabled: false}
+tags:
+  - {id: cohort, type: int}
+  - {id: household, type: string}
+  - {id: phone, type: string}
+  - {id: email, type: string}
+events:
+  - {type: renewed}
+  - {type: bought, data: {amount: number}}
+outcomes:
+  - {id: purchase, on: bought, amount: data.amount, worth: data.amount}
+sources:
+  - {id: shop, kind: folder, path: "FOLDER", unknown_subjects: reject, mapping: {constants: {type: bought}}}
+channels:
+  app: {kind: inbound}
+  # Neither SMS channel has "sms" in its name. Marketing leaves by one, and replies arrive at the other.
+  brand: {kind: webhook, url: "GATEWAY", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
+  shortcode:
+    kind: http
+    url: "GATEWAY"
+    to: t.phone
+    sms: true
+    cost: 0.04
+    timeout: 60s
+    retry_first: 5m
+    replies: {each: results, address: from, text: text, id: id}
+  email: {kind: webhook, url: "GATEWAY", to: t.email, cost: 0.01, timeout: 60s, retry_first: 5m}
+blocklists:
+  - {id: dnd, kind: phone, country: DE, channels: [brand]}
+quiet_hours:
+  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+caps:
+  - {id: week, match: "c.purpose == 'marketing'", limit: 2, window: {rolling: 7d}}
+  - {id: samples, match: "c.offer == 'sample'", subject: offer_total, limit: 60, window: {calendar: month}}
+  - {id: one-router, match: "c.offer == 'router'", subject: {tag: t.household}, limit: 1, counts: accepted}
+holdouts:
+  - {id: universal, share: 0.05, salt: u}
+  # Its offer has expired, so it must keep nobody out of an experiment.
+  - {id: last-year, share: 0.4, salt: l, match: "c.offer == 'expired'"}

@@ -1,0 +1,148 @@
+//! The nodes under test, and the ways to reach them.
+
+use crate::harness::{Client, Said, rapport, until};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
+use playbook::Timestamp;
+use serde_json::Value as Json;
+use std::path::PathBuf;
+use std::sync::Arc;
+use storage::{Memory, Store};
+
+const SHARDS: u64 = 6;
+
+pub struct Site {
+    pub cluster: TestCluster,
+    pub clock: TestClock,
+    /// One for each node. Requests go to the first.
+    pub clients: Vec<Client>,
+    options: NodeOptions,
+    store: Arc<dyn Store>,
+    dir: tempfile::TempDir,
+}
+
+impl Site {
+    pub fn start(nodes: usize, now: Timestamp) -> Site {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = dir.path().join("shop");
+        std::fs::create_dir(&folder).unwrap();
+        let options = NodeOptions {
+            shard_count: SHARDS as u32,
+            thread_count: 2,
+            log: "error".into(),
+            deadline_ms: 30_000,
+            allowed_paths: folder.display().to_string(),
+            ..NodeOptions::default()
+        };
+        let (clock, store) = (TestClock::at(now), Arc::new(Memory::default()) as Arc<dyn Store>);
+        let cluster = TestCluster::start(nodes, dir.path(), &options, &store, &clock).unwrap();
+        let mut site = Site { cluster, clock, clients: Vec::new(), options, store, dir };
+        site.connect();
+        site
+    }
+
+    pub fn client(&self) -> &Client {
+        &self.clients[0]
+    }
+
+    pub fn get(&self, path: &str) -> Json {
+        let reply = self.client().get(path);
+        assert_eq!(reply.status, 200, "GET {path}: {reply}");
+        reply.json()
+    }
+
+    pub fn get_text(&self, path: &str) -> String {
+        let reply = self.client().get(path);
+        assert_eq!(reply.status, 200, "GET {path}: {reply}");
+        String::from_utf8(reply.body).unwrap()
+    }
+
+    /// The items of all pages of a list.
+    pub fn get_all(&self, path: &str, field: &str) -> Vec<Json> {
+        let (mut all, mut cursor) = (Vec::new(), String::new());
+        for _ in 0..100 {
+            let page = self.get(&format!("{path}?limit=200{cursor}"));
+            all.extend_from_slice(items(&page[field]));
+            let Some(next) = page["next_cursor"].as_str() else { return all };
+            cursor = format!("&cursor={next}");
+        }
+        panic!("{path} has no last page");
+    }
+
+    /// A request that must succeed. Returns null for an empty response.
+    pub fn call(&self, method: &str, path: &str, body: &Json) -> Json {
+        let reply = self.client().json(method, path, body);
+        assert!(reply.status < 300, "{method} {path} {body}: {reply}");
+        if reply.body.is_empty() { Json::Null } else { reply.json() }
+    }
+
+    pub fn post(&self, path: &str, body: &Json) -> Json {
+        self.call("POST", path, body)
+    }
+
+    pub fn cli(&self, words: &[&str]) -> Said {
+        rapport(&[words, &["--server", self.client().server()]].concat())
+    }
+
+    /// Runs `rapport import` on a file with this content.
+    pub fn import(&self, words: &[&str], content: &str) -> Said {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("import.csv");
+        std::fs::write(&file, content).unwrap();
+        self.cli(&[&["import"], words, &[file.to_str().unwrap()]].concat())
+    }
+
+    /// The folder of the source `shop`.
+    pub fn folder(&self) -> PathBuf {
+        self.dir.path().join("shop")
+    }
+
+    pub fn catch_up(&self) {
+        self.cluster.catch_up().unwrap();
+    }
+
+    pub fn restart(&mut self, number: usize) {
+        // Open connections would delay the shutdown.
+        self.clients.clear();
+        self.cluster.restart(number, self.dir.path(), &self.options, &self.store, &self.clock).unwrap();
+        self.connect();
+        self.wait_until_ready();
+    }
+
+    /// Waits until all nodes serve their share of the shards, with the same playbook.
+    pub fn wait_until_ready(&self) {
+        let share = SHARDS / self.clients.len() as u64;
+        let status = |client: &Client| client.get("/v1/cluster").json();
+        let is_ready = |client: &Client| {
+            let own = status(client);
+            client.get("/readyz").status == 200
+                && own["owned_shards"].as_u64() >= Some(share)
+                && own["playbook"] == status(self.client())["playbook"]
+        };
+        until("all nodes to be ready", || self.clients.iter().all(is_ready).then_some(()));
+    }
+
+    pub fn stop(self) {
+        drop(self.clients);
+        self.cluster.stop().unwrap();
+    }
+
+    fn connect(&mut self) {
+        let nodes = self.cluster.nodes.iter();
+        self.clients = nodes.map(|node| Client::new(&format!("http://{}", node.address()))).collect();
+    }
+}
+
+/// The API omits empty lists.
+pub fn items(list: &Json) -> &[Json] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The API omits some counts that are zero.
+pub fn count(number: &Json) -> u64 {
+    number.as_f64().unwrap_or(0.0) as u64
+}
+
+pub fn text(value: &Json) -> &str {
+    value.as_str().unwrap_or_default()
+}
