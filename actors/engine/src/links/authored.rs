@@ -9,6 +9,7 @@ use playbook::base::value::{Name, Value};
 use playbook::journeys::Action;
 use playbook::placeholder::{Piece, pieces};
 use std::collections::BTreeSet;
+use std::ops::Bound;
 
 /// Stands for a placeholder while URLs are looked for: valid in every part of one.
 const GAP: &str = "x0placeholder0x";
@@ -48,10 +49,24 @@ impl AuthoredUrls {
 
     /// Whether the author wrote a URL's host and the start of its path. What was filled in must hold no URL of its own.
     pub fn is_filled(&self, url: &str) -> bool {
-        self.prefixes.iter().filter_map(|prefix| url.strip_prefix(prefix.as_str())).any(|rest| {
-            let rest = rest.to_ascii_lowercase().replace("%2f", "/").replace("%5c", "/").replace('\\', "/");
-            !rest.contains("//")
+        // The longest prefix leaves the least to object to.
+        self.longest_prefix(url).is_some_and(|prefix| {
+            let rest = url[prefix.len()..].to_ascii_lowercase();
+            !rest.replace("%2f", "/").replace("%5c", "/").replace('\\', "/").contains("//")
         })
+    }
+
+    fn longest_prefix(&self, mut url: &str) -> Option<&str> {
+        loop {
+            let nearest =
+                self.prefixes.range::<str, _>((Bound::Unbounded, Bound::Included(url))).next_back()?;
+            if url.starts_with(nearest.as_str()) {
+                return Some(nearest);
+            }
+            // Any prefix sorts before `nearest`, so it ends within what the two have in common.
+            let common = url.bytes().zip(nearest.bytes()).take_while(|(one, other)| one == other).count();
+            url = &url[..url.floor_char_boundary(common)];
+        }
     }
 
     fn add(&mut self, mut content: Value) {
@@ -99,6 +114,7 @@ mod tests {
         check("https://a.example/o/{{ event.order }}?s=1", "https://a.example/o/7?s=1", true);
         check("https://a.example/?to={{ t.next }}", "https://a.example/?to=https:%2F%2Fb.example", false);
         check("https://a.example{{ t.path }}", "https://a.example.b.example", false);
+        check("https://a.example/{{ t.a }} https://a.example/o/{{ t.a }}", "https://a.example/p", true);
         check("https://{{ t.host }}/x", "https://b.example/x", false);
         check("{{ t.link | 'https://a.example' }}", "https://a.example", true);
         check("{{ t.link | 'https://a.example' }}", "https://b.example", false);
