@@ -129,6 +129,17 @@ groups:
             the playbook.
           runbook_url: docs/how-to/messages-not-sent.md#a-gateway-is-down
 
+      - alert: RapportBounceSurge
+        expr: max by (namespace, channel) (node_gateway_paused_by_bounces{job="rapport"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Channel {{ $labels.channel }} is paused after a surge of hard bounces"
+          description: >-
+            It sends nothing, not even service messages, until its hold is released. Check the gateway and the addresses, and undo wrong
+            bounces with `rapport blocklist lift`.
+          runbook_url: docs/how-to/opt-outs-and-blocklists.md#bounce-surges
+
       - alert: RapportBlocklistStale
         expr: max by (namespace, list) (node_blocklist_stale{job="rapport"}) > 0
         for: 10m
@@ -139,6 +150,16 @@ groups:
             Marketing on its channels is deferred, and abandoned after 24 hours. Import the current list with `rapport import
             blocklist`.
           runbook_url: docs/how-to/opt-outs-and-blocklists.md#keep-a-list-up-to-date
+
+      - alert: RapportErasureOverdue
+        expr: max by (namespace) (node_erasure_requests_overdue{job="rapport"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Erasure requests are overdue"
+          description: >-
+            Requests have been open for longer than erasure_due_days. An administrator finds them in the console, under Customers.
+          runbook_url: docs/how-to/erase-a-customer.md#erasure-requests
 
       - alert: RapportSourceStopped
         expr: min by (namespace, source) (node_source_up{job="rapport"}) == 0

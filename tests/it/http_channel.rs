@@ -1,6 +1,7 @@
 //! Channels of `kind: http`, and the delivery path of all kinds: templates, authentication, at-most-once delivery and callbacks.
 
 mod kannel;
+mod oauth;
 pub mod system;
 
 use crate::harness::{Home, Node, rapport, until};
@@ -142,6 +143,12 @@ fn a_wrong_http_channel_is_named_with_its_fix() {
     check("kind: webhook, url: 'http://a.example/', method: PUT", "belong to kind http");
     check("kind: file, path: f, in_flight: 65", "from 1 to 64");
     check("kind: kafka, brokers: 'k:1', topic: t, delivery: at_most_once", "may store a record twice");
+    check("kind: file, path: f, connections: 2", "connections belongs to");
+    with("connections: 0", "from 1 to 100000");
+    with("bounces_max: 30", "a share from 0 to 1");
+    with("bounce: {body_lacks: OK}", "would match ordinary responses");
+    with("bounce: {status: [410]}", "no address to blocklist");
+    with("auth: {kind: bearer, client_auth: client_secret_post}", "has no client_auth");
     with("body: x", "body has no content type");
     with("method: GET, body: x", "GET has no body");
     with("headers: {content-length: 1}", "can't be set");

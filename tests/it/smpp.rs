@@ -145,6 +145,35 @@ fn texts_arrive_whole_over_tls_and_receipts_find_their_contacts_in_any_form() {
 
 #[test]
 #[ignore = "needs npm"]
+fn a_long_text_is_delivered_only_when_all_its_parts_are() {
+    let (good, bad) = ("DELIVRD", "UNDELIV");
+    let of_all = vec![
+        (vec![(0, good), (0, good), (2, good)], "sent"),
+        (vec![(0, good), (1, bad), (2, bad)], "failed"),
+        (vec![(0, bad), (1, good), (2, good)], "failed"),
+        (vec![(2, good), (0, good), (1, good)], "delivered"),
+    ];
+    for (keys, cases) in [("binds: 1", of_all), ("part_receipts: one", vec![(vec![(2, good)], "delivered")])]
+    {
+        let smsc = Smsc::start(&json!({}));
+        let (_home, node) = start(&smsc, keys, &[]);
+        for (place, (receipts, expected)) in cases.into_iter().enumerate() {
+            send(node.client(), "sms", &number(place), &"ł".repeat(150));
+            until_seen(node.client(), &number(place), STATE, "sent");
+            let parts: Vec<Json> = smsc.texts().pop().unwrap().parts;
+            assert_eq!(parts.len(), 3);
+            for &(part, state) in &receipts {
+                let part: &Json = &parts[part];
+                smsc.command("/receipt", &json!({"id": part["id"], "stat": state}));
+            }
+            let view = node.client().view(&format!("c-{}", number(place)));
+            assert_eq!(view["contacts"][0]["state"], expected, "{keys}: {receipts:?}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs npm"]
 fn an_acknowledged_stop_outlasts_a_kill_and_replies_may_come_in_parts() {
     let smsc = Smsc::start(&json!({}));
     let (home, node) = start(&smsc, "", &[]);
@@ -221,6 +250,60 @@ fn an_smsc_that_refuses_hangs_or_talks_nonsense_causes_clear_errors_and_no_secon
     smsc.command("/settings", &json!({"mute": true}));
     until_logged("the SMSC did not respond in time");
     assert!(!node.log().contains("s3cret"));
+}
+
+#[test]
+#[ignore = "needs npm"]
+fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender() {
+    let primary = Smsc::start(&json!({"binds": 0, "kinds": []}));
+    let smsc = Smsc::start(&json!({"kinds": ["bind_transmitter"], "receipts": "after"}));
+    let account = format!(
+        "{}, failover_host: 127.0.0.1, failover_port: {}, bind: separate, to: t.address, timeout: 1s, \
+         retry_first: 2s, retry_most: 2s",
+        primary.channel(),
+        smsc.port
+    );
+    let keys = "service_type: CMT, source_npi: 9, destination_ton: 0, concatenation: sar, validity: none";
+    let home = Home::new();
+    let channels = format!("sms: {{{account}, sender: Telco, {keys}}}, care: {{{account}, sender: 1234}}");
+    let dir = playbook(home.path(), &channels);
+    let home = home.playing(dir);
+    let node = home.start();
+    let (client, text) = (node.client(), "a".repeat(200));
+    until("only a transmitter", || {
+        (smsc.count("binds") == 1 && node.log().contains("as a receiver")).then_some(())
+    });
+    send(client, "sms", &number(0), &text);
+    until_seen(client, &number(0), LAST_ERROR, "as a receiver");
+    smsc.command("/settings", &json!({"kinds": ["bind_transmitter", "bind_receiver"]}));
+    until_seen(client, &number(0), STATE, "delivered");
+    let got = smsc.texts().pop().unwrap();
+    assert_eq!((&got.text, got.parts.len()), (&text, 2));
+    let fields = ["addressing", "esm_class", "valid_until"].map(|name| &got.parts[0][name]);
+    assert_eq!(json!(fields), json!([["CMT", 5, 9, 0, 1], 0, ""]));
+    smsc.reply(&number(0), "STOP");
+    assert_eq!(withheld(client, "sms", &number(0)), "consent");
+    assert!(node.terminate().success());
+    assert_eq!(smsc.count("unbinds"), 2);
+}
+
+#[test]
+#[ignore = "needs npm"]
+fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
+    let barred = |place| (number(place), json!(if place == 0 { 0x410 } else { 0x411 }));
+    let smsc = Smsc::start(&json!({"status": Json::from_iter((0..9).map(barred))}));
+    let keys = "permanent_statuses: ['0x410'], concatenation: message_payload, retry_first: 10m";
+    let (_home, node) = start(&smsc, keys, &[]);
+    let (client, text) = (node.client(), "ł".repeat(200));
+    send(client, "sms", &number(0), "Hello");
+    until_seen(client, &number(0), UNSENT, "failed");
+    for place in 1..9 {
+        send(client, "sms", &number(place), "Hello");
+        until_seen(client, &number(place), LAST_ERROR, "add it to permanent_statuses");
+    }
+    send(client, "sms", &number(9), &text);
+    until_seen(client, &number(9), STATE, "sent");
+    assert_eq!((smsc.count("parts"), &smsc.texts()[0].text), (1, &text));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 """A mail relay on loopback, made of aiosmtpd. Prints each mail as a line of JSON, as Python's own parser reads it.
 
 Arguments: the port, `none`, `starttls` or `implicit`, and for TLS a directory with `node.pem` and `node.key`. With TLS it wants the
-password `s3cret`. The local part of a recipient chooses its behaviour.
+password `s3cret` and a client certificate. The local part of a recipient chooses its behaviour.
 """
 
 import asyncio
@@ -18,6 +18,7 @@ REFUSALS = {
     "gone": "550 No such user",
     "full": "552 5.2.2 Mailbox full",
     "later": "451 4.3.0 Try again later",
+    "typo": "550 5.1.1 <bounces@telco.example> User unknown",
     "denied": "550 5.7.1 Relay access denied",
 }
 
@@ -30,6 +31,8 @@ class Relay:
         return "250 OK"
 
     async def handle_DATA(self, server: SMTP, _session: Any, envelope: Envelope) -> str:
+        if envelope.rcpt_tos[0].startswith("unverified@"):
+            return "554 Message rejected: Email address is not verified"
         mail = email.message_from_bytes(envelope.content, policy=email.policy.default)
         read = {
             "envelope": [envelope.mail_from, *envelope.rcpt_tos],
@@ -41,6 +44,8 @@ class Relay:
         print(json.dumps(read), flush=True)
         if envelope.rcpt_tos[0].startswith("silent@"):
             await asyncio.sleep(600)
+        if envelope.rcpt_tos[0].startswith("slow@"):
+            await asyncio.sleep(3.5)
         if envelope.rcpt_tos[0].startswith("closing@"):
             server.loop.call_soon(server.transport.close)
         return "250 OK"
@@ -55,6 +60,8 @@ async def main(port: str, tls: str, certificates: str = "") -> None:
     if tls != "none":
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(f"{certificates}/node.pem", f"{certificates}/node.key")
+        context.load_verify_locations(f"{certificates}/authority.pem")
+        context.verify_mode = ssl.CERT_REQUIRED
     options: dict[str, Any] = {"hostname": "relay", "authenticator": authenticate, "auth_required": tls != "none"}
     if tls == "starttls":
         options |= {"tls_context": context, "require_starttls": True}

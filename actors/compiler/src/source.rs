@@ -394,7 +394,13 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cost: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        sms: Option<Located<bool>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         delivery: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        connections: Option<Located<i64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        bounces_max: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         http: Option<http_channel::HttpKeys>,
         /// The keys of the kinds `smpp` and `smtp`.
@@ -411,6 +417,8 @@ sections! {
         /// The keys that only a folder has.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         folder: BTreeMap<String, Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        unknown_subjects: Option<Text>,
     }
     /// The `mapping` of a source; `data` is a field, or a map of fields
     RecordMapping {

@@ -32,7 +32,10 @@ mod sending_order;
 mod active_wording;
 pub mod dispatch_report;
 mod manual_resend;
+mod unit_reuse;
+mod not_sent;
 pub mod waiting;
+mod waiting_counts;
 pub mod journey;
 pub mod journal;
 mod timer;
@@ -44,6 +47,7 @@ mod life;
 pub(crate) mod evidence;
 pub(crate) mod facts;
 mod assignment;
+mod attribution;
 pub mod results;
 mod fact_marks;
 mod trace;
@@ -54,7 +58,7 @@ use crate::command::dispatch_report::DispatchReport;
 use crate::command::event::{Event, EventOutcome};
 use crate::command::export::Export;
 use crate::command::external_contact::ExternalContact;
-use crate::command::journal::JournalRecord;
+use crate::command::journal::{ErasureRequestChange, JournalRecord};
 use crate::command::journey::change_version::JourneyMove;
 use crate::command::journey::entry::RunEntry;
 use crate::command::orders::{OrderReceipt, OrderReport};
@@ -136,12 +140,15 @@ pub enum Command {
     Timer(Timestamp),
     /// Write a fact that belongs to no customer. For the record's own [entry](JournalRecord::entry).
     Journal(Box<JournalRecord>),
+    /// Write the fact of a request for erasure.
+    LogErasureRequest(Box<ErasureRequestChange>),
     /// Enter a journey, for a campaign run.
     EnterJourney(Box<RunEntry>),
     /// Record that an attempt is about to leave, under `delivery: at_most_once`. Answered by [`Reply::Dispatched`].
     ClaimAttempt(AttemptClaim),
     /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
-    Relay(Box<OutboundMessage>),
+    /// The number is the epoch of the owner that dispatched it.
+    Relay(Box<OutboundMessage>, u64),
 }
 
 impl Command {
@@ -163,7 +170,7 @@ impl Command {
             // By the override's own name; its second putting or removal finds it done.
             Command::PutOverride(_) | Command::RemoveOverride(_) => true,
             // Its fact may be applied twice.
-            Command::Journal(_) => true,
+            Command::Journal(_) | Command::LogErasureRequest(_) => true,
             // By its own id.
             Command::ReceiveText(_) => true,
             // By its source and its id there.
@@ -175,7 +182,7 @@ impl Command {
             // A retry would find no abandoned message.
             Command::SendAgain(_) => false,
             // A second claim is refused, and a second copy would be sent.
-            Command::ClaimAttempt(_) | Command::Relay(_) => false,
+            Command::ClaimAttempt(_) | Command::Relay(..) => false,
             // By the order's key; of two the later time counts.
             Command::ReportOrder(_) => true,
             // Numbered by its attempt.
@@ -319,7 +326,7 @@ pub struct Receipt {
 impl Customer {
     /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
-        let swept_on = *self.swept_on;
+        let (swept_on, queue) = (*self.swept_on, self.queue_state());
         match command {
             // An event refreshes what it reads, and leaves alone what it does not. A model may read anything.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
@@ -349,6 +356,11 @@ impl Customer {
         if outcome.changed && (swept_on != *self.swept_on || matches!(command, Command::PatchTags(_))) {
             let counts = self.assign_to_programme(turn);
             outcome.facts.extend(facts::of_assignment(counts, turn.now));
+        }
+        // A merge only moves messages between customers.
+        if !matches!(command, Command::Identity(step) if !matches!(**step, IdentityStep::RetireAlias { .. }))
+        {
+            self.count_waiting(&queue, turn.now, &mut outcome);
         }
         self.complete_journal(turn, &mut outcome);
         self.mark_facts(turn, &mut outcome);
@@ -392,9 +404,10 @@ impl Customer {
             }
             Command::Identity(step) => self.on_identity(step, turn),
             Command::Timer(_) => self.on_timer(turn),
+            Command::LogErasureRequest(change) => change.write(turn),
             Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
             Command::ClaimAttempt(claim) => self.on_claim(claim),
-            Command::Relay(_) => unreachable!("the shard queues it before a customer is read"),
+            Command::Relay(..) => unreachable!("the shard queues it before a customer is read"),
             Command::Erase => Outcome::refused("erase_is_not_a_turn", "erasures are done by the shard"),
         }
     }

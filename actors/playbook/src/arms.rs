@@ -21,6 +21,7 @@ mod seed {
     pub const ANY: u64 = 7;
     pub const CONTRARY: u64 = 8;
     pub const PERIOD: u64 = 9;
+    pub const RUN_CONTROL: u64 = 10;
 }
 
 /// The customer's bucket under a salt, 0 to 9,999: `hash(salt, customer) mod 10000`.
@@ -46,6 +47,12 @@ pub fn is_in(holdout: &Holdout, customer: &str) -> bool {
     bucket(&holdout.salt, customer) < u64::from(holdout.buckets)
 }
 
+/// Whether the customer is in a campaign run's own control group. It is the same in every round, and independent of other groups.
+#[inline]
+pub fn is_in_run_control(run: &str, control_buckets: u16, customer: &str) -> bool {
+    salted_hash(run, customer, seed::RUN_CONTROL) < u64::from(control_buckets)
+}
+
 /// An experiment and the customer's arm in it.
 #[derive(Clone, Copy, Debug)]
 pub struct AssignedArm<'a> {
@@ -54,7 +61,7 @@ pub struct AssignedArm<'a> {
 }
 
 /// The first open experiment that enrols the customer. Enrolment and arm use independent hashes, so raising the ramp moves nobody
-/// to another arm. Holdouts take precedence over experiments.
+/// to another arm.
 pub fn dealt<'a>(
     experiments: &'a [Experiment],
     customer: &str,
@@ -69,17 +76,6 @@ pub fn dealt<'a>(
     let bucket = bucket(&experiment.salt, customer);
     let arm = experiment.arms.iter().find(|arm| bucket < arm.upto_bucket)?;
     Some(AssignedArm { experiment, arm })
-}
-
-/// Assigns an arm unless the customer is in any holdout.
-pub fn takes_part<'a>(
-    holdouts: &[Holdout],
-    experiments: &'a [Experiment],
-    customer: &str,
-    is_open: impl Fn(&Experiment) -> bool,
-) -> Option<AssignedArm<'a>> {
-    let is_held_out = holdouts.iter().any(|holdout| is_in(holdout, customer));
-    if is_held_out { None } else { dealt(experiments, customer, is_open) }
 }
 
 /// The exploration rate at `now`, interpolated linearly from `start` to `steady` over the ramp.

@@ -4,6 +4,7 @@ use super::TagNumber;
 use crate::addresses::AddressSource;
 use crate::base::value::Name;
 use crate::http_channel::HttpChannel;
+use crate::protocols::Alphabet;
 use std::sync::Arc;
 
 /// How a channel is reached.
@@ -17,6 +18,8 @@ pub struct Channel {
     pub provider: Option<Name>,
     /// Where a customer's address is found; `None`: the gateway knows.
     pub to: Option<AddressSource>,
+    /// The alphabet of its text messages, which are billed by the part; `None`: it sends something else.
+    pub sms: Option<Alphabet>,
     /// `None`: the channel does not send.
     pub adapter: Option<Adapter>,
 }
@@ -30,6 +33,10 @@ pub struct Adapter {
     pub timeout_ms: i64,
     /// Maximum concurrent attempts.
     pub in_flight_max: usize,
+    /// Maximum concurrent attempts of the whole cluster.
+    pub connections_max: Option<u32>,
+    /// Hard bounces per thousand messages above which the channel is paused.
+    pub bounces_per_mille_max: u32,
     /// Cluster-wide limit in messages per second; `None`: unlimited.
     pub rate: Option<u32>,
     /// The first delay of the exponential backoff, which doubles. At least twice the timeout, so that attempts never overlap.

@@ -5,12 +5,14 @@ use crate::fixture::{Subject, playbook_with, response};
 use engine::command::Command;
 use engine::command::event::Event;
 use engine::command::respond::Response;
+use engine::customer::contact_history::Charge;
 use engine::customer::fact::{Fact, decode, encode};
 use engine::customer::results::ReportKind;
 use engine::decision::totals::UnitsLeft;
 use playbook::Playbook;
-use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction, RunTerms};
 use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::origin::{Origin, RunRound};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
@@ -174,7 +176,8 @@ fn who_is_held_out_counts_for_what_it_would_have_got() {
 fn what_a_run_of_a_campaign_led_to_is_credited_to_the_run() {
     let mut ann = subject("ann", &playbook("holdouts: []"));
     let question = crate::fixture::request("sms", Direction::Outbound);
-    let question = DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), ..question };
+    let made_by = Some(Box::new(Origin::Campaign(RunRound { run: "spring".into(), round: 2 })));
+    let question = DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), made_by, ..question };
     let asked = ann.apply(&Command::Decide(Box::new(question)));
     let of = |id: &str, what: &str| format!("{id} optimised {what}");
     assert_eq!(counts(&asked.facts), ["campaign spring", "offer data-xl"].map(|id| of(id, "customers+")));
@@ -314,4 +317,36 @@ fn a_budget_is_spent_in_parts_of_the_dearest_contact() {
     };
     assert_eq!(parts("sms"), (20, Some(200)), "ten messages of 0.1 make 1");
     assert_eq!(parts("email"), (1, Some(200)));
+}
+
+#[test]
+fn the_kind_of_a_channel_decides_the_parts_for_contacts_facts_and_budgets() {
+    let check = |name: &str, keys: &str, parts: u32| {
+        let text = format!(
+            "tags: [{{id: phone, type: string}}]
+offers: [{{id: long, value: {{clv: 1}}, content: {{default: {{text: {}}}}}}}]
+experiments: [{{id: e, salt: e, budget: 100, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]
+channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
+            "ä".repeat(161)
+        );
+        let mut ann = Subject::consenting(crate::fixture::playbook_of(&text));
+        ann.tag("phone", Value::Text("+4915112345678".into()));
+        let run = Some(Box::new(RunTerms { budgets: vec![("run:r".into(), 9)], ..RunTerms::default() }));
+        let request = DecisionRequest { run, ..crate::fixture::request(name, Direction::Outbound) };
+        let decided = ann.apply(&Command::Decide(Box::new(request)));
+        let (contact, cost) = (&decided.contacts[0], 0.25 * f64::from(parts));
+        assert_eq!(contact.charge, Some(Charge { parts, cost }), "{keys}");
+        let taken = |cap: &str| decided.units.taken.iter().filter(|one| *one.unit.cap == *cap).count() as u32;
+        assert_eq!([taken("run:r"), taken("budget of experiment e")], [parts, 20 * parts], "{keys}");
+        let sent =
+            ann.apply(&Command::Respond(Response::to_contact(&contact.id, ResponseKind::Sent, ann.now)));
+        assert_eq!(count_entries(&sent.facts)[0].cost, Some(cost), "{keys}");
+    };
+    let smpp = "kind: smpp, host: 127.0.0.1, system_id: me, sender: Telco";
+    check("smsc", smpp, 2);
+    check("smsc", &format!("{smpp}, alphabet: ascii"), 3);
+    check("text", "kind: file, path: s, sms: true", 2);
+    check("text", "kind: file, path: s", 1);
+    check("sms-premium", "kind: file, path: s", 2);
+    check("sms", "kind: file, path: s, sms: false", 1);
 }

@@ -49,6 +49,7 @@ fn writes(ann: &mut Subject, text: TextReply) -> Result<TextOutcome, CommandErro
 
 fn text(id: &str, text: &str) -> TextReply {
     TextReply {
+        address: None,
         reply_id: id.into(),
         channel: "sms".into(),
         text: text.into(),
@@ -120,6 +121,7 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
         purpose: "service".into(),
         about: "notice".into(),
         content: Value::Text("hello".into()),
+        origin: None,
     };
     let outcome = ann.send(&message).expect("sent");
     let id = outcome.dispatches[0].contact_id.clone();

@@ -1,5 +1,6 @@
 //! Named audiences, and changes of the members of those that are lists.
 
+use crate::time::Time;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,17 @@ pub struct AudienceAnswer {
     pub archived: bool,
 }
 
+/// The size of a list audience.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AudienceSizeAnswer {
+    /// Its members, whatever their consents; null until a count is complete.
+    pub size: Option<u64>,
+    /// When that count started.
+    pub counted_at: Option<Time>,
+    /// Whether a newer count is running.
+    pub counting: bool,
+}
+
 /// Customers to add to a list or to remove from it, by any of their ids. Safe to repeat.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -46,6 +58,9 @@ pub struct AudienceChange {
     pub remove: Vec<String>,
     /// The load that `add` is a part of.
     pub load: Option<i64>,
+    /// With `load`: the customers of `add` join only when it is committed. By default they join at once.
+    #[serde(default)]
+    pub staged: bool,
 }
 
 /// What a change did. `matched + unknown` is the number of ids.
@@ -66,7 +81,7 @@ pub struct AudienceChangeAnswer {
 pub struct AudienceLoadAnswer {
     /// Its number.
     pub load: i64,
-    /// Once it is committed, the job that removes the members whom it did not name.
+    /// Once it is committed, the job that adds its staged customers and removes the members whom it did not name.
     pub job: Option<String>,
     /// The state of that job.
     pub state: Option<crate::job::ScanState>,

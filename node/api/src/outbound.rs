@@ -1,5 +1,6 @@
 //! What a channel's gateway is sent, and what waits to be.
 
+use crate::origin::OriginAnswer;
 use crate::plan::LedgerEntryAnswer;
 use crate::time::Time;
 use crate::value;
@@ -77,9 +78,11 @@ impl MessageBody {
 
     /// A message that is only tried out.
     pub fn of_test(message: &OutboundMessage, filled_for: &CustomerId) -> Self {
-        let body = MessageBody::of(message);
-        let (to, filled_for) = (Some(body.customer.clone()), Some(filled_for.as_str().to_owned()));
-        MessageBody { test: true, to, filled_for, ..body }
+        MessageBody {
+            test: true,
+            filled_for: Some(filled_for.as_str().to_owned()),
+            ..MessageBody::of(message)
+        }
     }
 }
 
@@ -165,6 +168,9 @@ pub struct UnsentAnswer {
     pub attempts: u32,
     /// Whether it may have been sent all the same; it counts then.
     pub doubtful: bool,
+    /// What caused it; absent for orders, billing events and messages of earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<OriginAnswer>,
 }
 
 impl OutboxAnswer {
@@ -202,6 +208,7 @@ impl UnsentAnswer {
             at: Time(one.at),
             attempts: one.attempts,
             doubtful: one.doubtful,
+            origin: one.origin.as_ref().map(OriginAnswer::from),
         }
     }
 }

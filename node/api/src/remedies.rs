@@ -166,6 +166,7 @@ pub const DECISION: Remedies = &[
     ("unknown_campaign", "Name a campaign of the calendar of the active playbook."),
     ("unknown_hold", "Name a hold that `detail` lists."),
     ("too_many_holds", "Release a hold that is no longer needed, or hold everything."),
+    ("too_many_lifts", "Extend the period so that it overlaps one that was lifted before."),
     ("part_missing", "Send the hold's customers again from the start, with `after: 0`."),
     ("too_many_customers", "Import the consents in several files, or apply the hold to all customers."),
 ];
@@ -195,6 +196,7 @@ pub const IDENTITY: Remedies = &[
     ("alias_is_merged", "Nothing, if the id is to stay. To separate it, undo the merge."),
     ("alias_removed", "Add the alias again if it is still wanted: somebody removed it meanwhile."),
     ("too_many_aliases", "Remove an alias first."),
+    ("unknown_subject", "Import the customer or the alias, and send the event again."),
     ("unknown_customer", "Correct the id. To give a customer a new id, add an alias instead."),
     ("same_customer", "Nothing: both ids are one customer already."),
     ("merge_id_taken", "Send a new `merge_id`."),
@@ -265,6 +267,10 @@ pub const OPERATION: Remedies = &[
     ),
     ("unknown_load", "Import the file again: another load of the list has begun since."),
     ("unknown_address", "Name the customer in the path. No recent message was sent to this address."),
+    (
+        "undecodable_text",
+        "Configure the gateway to send UTF-8, or the SMPP data coding in the field `coding`.",
+    ),
     ("no_mapping", "Add `receipts` or `replies` to this channel of `kind: http`."),
     ("unknown_pool", "Name a pool that `rapport voucher list` shows."),
     ("pool_full", "Declare another pool, and have the order name it."),

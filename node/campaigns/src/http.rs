@@ -2,6 +2,7 @@
 
 use crate::registry::RunError;
 use crate::rejects::RejectedCustomer;
+use crate::rounding::{round_answer, rounding_of};
 use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
 use crate::schedule::Interval;
@@ -11,6 +12,7 @@ use compiler::compile::{DAYS, span_minutes};
 use compiler::text::or_nearest;
 use engine::customer::Customer;
 use engine::customer::contact_history::Unit;
+use engine::decision::protection::is_service;
 use engine::decision::reach::{Reach, has_control_group};
 use engine::decision::script::outside_value;
 use engine::decision::segment::{is_hidden, is_in};
@@ -31,13 +33,16 @@ use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::masks::runs::private_tags;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::scan::{self, Scan, compile_segment, read_segment, scan_page};
-use node_web::{Core, path_parameter};
+use node_web::{Core, origin_totals, path_parameter};
+use playbook::arms::BUCKETS;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, OfferChoice, RunTerms};
 use playbook::base::hold::Hold;
+use playbook::base::origin::campaign_key;
 use playbook::base::timestamp::DAY_MS;
 use playbook::channels::PREFERRED;
 use playbook::offer::Offer;
@@ -72,7 +77,8 @@ pub async fn begin(
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
     let segment = ask.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
-    TagMask::of_request(&request, &core).count(&request, segment.as_ref(), None)?;
+    let mask = TagMask::of_request(&request, &core);
+    mask.count(&request, segment.as_ref(), None)?;
     let pace = pace(&body, &active.playbook)?;
     let journeys = &active.playbook.journeys;
     if let Some(id) = body.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
@@ -81,6 +87,12 @@ pub async fn begin(
             or_nearest(id, journeys.iter().map(|one| &*one.id))
         );
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail));
+    }
+    let journey = body.journey.as_ref().and_then(|id| journeys.get(id));
+    let purpose = journey.map(|journey| &journey.purpose).or(ask.question.purpose.as_ref());
+    if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && pace.control_buckets > Some(0)) {
+        let detail = format!("control_share: {purpose} messages reach every customer; omit it");
+        return Err(Problem::bad("bad_campaign", detail));
     }
     let has_control_group = has_control_group(&ask.question, &active.playbook, now);
     let question = RunQuestion {
@@ -93,6 +105,7 @@ pub async fn begin(
     };
     let mut run = CampaignRun::new(body.run, question, pace.clone(), now);
     run.title = body.title;
+    run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
     if let Some(after) = &body.after {
         let place = read_place(after)
             .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
@@ -117,27 +130,45 @@ pub async fn begin(
         begun
     };
     let warnings = warnings(&begun, has_control_group, &active.playbook);
-    Ok(reply::json(&CampaignAnswer { warnings, ..answer(&core, &active, begun).await? }))
+    let mut answer = answer(&core, &active, &mask, begun).await?;
+    answer.warnings.splice(..0, warnings);
+    Ok(reply::json(&answer))
 }
 
 /// `GET /v1/campaigns`
-pub async fn list(core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
     let active = core.node.require_playbook()?;
+    let mask = TagMask::of_request(&request, &core);
     let runs = registry(&core).all().await?;
-    let campaigns = try_join_all(runs.into_iter().map(|run| answer(&core, &active, run))).await?;
+    let campaigns = try_join_all(runs.into_iter().map(|run| answer(&core, &active, &mask, run))).await?;
     Ok(reply::json(&CampaignsAnswer { campaigns }))
 }
 
 /// `GET /v1/campaigns/{run}`
-pub async fn show(core: web::Data<Core>, run: Result<RunPath, Problem>) -> ApiResult<CampaignAnswer> {
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    run: Result<RunPath, Problem>,
+) -> ApiResult<CampaignAnswer> {
     let active = core.node.require_playbook()?;
+    let mask = TagMask::of_request(&request, &core);
     let run = registry(&core).get(&run?.0).await?;
-    Ok(reply::json(&answer(&core, &active, run).await?))
+    Ok(reply::json(&answer(&core, &active, &mask, run).await?))
 }
 
 /// `GET /v1/campaigns/{run}/rejects`: customers for whom nothing was decided, and why.
-pub async fn rejects(core: web::Data<Core>, RunPath(name): RunPath) -> ApiResult<CampaignRejects> {
-    registry(&core).get(&name).await?;
+pub async fn rejects(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    RunPath(name): RunPath,
+) -> ApiResult<CampaignRejects> {
+    let run = registry(&core).get(&name).await?;
+    if rounding_of(&run, &TagMask::of_request(&request, &core)).is_rounded() {
+        let detail = format!(
+            "run {name} selects by a private tag that this token may not see; use a token of the tag's team"
+        );
+        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+    }
     let told = |RejectedCustomer { customer, code, detail }| CampaignReject { customer, code, detail };
     let rejects = crate::rejects::of_run(&core, &name).await?.into_iter().map(told).collect();
     Ok(reply::json(&CampaignRejects { rejects }))
@@ -145,6 +176,7 @@ pub async fn rejects(core: web::Data<Core>, RunPath(name): RunPath) -> ApiResult
 
 /// `POST /v1/campaigns/{run}/{verb}`: pause, resume, end, cancel, archive, unarchive.
 pub async fn change(
+    request: HttpRequest,
     core: web::Data<Core>,
     RunPath(name): RunPath,
     VerbPath(verb): VerbPath,
@@ -169,8 +201,9 @@ pub async fn change(
         }
         Ok(())
     };
+    let mask = TagMask::of_request(&request, &core);
     let changed = rounds::change(&core, &name, &edit).await?;
-    Ok(reply::json(&answer(&core, &active, changed).await?))
+    Ok(reply::json(&answer(&core, &active, &mask, changed).await?))
 }
 
 /// `POST /v1/reach`: whom a campaign would reach, page by page, and why the others are out.
@@ -310,7 +343,7 @@ fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk, Problem> 
                 format!("audience {id}: {why}"),
             )
         };
-        compile_segment(&rule, active).map_err(unknown)?;
+        compile_segment(&rule, playbook).map_err(unknown)?;
     }
     if let Some(segment) = &ask.segment {
         read_segment(segment, active)?;
@@ -372,6 +405,7 @@ fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError>
         every_months,
         best_first: body.best_first,
         budget: body.budget,
+        control_buckets: body.control_buckets()?,
         hours: body.hours.iter().flatten().map(hours).collect::<Result<_, _>>()?,
         days: body.days.iter().flatten().map(day).collect::<Result<_, _>>()?,
     })
@@ -379,9 +413,8 @@ fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError>
 
 fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> Vec<CampaignWarning> {
     let mut warnings = Vec::new();
-    if !has_control_group {
-        let text = "it has no control group, so its effect can't be measured; declare one under holdouts in \
-            the playbook";
+    if !has_control_group && run.pace.control_buckets.is_none() {
+        let text = "it has no control group, so its effect can't be measured; set control_share (--control)";
         warnings.push(CampaignWarning { code: "no_control_group".into(), text: text.to_owned() });
     }
     let gateway = playbook.adapter(&run.question.channel).and_then(|adapter| adapter.rate);
@@ -392,8 +425,15 @@ fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> 
     warnings
 }
 
-async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<CampaignAnswer, RunError> {
+async fn answer(
+    core: &Core,
+    active: &Active,
+    mask: &TagMask,
+    mut run: CampaignRun,
+) -> Result<CampaignAnswer, RunError> {
+    let rounding = rounding_of(&run, mask);
     let (now, scan) = ((core.clock)(), count_pass(core, &mut run).await?);
+    let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
     let state = match (run.state, rounds::step(core, &run)) {
         // Its counts are complete when its scan has ended, a moment later.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
@@ -417,6 +457,8 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
     let held_by =
         run.hold(&core.node.holds(), &active.playbook).filter(|_| run.state != RunState::Ended).map(Hold::id);
     let (next_start, job) = (run.next_start(now, &active.playbook.tenant.zone), run.scan_id());
+    let messages = origin_totals::read(&*core.store, &campaign_key(&run.run)).await?;
+    let legacy = !run.has_origins && run.has_evaluated();
     let clock = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
     let day = |number: &u8| DAYS.iter().find(|(_, day)| day == number).map(|(name, _)| (*name).to_owned());
     let waiting = core.state::<Gateway>().health.statuses(&active.playbook, now);
@@ -428,7 +470,8 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
     };
     let counts = run.counts;
     let node = jobs::owner(&run_key(&run.run), core.node.ownership()).node.to_string();
-    Ok(CampaignAnswer {
+    let exact = CampaignAnswer {
+        rounded: false,
         run: run.run,
         title: run.title,
         archived: run.is_archived,
@@ -476,9 +519,13 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
             parts: counts.parts,
             reasons: counts.reasons,
         },
+        messages,
+        legacy,
+        control_share: f64::from(run.pace.control_buckets.unwrap_or(0)) / BUCKETS as f64,
         waiting,
-        warnings: Vec::new(),
-    })
+        warnings,
+    };
+    Ok(round_answer(exact, rounding))
 }
 
 impl From<RunError> for Problem {

@@ -11,11 +11,14 @@ mod registry;
 mod rejects;
 mod asking;
 mod audience;
+mod dependencies;
 mod schedule;
 mod ranking;
 mod rounds;
+mod rounding;
 mod pass;
 mod http;
+mod explain;
 mod routes;
 
 use node_web::feature::Feature;
@@ -30,6 +33,7 @@ pub const FEATURE: Feature = Feature {
     },
     start_jobs: rounds::start_job,
     scans: &[pass::KIND],
+    dependents: Some(|core| Box::pin(dependencies::open_runs(core))),
     erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),
     export: Some(("campaign_rejects", |core, ids| Box::pin(rejects::export(core, ids)))),
     ..Feature::NONE

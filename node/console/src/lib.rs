@@ -18,6 +18,7 @@ mod visit;
 mod assets;
 mod sign_in;
 mod customer;
+mod deliveries;
 mod campaigns;
 mod sample;
 mod operations;
@@ -26,6 +27,7 @@ mod results;
 mod numbers;
 mod rules;
 mod audience;
+mod used_by;
 mod playbook;
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};

@@ -6,16 +6,18 @@ pub mod decisions;
 mod receipts;
 pub mod callbacks;
 pub mod replies;
+pub mod sms_text;
 mod fallback;
 pub mod looks;
 pub mod customers;
 pub mod identity;
 mod search;
-mod erasure_requests;
+pub mod erasure_requests;
 mod plans;
 mod orders;
 pub mod history;
 mod explain;
+mod deliveries;
 mod export;
 mod scans;
 mod counts;
@@ -29,7 +31,10 @@ use node_web::feature::Feature;
 /// The routes of customers.
 pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
-    start_jobs: message_index::start_job,
+    start_jobs: |core| {
+        message_index::start_job(core);
+        erasure_requests::start_job(core);
+    },
     scans: &[counts::KIND, message_index::BACKFILL],
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(message_index::erase(core, ids))),

@@ -12,6 +12,7 @@ use engine::command::view::CustomerView;
 use engine::customer::contact_history::ContactView;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_delivery::addresses::{Addresses, Cause};
+use node_delivery::gateway::bounce_surge::BounceCounts;
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -21,6 +22,7 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
 use playbook::Playbook;
+use playbook::address_forms::comparison_key;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
@@ -93,6 +95,9 @@ pub(crate) async fn about_address(
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
             protected = Addresses::of(core).suppress(&core.router, address, cause).await?;
+            if let Some(contact) = contact.filter(|_| protected && cause == Cause::Bounced) {
+                core.state::<BounceCounts>().count_bounce(&contact.channel, contact.at);
+            }
         }
         // With no address to list, a complaint is an opt-out from the channel.
         (Some(Cause::Complained), None, Some(customer)) => {
@@ -155,7 +160,7 @@ fn find_contact<'a>(
     let went_there = |contact: &&ContactView| {
         let used = view.addresses.of_contact(&contact.channel, contact.at);
         // Without `to`, the address is the customer's id.
-        let is_there = used == address
+        let is_there = used.map(comparison_key) == address.map(comparison_key)
             || used.is_none() && playbook.address_source(&contact.channel).is_none() && channel.is_some();
         is_there
             && contact.direction == Some(Direction::Outbound)

@@ -2,7 +2,8 @@
 
 use crate::{counts, erasure_requests, receipts, replies, search};
 use crate::{
-    customers, decisions, explain, export, history, identity, looks, orders, plans, scans, tag_quality,
+    customers, decisions, deliveries, explain, export, history, identity, looks, orders, plans, scans,
+    tag_quality,
 };
 use node_api::history::ExportAnswer;
 use node_web::limits::{BodyLimit, Limits};
@@ -118,6 +119,11 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/customers/{id}/contacts", "listContacts", SeeCustomer, history::contacts)
         .summary("List a customer's contacts, newest first.")
         .errors(&[400, 429, 503]),
+    route!(Get, "/v1/customers/{id}/deliveries", "listDeliveries", SeeCustomer, deliveries::list)
+        .summary(
+            "List a customer's messages, newest first: sent, waiting or not sent, with origin and reason.",
+        )
+        .errors(&[400, 429, 503]),
     route!(Put, "/v1/customers/{id}/overrides", "putOverride", Override, customers::put_override)
         .summary("Override decisions: pin or block an offer, with a reason and an expiry.")
         .errors(&[400, 413, 422, 429, 503]),
@@ -144,7 +150,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 429, 503]),
     route!(Post, "/v1/customers/{id}/erasure-request", "requestErasure", Consents, erasure_requests::add)
         .limits(Limits::NO_BODY)
-        .summary("Record a customer's erasure request. Idempotent.")
+        .summary("Record a customer's erasure request, and stop marketing. Idempotent.")
         .errors(&[400, 404, 429, 503]),
     route!(Get, "/v1/customers/{id}/erasure-request", "showErasure", SeeCustomer, erasure_requests::show)
         .summary("Get a customer's open erasure request, if any.")
@@ -156,7 +162,7 @@ pub(crate) const ROUTES: &[Route] = &[
         Consents,
         erasure_requests::remove
     )
-    .summary("Withdraw an erasure request.")
+    .summary("Withdraw an erasure request. No consent is restored.")
     .errors(&[400, 429, 503]),
     route!(Get, "/v1/erasure-requests", "listErasureRequests", Erase, erasure_requests::list)
         .summary("List open erasure requests. Erasing a customer closes the request.")

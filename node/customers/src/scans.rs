@@ -96,7 +96,7 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "no_alias_kinds", detail));
     }
     let found = scan_page(&core, page, move |customer: Customer| {
-        let spelled = |id: CustomerId| Some((id.as_str().to_owned(), playbook.spelling(id.as_str())?));
+        let spelled = |id: CustomerId| Some((id.as_str().to_owned(), playbook.id_key(id.as_str())?));
         let spellings: BTreeMap<String, String> = customer.ids().filter_map(spelled).collect();
         (!spellings.is_empty()).then(|| CustomerSpellings { customer: customer.id().to_owned(), spellings })
     });
@@ -110,7 +110,8 @@ pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> A
     let found = page.read(&core, move |customer: Customer| {
         let of_customer =
             |one| UnsentMessage { customer: customer.id().to_owned(), unsent: UnsentAnswer::of(one) };
-        let given_up: Vec<UnsentMessage> = customer.outbox.unsent().iter().map(of_customer).collect();
+        let given_up: Vec<UnsentMessage> =
+            customer.outbox.unsent().iter().filter(|one| one.needs_attention()).map(of_customer).collect();
         (!given_up.is_empty()).then_some(given_up)
     });
     let (unsent, walked, next_cursor) = found.await?;
@@ -147,8 +148,18 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
     Ok(reply::json(&WaitingPage { waiting: waiting.into_iter().flatten().collect(), walked, next_cursor }))
 }
 
+/// Everything that waits for one customer.
+pub(super) fn waiting_of(core: &Core, customer: &Customer) -> Vec<WaitingDispatch> {
+    let Some(active) = core.node.playbook() else { return Vec::new() };
+    let (playbook, now) = (&active.playbook, (core.clock)());
+    let (gateways, holds) = (core.state::<Gateway>().health.statuses(playbook, now), core.node.holds());
+    let holds = holds_on(customer, playbook, &holds);
+    let pending = customer.pending_dispatches(playbook, now).into_iter();
+    pending.map(|one| waiting_answer(customer.id(), one.held_by(&holds, playbook), &gateways)).collect()
+}
+
 /// What waits, with the reason as it is now.
-pub(super) fn waiting_answer(
+fn waiting_answer(
     customer: &str,
     pending: PendingDispatch,
     gateways: &BTreeMap<Name, GatewayStatus>,

@@ -6,12 +6,18 @@
 //! |---|---|---|
 //! | `recipient` | a customer's id | the customer last sent to |
 //! | `a/LIST`, `b/LIST` | `listed` | it was in a whole file; the version is the number of that load |
-//! | `change/LIST` | `listed`, `removed` or a [`Cause`] | a single change, which counts unless a later load is active |
+//! | `change/LIST` | `listed`, `removed` or [causes](Cause) | a single change, which counts unless a later load is active |
 //!
 //! A load writes to the side, `a` or `b`, that is not active, and one write of the record `blocklists` makes it active. Entries of
 //! earlier loads have lower versions and no longer count, so nothing has to be deleted.
+//!
+//! New entries go to the partition of the address's [`comparison_key`]. Older ones may be under any equivalent form, so look-ups and
+//! removals cover all of them.
 
 pub(crate) mod lists;
+mod suppression;
+
+pub use suppression::{Cause, Lift};
 
 use actors::serving::address_book::{AddressBook, AddressRecord};
 use actors::serving::options::Clock;
@@ -20,6 +26,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::command::journal::{BlocklistEntries, JournalRecord};
 use engine::decision::blocklists::Listing;
+use futures_util::future::try_join_all;
 use lists::{ListState, Lists};
 use node_outbound::signature::hmac_sha256;
 use node_runtime::routing::Router;
@@ -28,12 +35,14 @@ use node_web::customer::load_customer;
 use node_web::error::Problem;
 use node_web::{Core, journal};
 use playbook::Playbook;
-use playbook::addresses::SUPPRESSION;
+use playbook::address_forms::{comparison_key, equivalent_forms};
+use playbook::addresses::{SUPPRESSION, mobile_without_trunk_prefix};
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError, Versions};
+use suppression::Causes;
 
 /// Before the hash of an address in the name of its partition.
 const PARTITION: &str = "address/";
@@ -43,26 +52,8 @@ const REMOVED: &str = "removed";
 /// Addresses in one fact of the journal: some 12 KB.
 const ADDRESSES_PER_FACT: usize = 500;
 
-/// Why an address is on the built-in list. A cause does not replace one that stands before it here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// A hard bounce: nothing is sent there.
-    Bounced,
-    /// A spam complaint: no marketing is.
-    Complained,
-    /// A STOP from an address that belongs to no customer. START lifts it.
-    Stopped,
-}
-
-impl Cause {
-    fn word(self) -> &'static str {
-        match self {
-            Cause::Bounced => "bounced",
-            Cause::Complained => "complained",
-            Cause::Stopped => "stopped",
-        }
-    }
-}
+/// The name of a partition, and its entries.
+type Partition = (String, Vec<AddressEntry>);
 
 /// One thing that is known of an address.
 #[derive(Clone)]
@@ -110,30 +101,6 @@ impl Addresses {
         core.state::<Arc<Addresses>>()
     }
 
-    /// Puts an address on the built-in list. Returns whether that was news.
-    pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
-        let (key, known) = self.suppression_of(address).await?;
-        let stays = |known: &AddressEntry| match cause {
-            Cause::Bounced => known.value == cause.word(),
-            Cause::Complained => ![REMOVED, Cause::Stopped.word()].contains(&&*known.value),
-            Cause::Stopped => known.value != REMOVED,
-        };
-        if known.as_ref().is_some_and(stays) {
-            return Ok(false);
-        }
-        let version = self.next_version(known.map_or(0, |known| known.version));
-        self.write_change(router, SUPPRESSION, cause.word(), version, &[key]).await?;
-        Ok(true)
-    }
-
-    /// Takes an address off the built-in list if a STOP put it there. Returns whether it did.
-    pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
-        let (key, known) = self.suppression_of(address).await?;
-        let Some(stop) = known.filter(|known| known.value == Cause::Stopped.word()) else { return Ok(false) };
-        self.write_change(router, SUPPRESSION, REMOVED, self.next_version(stop.version), &[key]).await?;
-        Ok(true)
-    }
-
     /// Adds addresses to a list, and removes others. An address in both stays on the list.
     pub(crate) async fn change(
         &self,
@@ -145,6 +112,8 @@ impl Addresses {
     ) -> Result<(), Problem> {
         let (latest_load, secret) =
             (state.loading.unwrap_or(state.active), self.key.get(&*self.store).await?);
+        let add: Vec<String> = add.iter().map(|address| comparison_key(address)).collect();
+        let remove: Vec<String> = remove.iter().flat_map(|address| equivalent_forms(address)).collect();
         let removed = (remove, REMOVED, self.next_version(latest_load));
         for (addresses, value, version) in [(add, LISTED, self.next_version(latest_load)), removed] {
             let keys: Vec<String> = addresses.iter().map(|address| partition(secret, address)).collect();
@@ -199,7 +168,7 @@ impl Addresses {
     ) -> Result<(), StoreError> {
         let name = side_name(list, !state.is_side_b);
         let secret = self.key.get(&*self.store).await?;
-        let keys = add.iter().map(|address| partition(secret, address)).collect();
+        let keys = add.iter().map(|address| partition(secret, &comparison_key(address))).collect();
         self.write_all(keys, &AddressEntry { name, version: load, value: LISTED.into() }).await
     }
 
@@ -242,29 +211,41 @@ impl Addresses {
     }
 
     async fn key_of(&self, address: &str) -> Result<String, StoreError> {
-        Ok(partition(self.key.get(&*self.store).await?, address))
+        Ok(partition(self.key.get(&*self.store).await?, &comparison_key(address)))
     }
 
-    async fn suppression_of(&self, address: &str) -> Result<(String, Option<AddressEntry>), StoreError> {
-        let (key, name) = (self.key_of(address).await?, change_name(SUPPRESSION));
-        let entry = self.entries(&key).await?.into_iter().find(|entry| entry.name == name);
-        Ok((key, entry))
+    /// The partition of each form of an address, with its entries.
+    async fn entries_of(&self, forms: &[String]) -> Result<Vec<Partition>, StoreError> {
+        let secret = self.key.get(&*self.store).await?;
+        let keys: Vec<String> = forms.iter().map(|form| partition(secret, form)).collect();
+        let reads: Vec<_> = keys.iter().map(|key| self.entries(key)).collect();
+        let entries = try_join_all(reads).await?;
+        Ok(keys.into_iter().zip(entries).collect())
     }
 
     async fn read(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let states = self.lists.cached().await?;
-        let entries = self.entries(&self.key_of(address).await?).await?;
+        let mut forms = equivalent_forms(address);
+        forms.extend(
+            playbook.phone_country().and_then(|country| mobile_without_trunk_prefix(address, country)),
+        );
+        let partitions = self.entries_of(&forms).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
-        let suppressed = status(&entries, SUPPRESSION, &state(SUPPRESSION));
-        let mut listing =
-            Listing { has_bounced: suppressed == Some(Cause::Bounced.word()), ..Listing::default() };
-        listing.lists.extend(suppressed.map(|_| SUPPRESSION.into()));
+        let causes = Causes::of(&partitions, &states.lifts);
+        let mut listing = Listing {
+            has_bounced: causes.has(Cause::Bounced),
+            stopped_at: causes.stopped_at(),
+            ..Listing::default()
+        };
+        listing.lists.extend((!causes.is_empty()).then(|| SUPPRESSION.into()));
         for list in &playbook.blocklists {
             let state = state(&list.id);
-            listing.lists.extend(status(&entries, &list.id, &state).map(|_| list.id.clone()));
+            let is_listed = partitions.iter().any(|(_, entries)| status(entries, &list.id, &state).is_some());
+            listing.lists.extend(is_listed.then(|| list.id.clone()));
             listing.stale.extend(state.is_stale(list, (self.clock)()).then(|| list.id.clone()));
         }
-        let recipient = entries.iter().find(|entry| entry.name == RECIPIENT);
+        let entries = partitions.iter().flat_map(|(_, entries)| entries);
+        let recipient = entries.filter(|entry| entry.name == RECIPIENT).max_by_key(|entry| entry.version);
         Ok(AddressRecord {
             listing,
             recipient: recipient.and_then(|entry| CustomerId::new(&entry.value)),
@@ -290,17 +271,15 @@ impl AddressBook for Addresses {
     }
 
     async fn forget_recipient(&self, address: &str, ids: &[CustomerId]) -> Result<(), StoreError> {
-        let key = self.key_of(address).await?;
         let is_theirs =
             |entry: &AddressEntry| entry.name == RECIPIENT && ids.iter().any(|id| id.as_str() == entry.value);
-        match self.entries(&key).await?.into_iter().find(is_theirs) {
+        for (key, entries) in self.entries_of(&equivalent_forms(address)).await? {
+            let Some(entry) = entries.into_iter().find(is_theirs) else { continue };
             // The next version and no higher, so that another customer's entry written meanwhile stays.
-            Some(entry) => {
-                let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
-                self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await
-            }
-            None => Ok(()),
+            let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
+            self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await?;
         }
+        Ok(())
     }
 }
 

@@ -11,9 +11,11 @@ pub mod holds;
 pub(crate) mod links;
 mod priority_queue;
 mod channel_queue;
+mod node_share;
 pub(crate) mod pacer;
 pub(crate) mod breaker;
 pub mod health;
+pub mod bounce_surge;
 pub(crate) mod queue_full;
 pub(crate) mod trial;
 
@@ -65,6 +67,8 @@ pub struct QueuedMessage {
     pub epoch: u64,
     /// For a message that is only tried out; its customer is then the address.
     pub trial: Option<Trial>,
+    /// Keeps [`Gateway::is_idle`] false while the message exists.
+    _pending: Arc<()>,
 }
 
 /// Counts the attempts of all lanes, and ends them at the stop.
@@ -104,6 +108,8 @@ pub struct Gateway {
     inbox: Mutex<MessageQueue>,
     unsent: UnsentQueue,
     unsent_inbox: Mutex<UnsentInbox>,
+    /// Every queued message holds a clone.
+    pending: Arc<()>,
 }
 
 /// What all lanes work with.
@@ -125,15 +131,24 @@ impl Gateway {
         let (entrance, inbox) = line(INBOX_MAX);
         let (unsent, unsent_inbox) = queue_full::queue();
         let (trials, without_room) = (TestSender(entrance.clone()), unsent.clone());
+        let pending = Arc::new(());
+        let weak = Arc::downgrade(&pending);
         let sink = MessageSink::new(move |message, epoch| {
-            if let Err(refused) = entrance.push(QueuedMessage { message, epoch, trial: None }) {
+            let queued =
+                QueuedMessage { message, epoch, trial: None, _pending: weak.upgrade().unwrap_or_default() };
+            if let Err(refused) = entrance.push(queued) {
                 metrics::count_message("dropped");
                 without_room.push(&refused.message);
             }
         });
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
-        Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox }
+        Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox, pending }
+    }
+
+    /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.
+    pub fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.pending) == 1
     }
 
     /// The state of the gateways of the active playbook's channels.
@@ -144,7 +159,11 @@ impl Gateway {
 
     /// Sets the gauges of the gateways.
     pub fn update_metrics(core: &Core) {
+        let holds = core.node.holds();
         for (channel, gateway) in Gateway::statuses(core) {
+            let is_paused =
+                holds.iter().any(|hold| bounce_surge::is_for_bounces(hold) && hold.subject == channel);
+            metrics::set_bounce_pause(&channel, is_paused);
             let wait_ms = gateway.waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
             metrics::set_gateway_gauges(&channel, gateway.down_since.is_none(), gateway.waiting, wait_ms);
         }
@@ -161,6 +180,8 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
             links::targets::move_released(core).await
         });
     }
+    bounce_surge::start_job(core);
+    trial::start_job(core);
     let last_warning = RefCell::new(None);
     core.on_every_node(Job::periodic("gateway_health", LOOK_EVERY), async move |core, _| {
         core.state::<Gateway>().health.take_changes((core.clock)()).iter().for_each(log_change);

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// A way to a gateway.
 pub trait ChannelKind {
-    /// Makes one attempt, which has to end within [`Outgoing::timeout`]. It is never cancelled.
+    /// Makes one attempt, whose waits are bounded by [`Outgoing::timeout`] or a multiple of it. It is never cancelled.
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt>;
 
     /// The keys of the sessions that the whole cluster may have with the gateway, if they are limited. Only the
@@ -42,6 +42,9 @@ pub trait ChannelKind {
     fn concurrency(&self, adapter: &Adapter) -> usize {
         adapter.in_flight_max
     }
+
+    /// Closes its own connections that have been idle for too long.
+    fn close_idle(&self) {}
 
     /// Checked before an attempt is claimed.
     fn check_ready(&self) -> Result<(), String> {
@@ -139,11 +142,13 @@ pub struct Attempt {
     pub response: Vec<u8>,
     /// Whether the address does not exist, and goes on the built-in blocklist.
     pub is_hard_bounce: bool,
+    /// Whether a temporary failure concerns only this recipient. The message is retried, and the gateway counts as healthy.
+    pub is_about_recipient: bool,
 }
 
 impl From<DispatchResult> for Attempt {
     fn from(result: DispatchResult) -> Self {
-        Attempt { result, response: Vec::new(), is_hard_bounce: false }
+        Attempt { result, response: Vec::new(), is_hard_bounce: false, is_about_recipient: false }
     }
 }
 

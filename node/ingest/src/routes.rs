@@ -1,8 +1,8 @@
 //! The routes of this crate.
 
-use crate::{audiences, event_sink, events, imports, recent_events, segment};
+use crate::{audiences, event_sink, events, imports, list_sizes, recent_events, segment};
 use node_api::event::CloudEvent;
-use node_api::import::{ConsentLine, ContactLine, TagLine};
+use node_api::import::{AliasLine, ConsentLine, ContactLine, TagLine};
 use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::{FILE, JSON, LINES, Route, shape};
@@ -60,6 +60,12 @@ pub(crate) const ROUTES: &[Route] = &[
             ("text/csv", shape::<String>),
         ])
         .errors(&[400, 413, 429, 503, 507]),
+    route!(Post, "/v1/imports/aliases", "importAliases", Ingest, imports::aliases)
+        .summary(
+            "Add aliases to many customers: a stream of lines, or a table. Returns once the data is durable.",
+        )
+        .takes_any(&[(LINES, shape::<AliasLine>), (FILE, shape::<AliasLine>), ("text/csv", shape::<String>)])
+        .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/contacts", "importContacts", Ingest, imports::contacts)
         .summary(
             "Record contacts that another tool made: a stream of lines, or a table. Returns once the data \
@@ -85,6 +91,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/audiences", "listAudiences", SeePlaybooks, audiences::list)
         .summary("List the audiences of the active playbook.")
         .errors(&[503]),
+    route!(Get, "/v1/audiences/{id}/size", "getAudienceSize", Count, list_sizes::show)
+        .summary("Get the exact size of a list audience. Starts a count if the last one is outdated.")
+        .errors(&[400, 404, 503]),
     route!(Post, "/v1/audiences/{id}", "changeAudience", LoadAudiences, audiences::change)
         .summary(
             "Add customers to a list audience or to a load of it, or remove some. Returns once the data is \
@@ -103,7 +112,9 @@ pub(crate) const ROUTES: &[Route] = &[
         LoadAudiences,
         audiences::commit_load
     )
-    .summary("Start the job that removes the members whom a load did not name.")
+    .summary(
+        "Start the job that adds a load's staged customers and removes the members whom it did not name.",
+    )
     .errors(&[400, 404, 409, 429, 503]),
     route!(Get, "/v1/audiences/{id}/loads/{load}", "getAudienceLoad", LoadAudiences, audiences::show_load)
         .summary("Get the progress of replacing a list audience's members.")

@@ -22,9 +22,9 @@ use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
 use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
 use node_web::Core;
-use playbook::addresses::AddressKind;
+use playbook::addresses::{AddressKind, national_digits};
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
-use playbook::text_message::text_message;
+use playbook::text_message::{count_parts, text_message};
 use playbook::{Adapter, Value};
 use std::cell::Cell;
 use std::sync::Arc;
@@ -52,8 +52,7 @@ impl ChannelKind for SmppChannel {
     }
 
     fn cost(&self, message: &OutboundMessage) -> usize {
-        let text = text_message(&message.content, str::to_owned);
-        text::coding(&text, self.smpp.account.alphabet).split(&text).count()
+        count_parts(&message.content, self.smpp.account.alphabet)
     }
 
     fn concurrency(&self, adapter: &Adapter) -> usize {
@@ -85,15 +84,30 @@ impl SmppChannel {
                 None => return Err(Attempt::not_sent("this node is not bound to the SMSC yet")),
             }
         };
-        let (result, ids) = bind.submit(&parts, begin_by).await;
-        let ids: Vec<String> =
+        // A STOP may be waiting at the SMSC. Service texts go on, so this must not open the breaker.
+        let needs_consent =
+            !outgoing.is_test() && message.marks.as_ref().is_some_and(|marks| marks.needs_consent);
+        if let Some(why) = bind.receiver_failure().filter(|_| needs_consent) {
+            return Err(Attempt { is_about_recipient: true, ..Attempt::not_sent(why) });
+        }
+        let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, begin_by).await;
+        let is_complete = ids.len() == parts.len();
+        let mut ids: Vec<String> =
             ids.iter().filter(|id| !id.is_empty()).map(|id| receipt::canonical_id(id)).collect();
+        // Some SMSCs give all parts one id.
+        ids.dedup();
+        let receipt_count = match is_complete {
+            true if self.smpp.has_receipt_per_part => ids.len(),
+            true => 1,
+            // More than can arrive: a text with a missing part is never delivered.
+            false => parts.len(),
+        };
         if !outgoing.is_test()
-            && let Err(error) = gateway_ids::remember(&self.core, message, &ids).await
+            && let Err(error) = gateway_ids::remember_parts(&self.core, message, &ids, receipt_count).await
         {
             warn!(%error, channel = %message.channel, "the id of a text was not stored, so its receipt will be dropped");
         }
-        Ok(result.into())
+        Ok(attempt)
     }
 
     /// The bodies of a message's `submit_sm` PDUs.
@@ -107,8 +121,12 @@ impl SmppChannel {
             .ok_or_else(|| Attempt::refused("its address is not a phone number; check the channel's to"))?;
         let reference =
             message.contact_id.bytes().fold(0_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));
-        let text =
-            text::encode(&text_message(&message.content, str::to_owned), smpp.account.alphabet, reference);
+        let text = text::encode(
+            &text_message(&message.content, str::to_owned),
+            smpp.account.alphabet,
+            smpp.concatenation,
+            reference,
+        );
         let text = text.ok_or_else(|| Attempt::refused("the text has more than 255 parts"))?;
         let valid_until = message.expires_at.min(outgoing.now.plus_ms(smpp.validity_ms));
         if !outgoing.is_test() && valid_until <= outgoing.now {
@@ -129,10 +147,19 @@ impl SmppChannel {
                 tlvs.push((tag, value.to_owned()));
             }
         }
+        let national = country.and_then(|country| national_digits(&number, country));
+        let (number, destination_type) = match (smpp.destination_type, national) {
+            ([pdu::NATIONAL, _], Some(national)) => (national, smpp.destination_type),
+            ([pdu::NATIONAL, plan], None) => (&number[1..], [pdu::INTERNATIONAL, plan]),
+            (configured, _) => (&number[1..], configured),
+        };
         let submit = pdu::Submit {
             sender: &smpp.sender,
-            number: number.trim_start_matches('+'),
-            valid_until,
+            source_type: smpp.source_type,
+            number,
+            destination_type,
+            service_type: &smpp.service_type,
+            valid_until: smpp.sends_validity.then_some(valid_until),
             wants_receipt: !outgoing.is_test(),
             esm_class: text.esm_class,
             data_coding: text.data_coding,

@@ -9,6 +9,7 @@ use node_api::consent::ConsentBody;
 use node_api::fact::FactAnswer;
 use node_api::journal::{JournalAnswer, JournalLines, LINES_MAX, RejectedFact};
 use node_api::time::Time;
+use node_customers::erasure_requests;
 use node_customers::identity::erase_customer;
 use node_delivery::addresses::Addresses;
 use node_delivery::vouchers::VoucherPools;
@@ -33,6 +34,7 @@ const FACTS_AT_ONCE: usize = 16;
 enum Applied {
     Consents(usize),
     Erased,
+    ErasureRequest,
     Revoked,
     BlocklistEntries(usize),
     Vouchers(u64),
@@ -46,6 +48,9 @@ struct Consent {
     zone_shift_ms: f64,
     #[serde(default)]
     merged: Vec<String>,
+    /// These two quote the text and the id of a STOP, so they can exceed the API's limits.
+    basis: Option<String>,
+    source: Option<String>,
 }
 
 /// The `data` of a voucher.
@@ -70,6 +75,7 @@ pub async fn replay(
         match applied {
             Ok(Applied::Consents(count)) => answer.consents += count as u64,
             Ok(Applied::Erased) => answer.erased += 1,
+            Ok(Applied::ErasureRequest) => answer.erasure_requests += 1,
             Ok(Applied::Revoked) => answer.revoked += 1,
             Ok(Applied::BlocklistEntries(count)) => answer.blocklist_entries += count as u64,
             Ok(Applied::Vouchers(count)) => answer.vouchers += count,
@@ -102,6 +108,9 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
             }
             erase_customer(core, &customer).await.map(|_| Applied::Erased)
         }
+        (Some("erasure_request"), Some(_)) => {
+            erasure_requests::apply(core, &data(&fact)?).await.map(|()| Applied::ErasureRequest)
+        }
         (Some("revocation"), _) => {
             let Revocation { token, ends_at } = data(&fact)?;
             let ends_at =
@@ -128,11 +137,16 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
 }
 
 async fn consent(core: &Core, customer: &CustomerId, mut fact: FactAnswer) -> Result<Applied, Problem> {
-    let Consent { zone_shift_ms, merged } = data(&fact)?;
-    let fields = ["purpose", "channel", "state", "basis", "source", "text_version", "expires_at"];
+    let Consent { zone_shift_ms, merged, basis, source } = data(&fact)?;
+    let fields = ["purpose", "channel", "state", "text_version", "expires_at"];
     fact.data.retain(|name, _| fields.contains(&name.as_str()));
     let body = ConsentBody { at: Some(fact.time), ..data(&fact)? };
-    let record = ConsentRecord { zone_shift_ms: zone_shift_ms as i32, ..body.into_record(fact.time.0)? };
+    let record = ConsentRecord {
+        zone_shift_ms: zone_shift_ms as i32,
+        basis,
+        source,
+        ..body.into_record(fact.time.0)?
+    };
     let mut noted = record_consents(core, customer, vec![record.clone()], Priority::Event).await?.noted;
     for id in merged.iter().filter(|_| record.state.is_opt_out()) {
         noted += record_consents(core, &customer_id(id)?, vec![record.clone()], Priority::Event).await?.noted;

@@ -15,7 +15,9 @@ use playbook::contact_rules::OffLimits;
 use playbook::feeds::{FACT_KINDS, Feed};
 use playbook::fields::REMEMBERED;
 use playbook::http_channel::HttpChannel;
+use playbook::protocols::Alphabet;
 use playbook::sources::BrokerAccess;
+use playbook::text_message::is_named_sms;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -31,6 +33,10 @@ const IN_FLIGHT_MAX: i64 = 1_024;
 const BLOCKING_IN_FLIGHT_MAX: i64 = 64;
 /// Highest configurable rate limit, in messages per second.
 const RATE_MAX: i64 = 100_000;
+/// Highest configurable number of a cluster's connections.
+const CONNECTIONS_MAX: i64 = 100_000;
+/// Default share of hard bounces that pauses a channel. It is meant to catch a broken setup, not an old list.
+const BOUNCES_MAX: f64 = 0.3;
 /// Default initial retry delay.
 const RETRY_FIRST_MS: i64 = 30_000;
 /// Default maximum retry delay.
@@ -104,6 +110,7 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
             look_up.error(written.kind.at, format!("{about} has a reserved name"), fix);
         }
         let reach = reach(kind, written, &about, look_up);
+        let sms = sms_alphabet(name, written, reach.as_ref(), look_up);
         let adapter = reach.map(|reach| adapter(kind, reach, written, &about, look_up));
         let provider = written.provider.as_ref().map(|text| Name::from(text.value.as_str()));
         let inbound_only = kind == Kind::Inbound;
@@ -116,10 +123,30 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
                 "remove to",
             );
         }
-        channels.insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, to, adapter });
+        channels
+            .insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, to, sms, adapter });
     }
     super::protocols::check(source, &channels, look_up);
     channels
+}
+
+fn sms_alphabet(
+    name: &str,
+    written: &Written,
+    reach: Option<&Destination>,
+    look_up: &mut LookUp<'_>,
+) -> Option<Alphabet> {
+    let flag = written.sms.as_ref();
+    let alphabet = match reach {
+        Some(Destination::Smpp(smpp)) => Some(smpp.account.alphabet),
+        Some(Destination::Smtp(_)) => None,
+        _ => flag.map_or_else(|| is_named_sms(name), |flag| flag.value).then_some(Alphabet::Gsm),
+    };
+    if let Some(flag) = flag.filter(|flag| flag.value != alphabet.is_some()) {
+        let what = format!("channel {name}: sms contradicts kind {}", written.kind.value);
+        look_up.error(flag.at, what, "remove sms");
+    }
+    alphabet
 }
 
 /// The adapter that sends billing events.
@@ -359,10 +386,24 @@ fn adapter(
         wrong(rate.at, &what, &format!("give messages per second, from 1 to {RATE_MAX}"));
     }
     let rate = written.rate.as_ref().map(|rate| rate.value.clamp(1, RATE_MAX) as u32);
+    if let Some(connections) = &written.connections {
+        if !matches!(kind, Kind::Webhook | Kind::Http | Kind::Smtp) {
+            wrong(connections.at, "connections belongs to the kinds webhook, http and smtp", "remove it");
+        } else if !(1..=CONNECTIONS_MAX).contains(&connections.value) {
+            let what = format!("connections is {}", connections.value);
+            wrong(connections.at, &what, &format!("give a number from 1 to {CONNECTIONS_MAX}"));
+        }
+    }
+    if let Some(share) = written.bounces_max.as_ref().filter(|share| !(0.0..=1.0).contains(&share.value)) {
+        wrong(share.at, &format!("bounces_max is {}", share.value), "give a share from 0 to 1, such as 0.1");
+    }
+    let bounces_max = written.bounces_max.as_ref().map_or(BOUNCES_MAX, |share| share.value);
     Adapter {
         reach: Some(reach),
         timeout_ms,
         in_flight_max,
+        connections_max: written.connections.as_ref().map(|it| it.value.clamp(1, CONNECTIONS_MAX) as u32),
+        bounces_per_mille_max: (bounces_max * 1_000.0).round() as u32,
         rate,
         retry_first_ms,
         retry_most_ms,

@@ -6,7 +6,7 @@ use crate::source::{Channel as Written, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
 use playbook::http_channel::{
-    Auth, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
+    Auth, Grant, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
 };
 use playbook::placeholder::placeholders;
 
@@ -44,11 +44,33 @@ pub fn compile(address: Name, written: &Written, about: &str, look_up: &mut Look
         if channel.retry.as_ref() == Some(&ResponseRule::default()) {
             compiler.error(written.kind.at, "retry is empty", "add status or body_contains");
         }
+        channel.bounce = keys.bounce.as_ref().map(|rule| compiler.rule(rule));
+        if channel
+            .bounce
+            .as_ref()
+            .is_some_and(|rule| rule.statuses.is_empty() && rule.body_contains.is_none())
+        {
+            compiler.error(
+                written.kind.at,
+                "bounce would match ordinary responses",
+                "add status or body_contains",
+            );
+        }
+        if channel.bounce.is_some() && !has_address {
+            compiler.error(written.kind.at, "bounce has no address to blocklist", "add to: t.TAG");
+        }
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
         channel.replies = keys.replies.as_ref().and_then(|fields| {
+            let fields = &compiler.over_list(fields);
             let (address, text, id) = (get(fields, "address")?, get(fields, "text")?, get(fields, "id"));
-            Some(ReplyMapping { address, text, id, response: get(fields, "response").unwrap_or_default() })
+            Some(ReplyMapping {
+                each: get(fields, "each"),
+                address,
+                text,
+                id,
+                response: get(fields, "response").unwrap_or_default(),
+            })
         });
     }
     channel
@@ -152,8 +174,16 @@ impl Compiler<'_, '_> {
     }
 
     fn auth(&mut self, auth: &TextMap) -> Option<Auth> {
-        let kinds = ["basic", "bearer", "oauth2"].map(|kind| (kind, kind));
+        let kinds = ["basic", "bearer", "oauth2", "oauth2_jwt"].map(|kind| (kind, kind));
         let kind = self.look_up.word(auth.value.get("kind")?, self.about, &kinds)?;
+        let methods =
+            [("client_secret_basic", Grant::SecretBasic), ("client_secret_post", Grant::SecretPost)];
+        let method =
+            auth.value.get("client_auth").and_then(|word| self.look_up.word(word, self.about, &methods));
+        if method.is_some() && kind != "oauth2" {
+            self.error(auth.at, &format!("auth of kind {kind} has no client_auth"), "remove it");
+        }
+        let grant = if kind == "oauth2_jwt" { Grant::Jwt } else { method.unwrap_or(Grant::SecretBasic) };
         let mut need = |key: &str| {
             get(auth, key).or_else(|| {
                 self.error(auth.at, &format!("auth of kind {kind} lacks {key}"), &format!("add {key}"));
@@ -168,7 +198,7 @@ impl Compiler<'_, '_> {
                 if !token_url.starts_with("https://") && !token_url.starts_with("http://") {
                     self.error(auth.at, "token_url is not a URL", "begin with http:// or https://");
                 }
-                Some(Auth::OAuth2 { token_url, client_id, scope: get(auth, "scope") })
+                Some(Auth::OAuth2 { token_url, client_id, scope: get(auth, "scope"), grant })
             }
         }
     }
@@ -199,7 +229,33 @@ impl Compiler<'_, '_> {
         }
     }
 
+    /// Warns of a mapping that picks an item of a list by its position. If all its paths lead into the first item of one list, returns
+    /// the mapping for every item.
+    fn over_list(&mut self, written: &TextMap) -> TextMap {
+        let mut mapping = written.clone();
+        let mut paths: Vec<&mut Text> =
+            mapping.value.iter_mut().filter(|(key, _)| *key != "response").map(|(_, path)| path).collect();
+        let first_item =
+            paths.iter().find_map(|path| Some(format!("{}.0.", path.value.rsplit_once(".0.")?.0)));
+        let Some(prefix) = first_item.filter(|_| !written.value.contains_key("each")) else { return mapping };
+        let list = prefix.replace(".0.", ".").trim_end_matches('.').to_owned();
+        let what = format!("{}: the mapping names only the first item of {list}", self.about);
+        self.look_up.warning(
+            written.at,
+            what,
+            format!("add each: {list}, and make the paths relative to an item"),
+        );
+        if paths.iter().all(|path| path.value.starts_with(&prefix)) {
+            for path in &mut paths {
+                path.value.replace_range(..prefix.len(), "");
+            }
+            mapping.value.insert("each".to_owned(), Text { value: list, at: written.at });
+        }
+        mapping
+    }
+
     fn receipts(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReceiptMapping> {
+        let fields = &self.over_list(fields);
         let [customer, contact_id, address, message_id] =
             ["customer", "contact_id", "address", "message_id"].map(|key| get(fields, key));
         if message_id.is_none() && address.is_none() && (customer.is_none() || contact_id.is_none()) {
@@ -216,6 +272,15 @@ impl Compiler<'_, '_> {
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();
         let (status, response) = (get(fields, "status")?, get(fields, "response").unwrap_or_default());
-        Some(ReceiptMapping { customer, contact_id, address, message_id, status, statuses, response })
+        Some(ReceiptMapping {
+            each: get(fields, "each"),
+            customer,
+            contact_id,
+            address,
+            message_id,
+            status,
+            statuses,
+            response,
+        })
     }
 }

@@ -21,8 +21,24 @@ pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<St
         let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, findings)?;
         let (to, to_alias) = address_source(node, &mut fields);
         let (delivery, http) = (fields.text("delivery"), super::http_channel::read(&mut fields));
+        let (connections, bounces_max) = (fields.int("connections"), fields.number("bounces_max"));
         let (server, tlvs) = (server(&mut fields), fields.expressions("tlvs"));
-        Some((name.clone(), Channel { to, to_alias, delivery, http, server, tlvs, ..channel(fields)? }))
+        let sms = fields.flag("sms");
+        Some((
+            name.clone(),
+            Channel {
+                to,
+                to_alias,
+                delivery,
+                connections,
+                bounces_max,
+                http,
+                server,
+                tlvs,
+                sms,
+                ..channel(fields)?
+            },
+        ))
     };
     entries.iter().filter_map(named).collect()
 }
@@ -32,8 +48,19 @@ fn server(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
     let words =
         ["host", "keep_alive", "validity", "receipt_ids", "alphabet", "from", "reply_to", "return_path"];
     let mut found = words.map(|key| (key, fields.text(key))).to_vec();
-    found.extend(["system_id", "system_type", "sender"].map(|key| (key, fields.expression(key))));
-    for key in ["port", "binds"] {
+    found.extend(
+        ["failover_host", "bind", "concatenation", "part_receipts"].map(|key| (key, fields.text(key))),
+    );
+    let statuses = fields.texts("permanent_statuses").into_iter();
+    let joined =
+        statuses.reduce(|all, next| Text { value: format!("{}, {}", all.value, next.value), at: all.at });
+    found.push(("permanent_statuses", joined));
+    found.extend(
+        ["system_id", "system_type", "sender", "service_type"].map(|key| (key, fields.expression(key))),
+    );
+    for key in
+        ["port", "binds", "failover_port", "source_ton", "source_npi", "destination_ton", "destination_npi"]
+    {
         found.push((
             key,
             fields.int(key).map(|number| Text { value: number.value.to_string(), at: number.at }),
@@ -120,9 +147,12 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
         give_up_after,
         rate,
         cost: None,
+        sms: None,
         to: None,
         to_alias: None,
         delivery: None,
+        connections: None,
+        bounces_max: None,
         http: None,
         server: BTreeMap::new(),
         tlvs: BTreeMap::new(),
@@ -136,6 +166,7 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
     let tls = fields.flag("tls");
     let mapping = fields.inner("mapping").map(record_mapping);
+    let unknown_subjects = fields.text("unknown_subjects");
     let skip_lines =
         fields.int("skip_lines").map(|count| Text { value: count.value.to_string(), at: count.at });
     let folder = ["path", "pattern", "node", "settle", "marker", "trailer", "alert_after"]
@@ -145,7 +176,20 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         .filter_map(|(key, text)| Some((key.to_owned(), text?)))
         .collect();
     let (id, kind) = (id?, kind?);
-    Some(EventSource { id, kind, brokers, topic, group, mapping, dead_letter, user, mechanism, tls, folder })
+    Some(EventSource {
+        id,
+        kind,
+        brokers,
+        topic,
+        group,
+        mapping,
+        dead_letter,
+        user,
+        mechanism,
+        tls,
+        folder,
+        unknown_subjects,
+    })
 }
 
 fn record_mapping(mut fields: Fields<'_>) -> RecordMapping {

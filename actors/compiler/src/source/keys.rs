@@ -276,6 +276,8 @@ keys! {
         "group": Text;
         /// What the fields of plain JSON or the columns of a file mean. Default: records are CloudEvents, and columns are named like their fields.
         "mapping": Object(&RECORD_MAPPING);
+        /// Whether an event for an id that is neither a customer nor an alias creates a customer, or is rejected.
+        "unknown_subjects": OneOf(&["create", "reject"]) => "create";
         /// The dead-letter topic for invalid records. Default: they are counted and logged.
         "dead_letter": Text;
         /// The SASL user name. The password is one of the node's secrets.
@@ -640,10 +642,10 @@ keys! {
         "subject": Either(&Text, &Object(&CAP_SUBJECT)), title("text or map") => "customer";
         /// Maximum number of contacts.
         "limit": Int, required;
-        /// The time window. Only an `offer_total` may omit it, and then never resets.
+        /// The time window. Only an `offer_total` or a cap on acceptances may omit it, and then never resets.
         "window": Object(&CAP_WINDOW);
         /// `reserved` counts outbound contacts. `shown` also counts inbound impressions. `accepted` counts
-        /// acceptances, and is for `offer_total` only.
+        /// acceptances, and is for `offer_total` and shared caps.
         "counts": OneOf(&["reserved", "shown", "accepted"]) => "reserved";
         /// Reserves the last contact for an offer whose priority is at least this.
         "reserve": Number;
@@ -1049,6 +1051,8 @@ keys! {
         "success": Object(&HTTP_RULE);
         /// With `http`: the responses that mean "not sent, try again". Checked before `success`.
         "retry": Object(&HTTP_RULE);
+        /// With `http`: the responses that mean "this address does not exist", which blocklist it. Checked before `retry`.
+        "bounce": Object(&HTTP_RULE);
         /// With `http`: where the response has the gateway's id of the message, for `receipts`.
         "message_id": Object(&HTTP_MESSAGE_ID);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/receipts`.
@@ -1075,6 +1079,10 @@ keys! {
         "timeout": Text, title("duration") => "10s";
         /// Concurrent attempts on each node. With `file` and `kafka` at most 64.
         "in_flight": Int, min(1), max(1024) => 8;
+        /// With `webhook`, `http` and `smtp`: concurrent connections of all nodes together. Default: `in_flight` for each node.
+        "connections": Int, min(1), max(100000);
+        /// The share of hard bounces above which the channel is [paused](../../how-to/opt-outs-and-blocklists.md#bounce-surges). 1 never pauses it. Default: 0.3.
+        "bounces_max": Number;
         /// Rate limit in messages per second, across all nodes. Default: as many as the gateway takes.
         "rate": Int, min(1), max(100000);
         /// From the first attempt to the second: at least twice `timeout`.
@@ -1083,8 +1091,10 @@ keys! {
         "retry_most": Text, title("duration") => "15m";
         /// A message that has not been sent by then is given up, 24h at most.
         "give_up_after": Text, title("duration") => "24h";
-        /// What a message costs, in the tenant's currency. Used by experiment budgets and reports.
+        /// What a message costs, in the tenant's currency; for SMS, each part. Used by experiment budgets and reports.
         "cost": Number;
+        /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
+        "sms": Flag;
         /// With `smpp` and `smtp`: the host of the SMSC or relay.
         "host": Text;
         /// Its port. Default: 2775 or, with TLS, 3550 for `smpp`; 587, 465 or 25 for `smtp`, by `tls`.
@@ -1095,11 +1105,33 @@ keys! {
         "system_type": Expression, title("text");
         /// With `smpp`: the source address. A name of up to 11 characters, a short code, or a number.
         "sender": Expression, title("text");
-        /// With `smpp`: transceiver binds of the whole cluster. `in_flight` is the window of each, and `rate` counts the parts of all.
+        /// With `smpp`: the host to bind to when `host` fails.
+        "failover_host": Text;
+        /// Its port. Default: `port`.
+        "failover_port": Int, min(1), max(65535);
+        /// With `smpp`: `separate` opens a transmitter and a receiver for each of `binds`.
+        "bind": OneOf(&["transceiver", "separate"]) => "transceiver";
+        /// With `smpp`: the `service_type` of every text, up to 5 characters.
+        "service_type": Expression, title("text");
+        /// With `smpp`: the sender's type of number. Default: derived from `sender`.
+        "source_ton": Int, min(0), max(6);
+        /// With `smpp`: the sender's numbering plan. Default: derived from `sender`.
+        "source_npi": Int, min(0), max(18);
+        /// With `smpp`: the recipient's type of number. With 2 (national), numbers of the playbook's country lose their calling code.
+        "destination_ton": Int, min(0), max(6) => 1;
+        /// With `smpp`: the recipient's numbering plan.
+        "destination_npi": Int, min(0), max(18) => 1;
+        /// With `smpp`: a long text is submitted in parts with a user data header or SAR parameters, or whole.
+        "concatenation": OneOf(&["udh", "sar", "message_payload"]) => "udh";
+        /// With `smpp`: for how many parts of a long text the SMSC sends a receipt. The text is delivered when all of these are.
+        "part_receipts": OneOf(&["all", "one"]) => "all";
+        /// With `smpp`: further statuses that blame the recipient, such as `["0x410"]`. Such a text is not retried.
+        "permanent_statuses": List(&Expression), title("list of statuses");
+        /// With `smpp`: binds of the whole cluster. `in_flight` is the window of each, and `rate` counts the parts of all.
         "binds": Int, min(1), max(64) => 1;
         /// With `smpp`: the time between two `enquire_link` requests.
         "keep_alive": Text, title("duration") => "30s";
-        /// With `smpp`: how long the SMSC may try to deliver a text. It never tries into the customer's quiet hours.
+        /// With `smpp`: how long the SMSC may try to deliver a text. It never tries into the customer's quiet hours, except with `none`, which leaves `validity_period` empty.
         "validity": Text, title("duration") => "24h";
         /// With `smpp`: the base in which the text of a receipt writes the message id.
         "receipt_ids": OneOf(&["auto", "hex", "decimal"]) => "auto";
@@ -1116,15 +1148,17 @@ keys! {
     }
 
     HTTP_AUTH {
-        /// The channel's secret is the password, the token, or the client secret.
-        "kind": OneOf(&["basic", "bearer", "oauth2"]), required;
+        /// The channel's secret is the password, the token, the client secret, or the private key.
+        "kind": OneOf(&["basic", "bearer", "oauth2", "oauth2_jwt"]), required;
         /// With `basic`: the user name.
         "user": Text;
-        /// With `oauth2`: the endpoint of the client credentials grant.
+        /// With `oauth2` and `oauth2_jwt`: the token endpoint.
         "token_url": Text;
-        /// With `oauth2`: the client's id.
+        /// With `oauth2`: the client's id. With `oauth2_jwt`: the assertion's issuer.
         "client_id": Text;
-        /// With `oauth2`: the scopes, with spaces between them.
+        /// With `oauth2`: how the client secret is sent.
+        "client_auth": OneOf(&["client_secret_basic", "client_secret_post"]) => "client_secret_basic";
+        /// With `oauth2` and `oauth2_jwt`: the scopes, with spaces between them.
         "scope": Text;
     }
 
@@ -1145,6 +1179,8 @@ keys! {
     }
 
     HTTP_RECEIPTS {
+        /// The path of a list of receipts. The other fields are then those of its items.
+        "each": Text;
         /// The field with the gateway's status.
         "status": Text, required;
         /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced` or `complained`. Other statuses are acknowledged and ignored.
@@ -1162,6 +1198,8 @@ keys! {
     }
 
     HTTP_REPLIES {
+        /// The path of a list of replies. The other fields are then those of its items.
+        "each": Text;
         /// The field with the sender's address.
         "address": Text, required;
         /// The field with the text.
@@ -1237,7 +1275,7 @@ keys! {
         "id": Text, required;
         /// How facts are delivered.
         "kind": OneOf(&["webhook", "file", "kafka", "parquet"]), required;
-        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`, and for a [journal](../../how-to/back-up-and-restore.md#keep-a-journal) `erasure`, `revocation`, `blocklist`, `voucher`. Default: all.
+        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`, `erasure_request`, and for a [journal](../../how-to/back-up-and-restore.md#keep-a-journal) `erasure`, `revocation`, `blocklist`, `voucher`. Default: all.
         "types": List(&Text), title("list of kinds of facts");
         /// With `webhook`: address of the receiver.
         "url": Text;

@@ -10,7 +10,7 @@ use crate::customer::dedupe::{IdHash, UsedFor};
 use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
-use crate::decision::open_experiment::stopped;
+use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::{
@@ -82,7 +82,7 @@ impl Customer {
             now: turn.now,
             decision_id: self.next_decision_id(turn.now),
             learning_since: turn.active.learning_since,
-            left: turn.left.iter().cloned().chain(no_room).chain(stopped(&turn.active.holds)).collect(),
+            left: turn.left.iter().cloned().chain(no_room).chain(experiment_states(turn.active)).collect(),
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),
             address: None,
@@ -106,8 +106,9 @@ impl Customer {
             Ok(charged) => charged,
             Err(refusal) if terms.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
-                self.give_up_request(asked.question, refusal.code, &refusal.detail, turn);
-                return Outcome::changed(Reply::Refused(refusal));
+                let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
+                self.give_up_request(asked.question, refusal.code, &refusal.detail, turn, &mut outcome);
+                return outcome;
             }
         };
         let (parts, run) = (terms.parts_paid, Some(Box::new(terms)));
@@ -126,12 +127,13 @@ impl Customer {
         &mut self,
         asked: &PendingRequest<'_>,
         request: DecisionRequest,
-        decided: DecisionEffects,
+        mut decided: DecisionEffects,
         moment: Moment,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
+        let origin = self.attribute(&mut decided, &request, turn);
         // Before the decision changes the customer.
         let trial = incremental::trial(self, playbook, &request, &moment, &decided.decision);
         let counts = self.count_decision(&decided.decision, asked, &moment, turn);
@@ -155,6 +157,7 @@ impl Customer {
         let reserved =
             decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
         let mut told = facts::of_decision(&decision, &request);
+        told.body = facts::with_origin(told.body, Some(&origin));
         if let Some(trial) = &trial {
             self.trials.results.begin_trial(turn.now);
             told.body = told.body.with("trial", if trial.is_treated { "treated" } else { "untreated" });
@@ -184,7 +187,7 @@ impl Customer {
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
         if asked.question.delivery.leaves() {
-            self.put_into_outbox(asked, &decision, decided.rest, turn);
+            self.put_into_outbox(asked, &decision, decided.rest, turn, &mut outcome);
         } else if let Some(contact) =
             outcome.contacts.first().filter(|one| one.direction == Direction::Outbound).cloned()
         {

@@ -38,6 +38,8 @@ pub enum FactKind {
     Outcome,
     /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
     Assignment,
+    /// A message was withheld or abandoned.
+    Delivery,
     /// A customer was erased.
     Erasure,
     /// A token was revoked or replaced.
@@ -46,10 +48,12 @@ pub enum FactKind {
     Blocklist,
     /// A voucher code was issued.
     Voucher,
+    /// A request for erasure was recorded or withdrawn.
+    ErasureRequest,
 }
 
 impl FactKind {
-    pub const ALL: [FactKind; 14] = [
+    pub const ALL: [FactKind; 16] = [
         FactKind::Decision,
         FactKind::Contact,
         FactKind::Response,
@@ -60,10 +64,12 @@ impl FactKind {
         FactKind::Order,
         FactKind::Outcome,
         FactKind::Assignment,
+        FactKind::Delivery,
         FactKind::Erasure,
         FactKind::Revocation,
         FactKind::Blocklist,
         FactKind::Voucher,
+        FactKind::ErasureRequest,
     ];
 
     /// The name in the API and in storage.
@@ -79,10 +85,12 @@ impl FactKind {
             FactKind::Order => "order",
             FactKind::Outcome => "outcome",
             FactKind::Assignment => "assignment",
+            FactKind::Delivery => "delivery",
             FactKind::Erasure => "erasure",
             FactKind::Revocation => "revocation",
             FactKind::Blocklist => "blocklist",
             FactKind::Voucher => "voucher",
+            FactKind::ErasureRequest => "erasure_request",
         }
     }
 }

@@ -3,17 +3,21 @@
 use crate::counting::progress::Progress;
 use crate::results::counts::GroupCounts;
 use crate::results::report::{Filter, Groups, Reported, Span, add_up};
+use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, groups_of};
 use crate::results::summary::sentences;
 use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
+use node_api::campaign::ROUNDED;
 use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
 use node_api::time::Time;
 use node_web::error::Problem;
+use node_web::masks::counts::Rounding;
 use playbook::Playbook;
 use playbook::base::day::{Day, Period};
+use playbook::phases::report_id;
 use storage::{Store, StoreError};
 
-/// The report of something, by its kind and id.
+/// The report of something, by its kind and id. For an experiment, `playbook` must be that of `query.phase`.
 ///
 /// # Errors
 /// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
@@ -23,6 +27,7 @@ pub async fn report_of(
     query: &ResultsQuery,
     playbook: Option<&Playbook>,
     today: Day,
+    rounding: Rounding,
 ) -> Result<ResultsAnswer, Problem> {
     let (from, to) = (read_day("from", query.from.as_deref())?, read_day("to", query.to.as_deref())?);
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
@@ -31,8 +36,13 @@ pub async fn report_of(
         && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
     let progress = Progress::of_totals(store).await?;
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
-    let counted = groups_of(store, kind.word(), id, &span).await?;
-    if counted.is_empty() && !playbook.is_some_and(|playbook| has(playbook, kind, id)) {
+    let counted_as = report_id(&id.into(), query.phase.unwrap_or(1));
+    let counted = groups_of(store, kind.word(), &counted_as, &span).await?;
+    // A 404 would reveal that a rounded run has selected nobody.
+    if counted.is_empty()
+        && !rounding.is_rounded()
+        && !playbook.is_some_and(|playbook| has(playbook, kind, id))
+    {
         let detail = format!(
             "the active playbook has no {} {id}, and nothing was counted for one in these days",
             kind.word()
@@ -45,6 +55,10 @@ pub async fn report_of(
     let is_open = !is_programme && to.is_none_or(|to| to >= today);
     let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
     let mut notes = Vec::new();
+    if rounding.is_rounded() {
+        groups = round_groups(&groups, rounding);
+        notes.push(ROUNDED.to_owned());
+    }
     if is_programme {
         // The shortest calendar period that contains both days.
         let mut periods = from.or(to).into_iter().flat_map(Period::around);
@@ -78,6 +92,18 @@ pub async fn report_of(
     let answers = reported.compare(&groups, against.as_deref());
     let legacy = groups.values().any(GroupCounts::is_legacy);
     let mut told = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
+    let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
+    told.extend(has_legacy_messages.then(|| LEGACY_MESSAGES.to_owned()));
+    let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
+    let covers_all_marketing =
+        holdouts.any(|holdout| holdout.matches.is_none() && against.as_deref() == Some(&*holdout.id));
+    if covers_all_marketing && kind != ReportKind::Experiment {
+        notes.push(format!(
+        "These figures cover all marketing to these customers, because the universal control group gets none. To measure this \
+         {} alone, give it a control group of its own.",
+        kind.word().replace('_', " ")
+    ));
+    }
     told.extend(sentences(&answers, against.as_deref()));
     told.extend(notes);
     if groups.contains_key(FOLLOW_UP) && against.is_none() {
@@ -105,9 +131,13 @@ pub async fn report_of(
         guardrails: experiment.map_or_else(Vec::new, |one| one.guardrails.clone()),
         until: experiment.and_then(|one| one.until).map(Time),
         stopped: None,
+        phase: query.phase,
+        phases: Vec::new(),
+        rounded: rounding.is_rounded(),
         kpi: playbook.map(|playbook| playbook.kpi.clone()),
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
-        legacy,
+        legacy: legacy || has_legacy_messages,
+        covers_all_marketing,
         segments: reported.compare_segments(&groups, against.as_deref()),
         against,
         groups: answers,
@@ -117,6 +147,8 @@ pub async fn report_of(
 
 const LEGACY: &str = "Some customers were counted under the earlier exposure rule, which observed control groups for longer: \
                       the verdicts may be wrong. legacy=false leaves them out.";
+const LEGACY_MESSAGES: &str = "Some messages were counted before origins were recorded: they were credited to every campaign with \
+                               their offer, and an SMS was charged as one part.";
 const NEEDS_OWN_HOLDOUT: &str =
     "It leads after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
 

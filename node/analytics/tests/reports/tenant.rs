@@ -20,11 +20,13 @@ use node_analytics::results::query::report_of;
 use node_analytics::results::{counts::Activity, watch};
 use node_api::report::{GroupAnswer, KpiAnswer, OverviewAnswer, ResultsAnswer, ResultsQuery};
 use node_runtime::consumer::Consumer;
+use node_web::masks::counts::Rounding;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::identity::{IdentityReply, IdentityStep};
+use playbook::base::origin::{Origin, RunRound};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Timestamp, Value};
@@ -192,9 +194,9 @@ impl Tenant {
 
     /// A round of the run `weekly` evaluates the customer. Returns the contact that it sends.
     pub fn run(&mut self, person: &mut Person, round: u32) -> Option<String> {
-        let round = if round == 1 { String::new() } else { format!("{round}:") };
         let request = DecisionRequest {
-            request_id: Some(format!("campaign:weekly:{round}{}", person.id.as_str())),
+            request_id: Some(format!("campaign:weekly:{round}:{}", person.id.as_str())),
+            made_by: Some(Box::new(Origin::Campaign(RunRound { run: "weekly".into(), round }))),
             delivery: Delivery::OutboxNow,
             limit: 1,
             ..DecisionRequest::plain("sms", Direction::Outbound)
@@ -266,7 +268,15 @@ impl Tenant {
     pub async fn report_for(&mut self, kind: ReportKind, id: &str, query: &ResultsQuery) -> ResultsAnswer {
         self.count().await;
         let today = Day::of(self.now, &TimeZone::UTC);
-        let report = report_of(&*self.store, (kind, id), query, Some(&self.active.playbook), today).await;
+        let report = report_of(
+            &*self.store,
+            (kind, id),
+            query,
+            Some(&self.active.playbook),
+            today,
+            Rounding::default(),
+        )
+        .await;
         report.unwrap_or_else(|problem| panic!("{problem}"))
     }
 
@@ -289,6 +299,6 @@ impl Tenant {
     pub async fn reason_to_stop(&mut self) -> Option<String> {
         self.count().await;
         let playbook = &self.active.playbook;
-        watch::reason_to_stop(&*self.store, &playbook.experiments[0], playbook).await.expect("a store")
+        watch::reason_to_stop(&*self.store, &playbook.experiments[0], &self.active).await.expect("a store")
     }
 }

@@ -1,22 +1,23 @@
 //! `/v1/blocklists`: loading and changing the lists.
 
-use crate::addresses::Addresses;
 use crate::addresses::lists::ListState;
+use crate::addresses::{Addresses, Cause, Lift};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use actors::serving::address_book::AddressBook;
 use compiler::text::or_nearest;
 use node_api::blocklist::{
-    ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer,
-    BlocklistLoadAnswer, BlocklistsAnswer, ListedAnswer, RejectedAddress,
+    ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer, BlocklistLift,
+    BlocklistLiftAnswer, BlocklistLoadAnswer, BlocklistsAnswer, LiftedCause, ListedAnswer, RejectedAddress,
 };
 use node_api::time::Time;
+use node_runtime::store::kv::Document;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
-use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION};
+use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, listed_phone_number};
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
@@ -68,6 +69,18 @@ impl NamedList {
         })
     }
 
+    /// Only additions are checked against numbering plans, so that any entry can be looked up and removed.
+    fn normalize_addition(&self, written: &str) -> Result<String, &'static str> {
+        let address = self.normalize(written)?;
+        let Some(list) = self.declared.as_ref().filter(|list| list.kind == AddressKind::Phone) else {
+            return Ok(address);
+        };
+        listed_phone_number(written, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
+            "not a phone number, or an incomplete or ambiguous one; write it in one column, with `+`, calling \
+             code and area code",
+        )
+    }
+
     async fn state(&self, core: &Core) -> Result<ListState, Problem> {
         Ok(Addresses::of(core).lists.read().await?.get(self.id()).copied().unwrap_or_default())
     }
@@ -81,6 +94,7 @@ impl NamedList {
             updated_at: state.updated_at_ms.map(|at_ms| Time(Timestamp::from_ms(at_ms))),
             stale: self.declared.as_ref().is_some_and(|list| state.is_stale(list, now)),
             load: state.loading,
+            loaded_count: state.loaded_count,
         }
     }
 }
@@ -130,7 +144,13 @@ pub async fn change(
     let (addresses, state, applied) =
         (Addresses::of(&core), list.state(&core).await?, count - rejected.len());
     match load {
-        Some(load) if state.loading == Some(load) => addresses.load(list.id(), &state, load, &add).await?,
+        Some(load) if state.loading == Some(load) => {
+            addresses.load(list.id(), &state, load, &add).await?;
+            let count = |size: &mut (i64, u64)| {
+                *size = (load, add.len() as u64 + if size.0 == load { size.1 } else { 0 })
+            };
+            load_size(&core, list.id()).update(count).await?;
+        }
         Some(load) => return Err(unknown_load(load)),
         None if applied == 0 => {}
         None => {
@@ -143,7 +163,7 @@ pub async fn change(
             addresses.lists.update(list.id(), &touch).await?;
         }
     }
-    note_change(&request, None, Some(format!("{} added, {} removed", add.len(), remove.len())));
+    note_change(&request, None, Some(format!("{} added, {} removed", add.len(), applied - add.len())));
     Ok(reply::json(&BlocklistChangeAnswer { applied, rejected }))
 }
 
@@ -151,9 +171,14 @@ pub async fn change(
 fn normalized(list: &NamedList, body: &BlocklistChange) -> (Vec<String>, Vec<String>, Vec<RejectedAddress>) {
     let (mut add, mut remove, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
     for (index, written) in body.add.iter().chain(&body.remove).enumerate() {
-        match list.normalize(written) {
-            Ok(address) if index < body.add.len() => add.push(address),
-            Ok(address) => remove.push(address),
+        let is_addition = index < body.add.len();
+        let address = if is_addition { list.normalize_addition(written) } else { list.normalize(written) };
+        match address {
+            Ok(address) if is_addition => add.push(address),
+            Ok(address) => {
+                remove.extend(list.normalize_addition(written).ok().filter(|added| *added != address));
+                remove.push(address);
+            }
             Err(detail) => rejected.push(RejectedAddress { index, detail: detail.to_owned() }),
         }
     }
@@ -191,6 +216,7 @@ pub async fn commit_load(
     let load = load.ok_or_else(|| {
         Problem::bad("bad_id", "the load must be the number that was returned when it was started")
     })?;
+    let (counted_load, count) = load_size(&core, list.id()).get_or_default().await?;
     let commit = |state: &mut ListState| {
         if state.loading == Some(load) {
             *state = ListState {
@@ -198,6 +224,7 @@ pub async fn commit_load(
                 is_side_b: !state.is_side_b,
                 loading: None,
                 updated_at_ms: Some(now.ms()),
+                loaded_count: (counted_load == load).then_some(count),
             };
         }
         if state.active == load { Ok(()) } else { Err(unknown_load(load)) }
@@ -221,6 +248,32 @@ pub async fn look_up(
         listed: record.listing.lists.iter().any(|id| **id == *list.id()),
         address,
     }))
+}
+
+/// `POST /v1/blocklists/suppression/lifts`
+pub async fn lift(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    body: Body<BlocklistLift>,
+) -> ApiResult<BlocklistLiftAnswer> {
+    let BlocklistLift { cause, from: Time(from), to } = body.read(&core).await?;
+    let latest = (core.clock)().plus_ms(1);
+    let to = to.map_or(latest, |Time(to)| to.min(latest));
+    if from >= to {
+        return Err(Problem::bad("bad_request", "from must be in the past, and before to"));
+    }
+    let cause = match cause {
+        LiftedCause::Bounced => Cause::Bounced,
+        LiftedCause::Complained => Cause::Complained,
+    };
+    Addresses::of(&core).lists.lift(Lift { cause, from_ms: from.ms(), to_ms: to.ms() }).await?;
+    note_change(&request, None, Some(format!("{} from {from} to {to}", cause.word())));
+    Ok(reply::json(&BlocklistLiftAnswer { from: Time(from), to: Time(to) }))
+}
+
+/// A list's latest load and its number of addresses. It is not part of the list's state, whose changes are pushed to every node.
+fn load_size<'a>(core: &'a Core, list: &str) -> Document<'a, (i64, u64)> {
+    Document::new(&*core.store, &format!("load of blocklist {list}"))
 }
 
 fn unknown_load(load: i64) -> Problem {

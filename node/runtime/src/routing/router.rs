@@ -23,6 +23,7 @@ use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -55,7 +56,7 @@ tokio::task_local! {
 pub struct Router {
     pub(super) node: Arc<NodeState>,
     pub(super) peers: OnceLock<Arc<Peers>>,
-    pub(super) relayed: Mutex<Option<mpsc::Sender<Relayed>>>,
+    pub(super) relayed: Mutex<BTreeMap<u8, mpsc::Sender<Relayed>>>,
     /// How long a call may take.
     pub(super) deadline: Duration,
     pub(super) admission: Admission,
@@ -167,15 +168,27 @@ impl Router {
     pub fn fire_timers(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             let Ok(region) = self.node.open_region() else { return };
-            let entries = || AdmittedCall {
-                router: self,
-                region: Arc::clone(&region),
-                deadline: Instant::now() + TIMER_TIMEOUT,
-                urgency: Urgency::Bulk,
-                _ticket: None,
-            };
-            region.region.run_timers(entries).await;
+            region.region.run_timers(|| self.timer_call(&region)).await;
         })
+    }
+
+    /// Fires one round of timers without waiting for the polling interval. Returns whether any were due.
+    pub fn fire_timers_once(&self) -> LocalBoxFuture<'_, bool> {
+        Box::pin(async move {
+            let Ok(region) = self.node.open_region() else { return false };
+            let round = region.region.fire_due_timers_through(|| self.timer_call(&region)).await;
+            round.fired > 0 || region.region.has_due_timers()
+        })
+    }
+
+    fn timer_call(&self, region: &Arc<LocalRegion>) -> AdmittedCall<'_> {
+        AdmittedCall {
+            router: self,
+            region: Arc::clone(region),
+            deadline: Instant::now() + TIMER_TIMEOUT,
+            urgency: Urgency::Bulk,
+            _ticket: None,
+        }
     }
 
     /// The owner of the call's shard: the one in this node's view, or one of a later epoch that another node

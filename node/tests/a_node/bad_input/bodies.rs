@@ -173,6 +173,16 @@ pub fn all(client: &Client) -> Vec<Body> {
         Body {
             sent: vec![Sent::Lines],
             ..object(
+                "importAliases",
+                "POST",
+                "/v1/imports/aliases".into(),
+                json!({"customer": "ann", "alias": "sim-of-ann", "line": "l1"}),
+                &["line"],
+            )
+        },
+        Body {
+            sent: vec![Sent::Lines],
+            ..object(
                 "importContacts",
                 "POST",
                 "/v1/imports/contacts".into(),
@@ -370,8 +380,8 @@ pub fn all(client: &Client) -> Vec<Body> {
             "changeAudience",
             "POST",
             "/v1/audiences/gold".into(),
-            json!({"add": ["nobody-1"], "remove": ["nobody-2"], "load": null}),
-            &["add", "remove", "load"],
+            json!({"add": ["nobody-1"], "remove": ["nobody-2"], "load": null, "staged": false}),
+            &["add", "remove", "load", "staged"],
         ),
         object(
             "replayJournal",
@@ -379,6 +389,13 @@ pub fn all(client: &Client) -> Vec<Body> {
             "/v1/journal/replay".into(),
             json!({"lines": ["{}"], "since": "2026-01-01T00:00:00Z"}),
             &["since"],
+        ),
+        object(
+            "liftSuppressions",
+            "POST",
+            "/v1/blocklists/suppression/lifts".into(),
+            json!({"cause": "bounced", "from": "2020-01-01T00:00:00Z", "to": "2020-01-02T00:00:00Z"}),
+            &["to"],
         ),
         object(
             "lookUpAddress",
@@ -460,9 +477,10 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
                 "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
                 "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
-                "audience": null, "journey": null, "title": "Spring"
+                "audience": null, "journey": null, "title": "Spring", "control_share": 0.0
             }),
             &[
+                "control_share",
                 "title",
                 "segment",
                 "purpose",

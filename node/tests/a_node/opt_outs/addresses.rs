@@ -81,7 +81,57 @@ fn a_reply_goes_to_the_customer_last_sent_to() {
         (&answer["matched"], &answer["contact_id"]),
         (&json!(true), &site.taken("bob")[0]["contact_id"])
     );
-    assert_eq!([site.obstacle("ann", "sms"), site.obstacle("bob", "sms")], [None, Some("consent".into())]);
+    assert_eq!(
+        [site.obstacle("ann", "sms"), site.obstacle("bob", "sms")],
+        [Some("blocklisted".into()), Some("consent".into())]
+    );
+}
+
+#[test]
+fn an_entry_blocks_every_spelling_of_its_address_and_a_stop_needs_no_valid_number() {
+    let site = with_list();
+    for (id, own, listed) in [
+        ("eva", "+52 55 2345 6789", "+52 1 55 2345 6789"),
+        ("leo", "+54 9 11 2345 6789", "+54 11 15 2345 6789"),
+        ("ida", "15112345678", "0151 12345678"),
+    ] {
+        site.add(id, own);
+        site.call("POST", "/v1/blocklists/dnd", &json!({"add": [listed]}));
+        assert_eq!(site.obstacle(id, "sms").as_deref(), Some("blocklisted"), "{own}");
+        site.call("POST", "/v1/blocklists/dnd", &json!({"remove": [own]}));
+        assert_eq!(site.obstacle(id, "sms"), None, "{own}");
+    }
+    let odd = "+999123456";
+    assert_eq!(site.call("POST", "/v1/blocklists/dnd", &json!({"add": [odd]}))["applied"], 0);
+    site.call(
+        "POST",
+        "/v1/replies",
+        &json!({"address": odd, "reply_id": "r", "channel": "sms", "text": "STOP"}),
+    );
+    assert_eq!(
+        site.call("POST", "/v1/blocklists/suppression/lookup", &json!({"address": odd}))["listed"],
+        true
+    );
+}
+
+#[test]
+fn an_entry_that_an_earlier_release_stored_under_any_form_blocks_until_it_is_removed() {
+    let site = Site::start("marketing", "");
+    site.add("eva", "+525523456789");
+    // A removal leaves a row under each form, which reveals the partitions.
+    let remove = || site.call("POST", "/v1/blocklists/suppression", &json!({"remove": ["+5215523456789"]}));
+    remove();
+    let (rows, runtime) = (stored(&site), tokio::runtime::Builder::new_current_thread().build().unwrap());
+    assert_eq!(rows.lines().count(), 4, "{rows}");
+    for partition in rows.lines().filter_map(|row| row.split(' ').next()) {
+        let mut row = runtime.block_on(site.store.rows(RowRange::all(partition), 0)).unwrap().remove(0);
+        (row.version, row.value) = (row.version + 1, "listed".to_owned().into());
+        runtime.block_on(site.store.write_rows(vec![row], 0)).unwrap();
+        assert_eq!(site.obstacle("eva", "sms").as_deref(), Some("blocklisted"));
+        site.clock.advance(MINUTE);
+        remove();
+        assert_eq!(site.obstacle("eva", "sms"), None);
+    }
 }
 
 #[test]

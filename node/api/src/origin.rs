@@ -1,0 +1,131 @@
+//! What caused a message, and the totals of one cause.
+
+use crate::plain_words::not_sent;
+use crate::report::ShareAnswer;
+use crate::words::Word;
+use playbook::Name;
+use playbook::base::origin::Origin;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What caused a message.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct OriginAnswer {
+    /// `campaign`, `journey`, `trigger`, `request`, `inbound`, `external` or `resend`.
+    pub kind: Word,
+    /// The campaign run that sent it, or that entered the customer into its journey.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub campaign: Option<Name>,
+    /// The round of that run, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub round: Option<u32>,
+    /// The journey.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub journey: Option<Name>,
+    /// The step of that journey.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<Name>,
+}
+
+impl OriginAnswer {
+    /// In words, such as `campaign spring, round 2`.
+    pub fn summary(&self) -> String {
+        match (self.journey.as_ref().zip(self.step.as_ref()), &self.campaign, self.round) {
+            (Some((journey, step)), ..) => format!("journey {journey}, step {step}"),
+            (_, Some(run), Some(round @ 2..)) => format!("campaign {run}, round {round}"),
+            (_, Some(run), _) => format!("campaign {run}"),
+            _ => self.kind.to_string(),
+        }
+    }
+}
+
+impl From<&Origin> for OriginAnswer {
+    fn from(origin: &Origin) -> Self {
+        let (journey, step) = origin.step().unzip();
+        OriginAnswer {
+            kind: origin.kind().into(),
+            campaign: origin.run().map(|of| Name::clone(&of.run)),
+            round: origin.run().map(|of| of.round).filter(|round| *round > 0),
+            journey: journey.cloned(),
+            step: step.cloned(),
+        }
+    }
+}
+
+/// What became of the messages of one origin, since it began. Counted from facts, a few seconds after they happen.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct MessageTotals {
+    /// Decisions with an offer.
+    pub offered: u64,
+    /// Messages that a journey step did not queue, by code; `holdout` is the control group.
+    pub withheld: BTreeMap<String, u64>,
+    /// Messages that are queued or deferred now.
+    pub waiting: u64,
+    /// Messages that were queued or deferred and then abandoned, by code. Those under `doubtful` may have been sent.
+    pub not_sent: BTreeMap<String, u64>,
+    /// Messages that a gateway has taken.
+    pub sent: u64,
+    /// Messages with a delivery receipt, or a response that proves delivery.
+    pub delivered: u64,
+    /// Messages seen, clicked or answered.
+    pub opened: u64,
+    /// Messages clicked.
+    pub clicked: u64,
+    /// Offers accepted.
+    pub accepted: u64,
+    /// Offers rejected.
+    pub rejected: u64,
+    /// The parts of the sent messages. Only an SMS has more than one.
+    pub parts: u64,
+    /// The cost of these parts, in the tenant's currency.
+    pub message_cost: f64,
+    /// The cost of the parts and of the accepted offers.
+    pub cost: f64,
+}
+
+impl MessageTotals {
+    /// Acceptances per offer presented; `None`: there was neither.
+    pub fn acceptance_rate(&self) -> Option<ShareAnswer> {
+        ShareAnswer::of(self.accepted, self.offered.max(self.accepted))
+    }
+
+    /// The messages that have not been sent, by state and reason in words.
+    pub fn unsent_reasons(&self) -> Vec<(String, u64)> {
+        let mut reasons = Vec::from_iter((self.waiting > 0).then(|| ("waiting".to_owned(), self.waiting)));
+        for (state, counts) in [("withheld", &self.withheld), ("not sent", &self.not_sent)] {
+            reasons
+                .extend(counts.iter().map(|(code, count)| (format!("{state}: {}", not_sent(code)), *count)));
+        }
+        reasons
+    }
+
+    /// Makes stored sums fit to be read: none is negative, and no code has a count of zero.
+    pub fn settle(&mut self) {
+        self.waiting = (self.waiting as i64).max(0) as u64;
+        self.withheld.retain(|_, count| *count as i64 > 0);
+        self.not_sent.retain(|_, count| *count as i64 > 0);
+    }
+
+    /// Adds others. A decrease may arrive before its increase, so sums wrap below zero until they are settled.
+    pub fn absorb(&mut self, other: &MessageTotals) {
+        self.waiting = self.waiting.wrapping_add(other.waiting);
+        for (sums, added) in [(&mut self.withheld, &other.withheld), (&mut self.not_sent, &other.not_sent)] {
+            for (code, count) in added {
+                let sum = sums.entry(code.clone()).or_default();
+                *sum = sum.wrapping_add(*count);
+            }
+        }
+        self.offered += other.offered;
+        self.sent += other.sent;
+        self.delivered += other.delivered;
+        self.opened += other.opened;
+        self.clicked += other.clicked;
+        self.accepted += other.accepted;
+        self.rejected += other.rejected;
+        self.parts += other.parts;
+        self.message_cost += other.message_cost;
+        self.cost += other.cost;
+    }
+}
