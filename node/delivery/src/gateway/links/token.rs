@@ -128,10 +128,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    proptest! {
-        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
-
-        #[test]
+    #[test]
     fn a_turn_predicts_the_length_of_a_link() {
         for id in ["a", "ann", "+", "7", "+4915112345678", "491511234567", "jürgen@example.org"] {
             let customer = CustomerId::new(id).expect("an id");
@@ -141,7 +138,10 @@ mod tests {
         }
     }
 
-    #[test]
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
+
+        #[test]
         fn a_link_says_what_it_said_and_no_other_is_believed(
             id in r"\+?[0-9]{1,15}|[a-z@.é ]{1,20}",
             contact: u64,
