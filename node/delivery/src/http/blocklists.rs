@@ -147,7 +147,7 @@ pub async fn change(
         Some(load) if state.loading == Some(load) => {
             addresses.load(list.id(), &state, load, &add).await?;
             let count = |size: &mut (i64, u64)| {
-                *size = (load, add.len() as u64 + if size.0 == load { size.1 } else { 0 })
+                *size = (load, add.len() as u64 + if size.0 == load { size.1 } else { 0 });
             };
             load_size(&core, list.id()).update(count).await?;
         }

@@ -197,7 +197,7 @@ impl<'a> CallApplier<'a> {
     async fn apply_waiting(&mut self) -> Result<(), Problem> {
         let (indexes, events): (Vec<usize>, _) =
             self.waiting.drain(..).map(|(index, customer, event)| (index, (customer, event))).unzip();
-        for (index, fate) in indexes.into_iter().zip(apply_each(self.core, events).await) {
+        for (index, fate) in indexes.into_iter().zip(apply_each(self.core, events).await.0) {
             match fate {
                 EventFate::Accepted | EventFate::Duplicate => {}
                 EventFate::Later(why) => return Err(send_again(&why)),
