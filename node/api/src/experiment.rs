@@ -25,6 +25,7 @@ pub struct PhaseAnswer {
 }
 
 impl PhaseAnswer {
+    /// The API form of a phase.
     pub fn of(phase: &Phase) -> Self {
         PhaseAnswer {
             phase: phase.number,

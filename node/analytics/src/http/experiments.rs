@@ -46,7 +46,7 @@ pub async fn report(
     let (page, playbook) = (ScanPage::of_all(progress.place(), PAGE_ROWS), Arc::clone(&playbook));
     let report_id = phases.report_id(&experiment.id);
     let visit = move |progress: &mut _, customer| {
-        count(&customer, &playbook.experiments[place], &report_id, progress)
+        count(&customer, &playbook.experiments[place], &report_id, progress);
     };
     let (progress, _, next) = fold_page(&core, page, progress, visit).await?;
     Ok(reply::json(&progress.report(experiment, control, next.map(ScanCursor::from).as_ref())))
