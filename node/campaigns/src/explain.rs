@@ -65,7 +65,7 @@ pub async fn explain(
     let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));
     let answer = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {
         without_decision("entered", None)
-    } else if view.revision == 0 {
+    } else if served_by.revision() == 0 {
         without_decision("no_decision", Some("unknown_customer".to_owned()))
     } else if rules.any(|rule| mask.check_rule(rule).is_err()) {
         without_decision("no_decision", None)
