@@ -33,7 +33,23 @@ fn the_demo_store_of_1affc88_opens_whole_and_replays() {
 #[test]
 #[ignore = "needs cql, --long"]
 fn the_demo_keyspace_of_1affc88_opens_whole_and_replays() {
-    let dir = demo_dir("1affc88");
+    check_keyspace("1affc88");
+}
+
+#[test]
+fn the_demo_store_of_ea32d1e1_opens_whole_and_replays() {
+    let dir = demo_dir("ea32d1e1");
+    check_hold_and_token(&check_embedded(&dir), &dir);
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn the_demo_keyspace_of_ea32d1e1_opens_whole_and_replays() {
+    check_keyspace("ea32d1e1");
+}
+
+fn check_keyspace(release: &str) {
+    let dir = demo_dir(release);
     let exports = answers::parse(&text(&dir, EXPORTS));
     let (server, keyspace) = load(&text(&dir, STATEMENTS));
     compare_cql(&server, &keyspace, &exports);
