@@ -12,6 +12,7 @@ mod membership;
 pub(crate) mod plaintext_peers;
 pub mod background;
 
+use crate::{FEATURES, ROUTES};
 use futures_util::future::OptionFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
 use node_delivery::addresses::Addresses;
@@ -20,7 +21,6 @@ use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, Jobs, StopPhase};
 use node_runtime::options::NodeOptions;
 use node_runtime::options::StoreKind;
-use node_runtime::routing::StartRegion;
 use node_runtime::start_wait::StartWait;
 use node_runtime::{telemetry, time_zones};
 use node_web::access::admin_token::{access_error, provide_admin_token};
