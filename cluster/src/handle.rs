@@ -116,11 +116,6 @@ impl Handle {
         Route::of(key, &self.latest().state.placement)
     }
 
-    /// Where a shard is; `None` when there is no such shard.
-    pub fn route_of(&self, shard: ShardId) -> Option<Route> {
-        Route::to(shard, &self.latest().state.placement)
-    }
-
     /// Where a member is reached; `None` when it is none.
     pub fn address(&self, node: &NodeId) -> Option<String> {
         self.view().state.members.get(node).map(|member| member.address.clone())
