@@ -91,6 +91,7 @@ fn play(seed: u64, days: u64, nodes: u64) {
     customers::register(&mut world, CUSTOMERS);
     operations::replace_list(&mut world);
     let (mut remaining, mut audit) = (Vec::new(), audit::Audit::default());
+    let mut failed_days = 0;
     for day in 0..days {
         for hour in HOURS {
             world.advance_to(day * DAY + hour);
@@ -102,8 +103,13 @@ fn play(seed: u64, days: u64, nodes: u64) {
         }
         audit.close_day(&world);
         let found = world.discrepancies.take();
-        assert!(found.is_empty(), "discrepancies on day {day}:\n  {}\nReplay: {replay}", found.join("\n  "));
+        found.iter().for_each(|one| world.log(format_args!("DISCREPANCY {one}")));
+        failed_days += u64::from(!found.is_empty());
+        if failed_days >= setting("FAILED_DAYS", 1) {
+            break;
+        }
     }
+    assert!(failed_days == 0, "the output lists the actions and discrepancies. Replay: {replay}");
     audit::summarise(&world);
     world.site.stop();
 }

@@ -8,8 +8,8 @@ use super::world::{DAY, World, date};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Facts pass through several jobs before they are in all totals, so a difference counts once it outlasts this many passes.
-const PASSES_MAX: usize = 20;
+/// Facts pass through several jobs before they are in all totals, so a difference counts once it outlasts this many passes for each node.
+const PASSES_MAX: usize = 4;
 
 type Sums = BTreeMap<String, Figures>;
 
@@ -30,7 +30,7 @@ impl Audit {
         let of_actions = world.discrepancies.take();
         let books = world.books.figures_by(|message| &message.origin, "inbound");
         let mut runs = Json::Null;
-        for _ in 0..PASSES_MAX {
+        for _ in 0..PASSES_MAX * world.site.clients.len() {
             world.discrepancies.take();
             world.site.catch_up();
             self.read_facts(world);
