@@ -167,6 +167,17 @@
 # Default none: those of the system.
 #channel_authorities: null
 
+# Whether the system's authorities are trusted in addition to `channel_authorities`, except for Kafka.
+# Default false.
+#channel_system_authorities: false
+
+# The client certificate for HTTP, SMTP and SMPP gateways that ask for one, a PEM file with its chain. It
+# is read at startup. Default none.
+#channel_tls_certificate: null
+
+# The private key of `channel_tls_certificate`, a PEM file. Default none.
+#channel_tls_key: null
+
 # The number of shards, a power of two up to 65,536, fixed when the data directory is created. Default
 # 16384: enough for hundreds of nodes to share evenly.
 #shard_count: 16384
@@ -259,6 +270,9 @@
 # meanwhile, about a second for 150 MB. Above it an operator compacts the stopped node's store. Default
 # 268435456 (256 MiB); 0 never does.
 #rewrite_bytes_max: 268435456
+
+# Days after which an open erasure request is reported as overdue. Default 28, which is within the GDPR's one month.
+#erasure_due_days: 28
 
 # Minimum free bytes on the disk of the embedded store. Below it a write is refused, and nothing of it
 # is applied; the node is not ready until there is more. Default 67108864 (64 MiB): room to erase, to
