@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 const PLAYBOOK: &str = r#"
 kpi: {active: clv}
+tags: [{id: age, type: int}]
 offers:
   - {id: xl, value: {clv: "9"}, content: {sms: {text: Old}, app: {title: Banner}}}
   - {id: other, value: {clv: "1"}, content: {sms: {text: Other}}}

@@ -134,6 +134,8 @@ mod tests {
     use crate::PlaybookFiles;
     use storage::{Memory, Store};
 
+    const BASE: &str = "kpi: {active: clv}\ntags: [{id: age, type: int}]\noffers: [{id: a, channels: [app], value: {clv: '1'}}]\n";
+
     #[actix_web::test]
     async fn the_counts_of_an_earlier_release_are_phase_one() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
@@ -141,7 +143,7 @@ mod tests {
         let mut compiled = Vec::new();
         for (count, test) in (0..).zip(["id: gone, salt: a", "id: kept, salt: a", "id: kept, salt: b"]) {
             let text = format!(
-                "kpi: {{active: clv}}\nexperiments: [{{{test}, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]"
+                "{BASE}experiments: [{{{test}, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]"
             );
             let files: PlaybookFiles = vec![("all.yaml".to_owned(), text)];
             let playbook = playbooks.accept(files.into()).await.expect("valid").playbook;

@@ -7,6 +7,7 @@ use std::time::Duration;
 const BASE: &str = r#"
 tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
+tags: [{id: age, type: int}]
 events: [{type: bought}]
 outcomes: [{id: purchase, on: bought}]
 offers: [{id: xl, purpose: service, value: {clv: "9"}, channels: [app], content: {app: {title: Old}}}]
