@@ -167,9 +167,11 @@ fn find_contact<'a>(
             && !matches!(contact.state, "cancelled" | "expired")
             && channel.as_ref().is_none_or(|channel| *channel == contact.channel)
     };
-    // One that still waits has not gone anywhere.
-    let has_left =
-        |contact: &ContactView| contact.state != "reserved" || !view.outbox.holds_back(&contact.contact_id);
+    // One that still waits, or was certainly not sent, has not gone anywhere.
+    let has_left = |contact: &ContactView| {
+        let waits = contact.state == "reserved" && view.outbox.holds_back(&contact.contact_id);
+        !waits && view.outbox.abandoned(&contact.contact_id).is_none_or(|unsent| unsent.doubtful)
+    };
     view.contacts
         .iter()
         .filter(went_there)
