@@ -294,7 +294,7 @@ fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
     let smsc = Smsc::start(&json!({"status": Json::from_iter((0..9).map(barred))}));
     let keys = "permanent_statuses: ['0x410'], concatenation: message_payload, retry_first: 10m";
     let (_home, node) = start(&smsc, keys, &[]);
-    let (client, text) = (node.client(), "ł".repeat(200));
+    let (client, text) = (node.client(), "ł".repeat(100));
     send(client, "sms", &number(0), "Hello");
     until_seen(client, &number(0), UNSENT, "failed");
     for place in 1..9 {

@@ -241,7 +241,12 @@ fn smpp_and_smtp_channels_name_what_is_wrong_with_their_keys() {
         ("kind: smpp, host: \"smsc:2775\"".to_owned(), "channel sms: host is \"smsc:2775\""),
         ("kind: smpp, host: smsc".to_owned(), "channel sms lacks system_id"),
         (smpp.replace("1234", "A name too long"), "channel sms: sender is"),
-        (format!("{smpp}, bind: separate, permanent_statuses: [0x410, '1041'], validity: none"), ""),
+        (
+            format!(
+                "{smpp}, bind: separate, permanent_statuses: [0x410, '1041'], validity: none}}, mail: {{{smtp}"
+            ),
+            "",
+        ),
         (format!("{smpp}, permanent_statuses: [barred]"), "give error statuses such as 0x410"),
         (format!("{smpp}, failover_port: 2776"), "channel sms lacks failover_host"),
         (format!("{smpp}, source_ton: 7"), "source_ton"),

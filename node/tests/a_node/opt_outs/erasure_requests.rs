@@ -48,11 +48,11 @@ fn a_replay_in_any_order_restores_open_requests_and_long_stops() {
         request(&lost, method, customer);
     }
     let facts = until("all facts are readable", || {
-        let facts = ok(&lost.client.get("/v1/facts?limit=200")).json()["facts"].take();
-        (facts.to_string().matches("rapport.erasure_request").count() == 3).then_some(facts)
+        let facts = String::from_utf8(lost.client.get("/v1/facts").body).unwrap();
+        (facts.matches("rapport.erasure_request").count() == 3).then_some(facts)
     });
     restored.clock.advance(HOUR);
-    let lines: Vec<String> = facts.as_array().unwrap().iter().rev().map(Json::to_string).collect();
+    let lines: Vec<&str> = facts.lines().rev().collect();
     for _ in 0..2 {
         assert_eq!(
             restored.call("POST", "/v1/journal/replay", &json!({"lines": lines}))["rejected"],
