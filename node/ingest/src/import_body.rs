@@ -14,7 +14,8 @@ use node_web::request::ArrivingBody;
 use node_web::slow_clients::HeldBytes;
 use ring::digest::{Context, Digest, SHA256, digest};
 use std::fs::File;
-use std::io::{self, Cursor, Read, Seek, Write};
+use std::io::{self, Cursor, Read, Write};
+use std::os::unix::fs::FileExt;
 use std::pin::Pin;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
@@ -197,17 +198,28 @@ impl KeptBody {
         matches!(self.place, BodyPlace::Disk(..))
     }
 
-    /// Its bytes from the beginning. What was opened before is not to be read on.
+    /// Its bytes from the beginning.
     pub fn open(&self) -> io::Result<Box<dyn Read + Send>> {
-        let rewound = |file: &File| {
-            let mut file = file.try_clone()?;
-            file.rewind().map(|()| file)
-        };
+        let rewound = |file: &File| file.try_clone().map(|file| FileReader { file, offset: 0 });
         match &self.place {
             BodyPlace::Memory(bytes, _) => Ok(Box::new(Cursor::new(bytes.clone()))),
             BodyPlace::Disk(file, _) => Ok(Box::new(rewound(file)?)),
             BodyPlace::Dropped(file, length) => Ok(Box::new(rewound(file)?.take(*length))),
         }
+    }
+}
+
+/// Reads a file at an offset of its own: cloned handles share theirs.
+struct FileReader {
+    file: File,
+    offset: u64,
+}
+
+impl Read for FileReader {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read_at(bytes, self.offset)?;
+        self.offset += count as u64;
+        Ok(count)
     }
 }
 
