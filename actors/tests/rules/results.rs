@@ -12,7 +12,6 @@ use engine::decision::totals::UnitsLeft;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction, RunTerms};
 use playbook::base::hold::{Hold, HoldScope, Holds};
-use playbook::base::origin::{Origin, RunRound};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
@@ -176,8 +175,7 @@ fn who_is_held_out_counts_for_what_it_would_have_got() {
 fn what_a_run_of_a_campaign_led_to_is_credited_to_the_run() {
     let mut ann = subject("ann", &playbook("holdouts: []"));
     let question = crate::fixture::request("sms", Direction::Outbound);
-    let made_by = Some(Box::new(Origin::Campaign(RunRound { run: "spring".into(), round: 2 })));
-    let question = DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), made_by, ..question };
+    let question = DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), ..question };
     let asked = ann.apply(&Command::Decide(Box::new(question)));
     let of = |id: &str, what: &str| format!("{id} optimised {what}");
     assert_eq!(counts(&asked.facts), ["campaign spring", "offer data-xl"].map(|id| of(id, "customers+")));

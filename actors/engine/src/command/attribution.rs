@@ -8,7 +8,7 @@ use crate::decision::open_experiment::is_budget;
 use crate::links::{link_chars, parts_sent};
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::origin::Origin;
+use playbook::base::origin::{Origin, RunRound};
 use playbook::base::value::{Name, Value};
 
 impl Customer {
@@ -52,6 +52,15 @@ impl Customer {
             (Origin::Request, None) if trigger().is_some() => Origin::Trigger,
             (origin, _) => origin,
         }
+    }
+
+    /// The run of a caller that drives a campaign itself, with request ids of the form `campaign:RUN[:ROUND]:CUSTOMER`.
+    pub(super) fn run_named_by(&self, request: &DecisionRequest) -> Option<Origin> {
+        let id = request.request_id.as_deref().filter(|_| request.made_by.is_none())?;
+        let named = id.strip_prefix("campaign:")?.strip_suffix(self.id())?.strip_suffix(':')?;
+        let (run, round) = named.split_once(':').unwrap_or((named, ""));
+        (!run.is_empty())
+            .then(|| Origin::Campaign(RunRound { run: run.into(), round: round.parse().unwrap_or(1) }))
     }
 
     /// The cost of sending this content from the outbox, with its short links.

@@ -36,7 +36,7 @@ impl Customer {
             let decision_id = decision_id.to_owned();
             return Outcome::unchanged(Reply::DecidedBefore { decision_id });
         }
-        let request = match turn.active.playbook.vocabulary.question(request) {
+        let mut request = match turn.active.playbook.vocabulary.question(request) {
             Ok(request) => request,
             Err(unknown) => {
                 let refusal = self.check_delivery_channel(request, &turn.active.playbook);
@@ -52,6 +52,9 @@ impl Customer {
             if turn.lacks_lookups() {
                 return Outcome::unchanged(Reply::Woken { next_at: None });
             }
+        }
+        if let Some(origin) = self.run_named_by(&request) {
+            request.to_mut().made_by = Some(Box::new(origin));
         }
         let asked = PendingRequest { question: &request, since: turn.now, give_up_at: None };
         let outcome = self.decide_and_reserve(&asked, turn.before, turn);

@@ -569,6 +569,8 @@ impl Activity {
             });
         }
         trim(&mut self.parts, &day.parts, "offer:", PARTS_PER_DAY_MAX);
+        // Callers can name runs in request ids. Offers leave room for them.
+        trim(&mut self.parts, &day.parts, "origin:campaign:", 2 * PARTS_PER_DAY_MAX);
         trim(&mut self.feedback, &day.feedback, "", PARTS_PER_DAY_MAX);
         for (offer, count) in &mut self.feedback {
             let Some(known) = day.feedback.get(offer) else { continue };
