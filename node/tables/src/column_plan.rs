@@ -394,10 +394,15 @@ impl PlannedColumn {
         {
             return Ok(CellValue::Json(value));
         }
+        if self.part == Part::Own && self.rule.target == "alias" && is_no_value(cell) {
+            return Err(CellFault::new(
+                "bad_alias",
+                format!("column {} has no value; fill it in, or remove the row", self.name),
+            ));
+        }
         // A text that the mapping asks for is taken as it stands.
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
-            (FieldKind::Id, _) if self.rule.target == "alias" => is_no_value(cell),
             (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_nothing(cell),
             _ => is_no_value(cell),
         };

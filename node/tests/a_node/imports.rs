@@ -390,9 +390,9 @@ fn imported_aliases_lead_recharges_to_their_customers_and_unknown_numbers_create
     let aliases = "customer,alias\nann,0170 1111111\nann,Ann@Bücher.example\nbob,+491702222222\n";
     assert_eq!(counts(import("aliases", aliases)), [3, 0, 1]);
     assert_eq!(counts(import("aliases", aliases)), [0, 3, 0]);
-    let wrong = import("aliases", "customer,alias\ncyd,ann\ncyd,491702222222\ncyd,4.9E+11\n");
-    let codes = [0, 1, 2].map(|index| wrong["rejected"][index]["code"].clone());
-    assert_eq!(codes, ["alias_is_customer", "alias_taken", "id_lost_digits"]);
+    let wrong = import("aliases", "customer,alias\ncyd,ann\ncyd,491702222222\ncyd,4.9E+11\ncyd,\n");
+    let codes = [0, 1, 2, 3].map(|index| wrong["rejected"][index]["code"].clone());
+    assert_eq!(codes, ["alias_is_customer", "alias_taken", "id_lost_digits", "bad_alias"]);
     assert_eq!(setup.view("cyd")["revision"], 0);
 
     let rows = b"491703333333;7;\n491701111111;10;\nann@xn--bcher-kva.example;5;\n";
