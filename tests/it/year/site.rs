@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use storage::{Memory, Store};
 
-const SHARDS: u64 = 6;
+const SHARDS: u64 = 8;
 
 pub struct Site {
     pub cluster: TestCluster,
