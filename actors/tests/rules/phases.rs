@@ -68,7 +68,10 @@ fn a_late_event_counts_in_the_phase_of_its_own_time() {
 #[test]
 fn the_stored_definition_of_a_phase_never_changes() {
     let text = format!("{:?}", phases_after(&[]).of("test")[0]);
-    assert!(text.contains("GOLDEN"), "{text}");
+    // Other hashes would restart every experiment after an upgrade.
+    let released = "salt: 10457265594366419360, shares: 8206903531999630220, segment: 3244421341483603138, \
+                    ramp_buckets: 10000, treatment: 7496516736511158592, offer_content: 10580517957501998610";
+    assert!(text.contains(released), "{text}");
 }
 
 #[test]
