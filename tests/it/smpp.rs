@@ -158,7 +158,7 @@ fn a_long_text_is_delivered_only_when_all_its_parts_are() {
         let smsc = Smsc::start(&json!({}));
         let (_home, node) = start(&smsc, keys, &[]);
         for (place, (receipts, expected)) in cases.into_iter().enumerate() {
-            send(node.client(), "sms", &number(place), &"ł".repeat(150));
+            send(node.client(), "sms", &number(place), &format!("ł{}", "a".repeat(150)));
             until_seen(node.client(), &number(place), STATE, "sent");
             let parts: Vec<Json> = smsc.texts().pop().unwrap().parts;
             assert_eq!(parts.len(), 3);

@@ -71,18 +71,18 @@ fn of_contact(
     now: Timestamp,
 ) -> DeliveryAnswer {
     let state = contact.state(now);
-    let base = |state| entry(state, contact.reserved_at, &contact.channel);
+    let base = |state, reason| entry(state, reason, contact.reserved_at, &contact.channel);
     let status = if contact.sent_at.is_some() {
-        DeliveryAnswer { receipt: (state != "sent").then(|| state.into()), ..base("sent") }
+        DeliveryAnswer { receipt: (state != "sent").then(|| state.into()), ..base("sent", None) }
     } else if let Some(queued) = waiting.iter().find(|one| one.contact_id.as_ref() == Some(&contact.id)) {
         of_waiting(queued)
     } else if let Some(unsent) = customer.outbox.abandoned(&contact.id) {
         of_unsent(unsent)
     } else if state == "reserved" {
-        DeliveryAnswer { reason: Some("caller".into()), ..base("waiting") }
+        base("waiting", Some("caller"))
     } else {
         let (code, detail) = reason_in_row(contact, state, steps);
-        DeliveryAnswer { reason: Some(code.into()), detail: detail.map(str::to_owned), ..base("not_sent") }
+        DeliveryAnswer { detail: detail.map(str::to_owned), ..base("not_sent", Some(code)) }
     };
     DeliveryAnswer {
         at: Time(contact.reserved_at),
@@ -111,23 +111,21 @@ fn reason_in_row<'a>(
 fn of_waiting(waiting: &WaitingDispatch) -> DeliveryAnswer {
     DeliveryAnswer {
         origin: waiting.origin.clone(),
-        reason: Some(Name::from(&*waiting.reason)),
         detail: waiting.last_error.as_deref().map(str::to_owned),
         next_at: Some(waiting.next_at),
-        ..entry("waiting", waiting.since.0, &waiting.channel)
+        ..entry("waiting", Some(&*waiting.reason), waiting.since.0, &waiting.channel)
     }
 }
 
 fn of_unsent(unsent: &UnsentMessage) -> DeliveryAnswer {
     DeliveryAnswer {
         origin: unsent.origin.as_ref().map(OriginAnswer::from),
-        reason: Some(unsent.counted_code().into()),
         detail: Some(unsent.detail.clone()),
-        ..entry("not_sent", unsent.at, &unsent.channel)
+        ..entry("not_sent", Some(unsent.counted_code()), unsent.at, &unsent.channel)
     }
 }
 
-fn entry(state: &'static str, at: Timestamp, channel: &Name) -> DeliveryAnswer {
+fn entry(state: &'static str, reason: Option<&str>, at: Timestamp, channel: &Name) -> DeliveryAnswer {
     DeliveryAnswer {
         state: state.into(),
         at: Time(at),
@@ -135,7 +133,7 @@ fn entry(state: &'static str, at: Timestamp, channel: &Name) -> DeliveryAnswer {
         origin: None,
         contact_id: None,
         offer: None,
-        reason: None,
+        reason: reason.map(Name::from),
         detail: None,
         sent_at: None,
         receipt: None,
