@@ -61,7 +61,7 @@ pub fn reason(code: &str) -> String {
         "contacts_full" => "the customer's contact history is full",
         "quiet_hours" => "quiet hours",
         "best_hour" => "waits for the customer's best send time",
-        "holdout" => "in the control group, service only",
+        "holdout" => "in the control group",
         "no_value" => "no value for the active KPI",
         "not_finite" => "its score is not a number",
         "family_max" => "outranked within its family",

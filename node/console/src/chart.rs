@@ -88,8 +88,10 @@ pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
 pub fn funnel(steps: &[(&str, u64)]) -> Markup {
     let row = |(place, (label, count)): (usize, &(&str, u64))| {
         let before =
-            place.checked_sub(1).map(|before| steps[before].1).filter(|all| all >= count && *all > 0);
-        let share = before.map(|all| format!(" ({})", percent(*count as f64 / all as f64)));
+            place.checked_sub(1).map(|before| steps[before]).filter(|(_, all)| all >= count && *all > 0);
+        let share = before.map(|(name, all)| {
+            format!(" ({} of {})", percent(*count as f64 / all as f64), name.to_lowercase())
+        });
         ((*label).to_owned(), *count as f64, grouped(*count) + &share.unwrap_or_default())
     };
     ui::bars(&Vec::from_iter(steps.iter().enumerate().map(row)))
