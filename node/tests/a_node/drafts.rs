@@ -114,6 +114,13 @@ fn two_editors_of_a_draft_merge_different_fields_and_conflict_on_the_same() {
     let save = |edit: &Json| admin.send("POST", "drafts/sale/edits", edit).json();
     let fields = |item: &Json| json!([item["title"], item["price"], item["lever"], item["family"]]);
     let active = admin.call("GET", "playbooks").json()["active"].take();
+    // An author may correct their own edit of a published version, but not somebody else's.
+    save(&edit(&active, "price", json!(0.99)));
+    let mia = User::new(&client, "mia", "marketer");
+    assert_eq!(
+        code(&mia.send("POST", "drafts/sale/edits", &edit(&active, "price", json!(5)))),
+        "draft_conflict"
+    );
     let seen = save(&edit(&active, "price", json!(1.99)))["version"].take();
     save(&edit(&seen, "price", json!(19.9)));
 

@@ -191,8 +191,13 @@ async fn send(visit: &Visit, form: &Form, change: Change) -> Result<HttpResponse
     if answer.items.is_empty() {
         return Err(Problem::bad("bad_request", "nothing has been changed yet").into());
     }
+    // The review does not show another draft's version of an item.
     let mut open = drafts::load(visit).await?;
-    open.retain(|draft| draft.state != DraftState::Scheduled);
+    open.retain(|draft| {
+        let overlaps =
+            draft.edits.iter().any(|own| working_draft::touches(&edit.edits, &own.section, &own.id));
+        draft.state != DraftState::Scheduled && !overlaps
+    });
     Ok(review_page(visit, form, &summary, &answer, &open))
 }
 

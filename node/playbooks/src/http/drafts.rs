@@ -3,7 +3,8 @@
 use super::playbooks::{active_id, after_activation, approvals, later, note_addresses, person};
 use crate::approvals::Approvals;
 use crate::breaks::{Candidate, report_breaks};
-use crate::edits::{check_sections, locate_problem, rebase};
+use crate::editions::written_id;
+use crate::edits::{check_sections, files_of, locate_problem, rebase};
 use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
 use crate::{Playbooks, ScheduledPlaybook};
@@ -65,7 +66,7 @@ pub async fn edit(
     check_optional_name("began_from", began_from.as_deref(), SUMMARY_BYTES_MAX)?;
     let mut tries = 1;
     loop {
-        let mut draft = with_edits(&core, &id, &edits, began_from.as_deref()).await?;
+        let mut draft = with_edits(&core, &caller, &id, &edits, began_from.as_deref()).await?;
         draft.name = name.clone().unwrap_or(draft.name);
         let base = draft.base.clone();
         match Box::pin(rebuild(&request, &core, &caller, draft, base)).await {
@@ -78,6 +79,7 @@ pub async fn edit(
 /// A stored or new draft on the active playbook, with edits that were made in the version `began_from`. Stores nothing.
 pub(super) async fn with_edits(
     core: &Core,
+    caller: &Caller,
     id: &str,
     edits: &[ItemEdit],
     began_from: Option<&str>,
@@ -113,7 +115,12 @@ pub(super) async fn with_edits(
         false => Problem::new(StatusCode::CONFLICT, "newer_playbook", detail),
     };
     let edits = match began_from {
-        Some(known) => rebase(core, edits, known, current).await?.map_err(conflict)?,
+        Some(known) => match rebase(core, edits, known, current).await? {
+            Err(_) if is_own_correction(core, caller, &draft, known).await? => {
+                rebase(core, edits, known, files_of(core, &active).await?).await?.map_err(conflict)?
+            }
+            merged => merged.map_err(conflict)?,
+        },
         None => edits.to_vec(),
     };
     draft.base = active;
@@ -125,6 +132,18 @@ pub(super) async fn with_edits(
         return Err(Problem::bad("bad_request", detail));
     }
     Ok(draft)
+}
+
+/// Whether a draft's only author starts again from a published version. Such edits replace the earlier ones instead of conflicting.
+async fn is_own_correction(
+    core: &Core,
+    caller: &Caller,
+    draft: &Draft,
+    began_from: &str,
+) -> Result<bool, Problem> {
+    let is_only_author = draft.authors.iter().all(|author| *author.name == *caller.name());
+    Ok(is_only_author
+        && core.store.activations().await?.iter().any(|one| one.playbook_id == written_id(began_from)))
 }
 
 /// `DELETE /v1/drafts/{id}/items/{section}/{item}`

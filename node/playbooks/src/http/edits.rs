@@ -64,7 +64,8 @@ pub async fn check(
     let mut body = read(&core, body).await?;
     if let Some(draft) = &query.draft {
         let began_from = body.began_from.take();
-        body.edits = super::drafts::with_edits(&core, draft, &body.edits, began_from.as_deref()).await?.edits;
+        body.edits =
+            super::drafts::with_edits(&core, &caller, draft, &body.edits, began_from.as_deref()).await?.edits;
     }
     Box::pin(edit(request, core, caller, body, Effect::DryRun)).await
 }
