@@ -4,6 +4,7 @@ use node_api::uses::{ItemUser, ItemUses, UsedSection};
 use node_web::dependents::Dependent;
 use playbook::audiences::named_in;
 use playbook::channels::PREFERRED;
+use playbook::contents::ANY_CHANNEL;
 use playbook::journeys::{Action, Awaits, Wait};
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, Rule};
@@ -117,7 +118,10 @@ fn of_offer(offer: &Offer, section: UsedSection, playbook: &Playbook) -> Vec<Nam
             audiences_in([&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten())
         }
         UsedSection::Channels if offer.channels.is_empty() => {
-            playbook.channels.keys().filter(|channel| offer.content.get(channel).is_some()).cloned().collect()
+            let has = |key: &str| offer.content.get(key).is_some();
+            let channels =
+                playbook.channels.iter().filter(|(id, it)| !it.orders_only && (has(id) || has(ANY_CHANNEL)));
+            channels.map(|(id, _)| id.clone()).collect()
         }
         UsedSection::Channels => offer.channels.to_vec(),
         UsedSection::Journeys => Vec::new(),

@@ -85,7 +85,8 @@ pub fn publish_first(world: &mut World) {
 pub fn edit_offer_together(world: &mut World) {
     let (id, parts) = (world.pick(&OFFERS).unwrap(), world.rng.within(1, 3));
     world.log(format_args!("editors rename {id} and give it {parts} parts"));
-    let (seen, version) = (world.catalogue.item("offers", id).clone(), active_version(world));
+    let seen = with(world.catalogue.item("offers", id).clone(), "title", json!("Working title"));
+    let version = world.site.post(&format!("{DRAFT}/edits"), &replacement("offers", &seen))["version"].take();
     let title = format!("{id} {}", world.hour);
     let reworded = with(seen.clone(), "content", json!({"default": content(&title, parts)}));
     let edits =
