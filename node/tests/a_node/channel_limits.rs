@@ -51,7 +51,8 @@ impl Setup {
     fn start(keys: &str) -> Setup {
         let (dir, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
         let text = format!(
-            "offers: [{{id: notice, purpose: service, kind: service, value: {{clv: 1}}, content: {{mail: {{text: Hi}}}}}}]\n\
+            "tags: [{{id: age, type: int}}]\n\
+             offers: [{{id: notice, purpose: service, kind: service, value: {{clv: 1}}, content: {{mail: {{text: Hi}}}}}}]\n\
              channels: {{mail: {{kind: webhook, url: 'http://{}/', to: {{alias: email}}, {keys}}}}}",
             listener.local_addr().unwrap()
         );

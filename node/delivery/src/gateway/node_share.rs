@@ -93,7 +93,8 @@ mod tests {
         ];
         for (limits, nodes, expected) in cases {
             let text = format!(
-                "offers: [{{id: a, value: {{clv: 1}}}}]\nchannels: {{sms: {{kind: webhook, url: 'http://a.example/', {limits}}}}}"
+                "tags: [{{id: age, type: int}}]\n\
+                 offers: [{{id: a, value: {{clv: 1}}}}]\nchannels: {{sms: {{kind: webhook, url: 'http://a.example/', {limits}}}}}"
             );
             let playbook =
                 compile(&[("all.yaml".to_owned(), text)], &Dictionary::default()).unwrap().playbook;
