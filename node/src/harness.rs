@@ -63,6 +63,8 @@ impl TestCluster {
 
     /// Waits until the jobs of all nodes have caught up with what happened before this call.
     pub fn catch_up(&self) -> Result<(), String> {
+        // A job may wait for one on another node.
+        let _expedited = Vec::from_iter(self.nodes.iter().map(|node| node.jobs.expedite()));
         self.nodes.iter().try_for_each(|node| node.catch_up(CATCH_UP_MAX))
     }
 

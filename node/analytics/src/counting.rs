@@ -118,7 +118,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
     let (mut has_deltas, mut has_merged) = (true, true);
     loop {
         let began = Instant::now();
-        if has_deltas && (began >= next_round || job.is_awaited()) {
+        if has_deltas && (began >= next_round || core.jobs.is_expedited()) {
             has_deltas = false;
             if began > next_round + ROUND_PAUSE.1 {
                 busy_since = began;

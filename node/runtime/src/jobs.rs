@@ -21,8 +21,8 @@ use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use supervisor::{Instance, Placement};
 use tokio::time::{Instant, sleep};
@@ -165,6 +165,8 @@ pub struct Jobs {
     instances: Arc<Mutex<Vec<Arc<Instance>>>>,
     /// Counts the calls of [`Jobs::catch_up`].
     round: Arc<AtomicU64>,
+    /// Each guard of [`Jobs::expedite`] is a weak reference to this.
+    expedited: Arc<()>,
 }
 
 impl Jobs {
@@ -249,6 +251,7 @@ impl Jobs {
     /// # Errors
     /// The jobs that failed in that pass, or were still busy at `deadline`.
     pub async fn catch_up(&self, deadline: Instant) -> Result<(), String> {
+        let _expedited = self.expedite();
         let round = self.round.fetch_add(1, Ordering::AcqRel) + 1;
         self.instances().iter().for_each(|instance| instance.wake());
         let is_behind = |instance: &Instance| !instance.has_completed(round);
@@ -265,6 +268,17 @@ impl Jobs {
         };
         let problems: Vec<String> = self.instances().iter().filter_map(describe).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
+    }
+
+    /// Until the guard is dropped, a job that others wait for does not pause to batch its work.
+    #[must_use]
+    pub fn expedite(&self) -> Weak<()> {
+        Arc::downgrade(&self.expedited)
+    }
+
+    /// Whether a guard of [`Jobs::expedite`] exists, as during [`Jobs::catch_up`].
+    pub fn is_expedited(&self) -> bool {
+        Arc::weak_count(&self.expedited) > 0
     }
 
     /// The state of every job, by name and key.

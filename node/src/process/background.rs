@@ -22,7 +22,7 @@ const POLL_EVERY: Duration = Duration::from_millis(1);
 /// A node on a thread of its own.
 pub struct Background {
     address: SocketAddr,
-    jobs: Jobs,
+    pub(crate) jobs: Jobs,
     core: Weak<Core>,
     system: rt::System,
     stop: oneshot::Sender<()>,
