@@ -274,9 +274,13 @@ pub fn decide_by(
         first.and_then(|first| presented_until(&case, first, &decision)).unwrap_or(decision.expires_at);
     let standing = choice.new_standing.then(|| stand(&question, &decision, stands_until)).flatten();
     let waits = decision.items.is_empty() && request.delivery.leaves() && !is_silent;
+    // A run counts a customer whom something else excludes as withheld, so it must neither defer nor charge that request.
+    let is_excluded_from_run = request.run.as_ref().is_some_and(|terms| terms.parts_paid == 0)
+        && decision.withheld.iter().all(|one| &*one.code != "quiet_hours");
+    let quiet = || case.rest().filter(|rest| !is_excluded_from_run || rest.on_hit != OnQuiet::Defer);
     let rest = match waits_until {
         Some(until) => Some(QuietHold::for_best_hour(until, moment.now)),
-        None => waits.then(|| QuietHold::for_blocklist(&decision).or_else(|| case.rest())).flatten(),
+        None => waits.then(|| QuietHold::for_blocklist(&decision).or_else(quiet)).flatten(),
     };
     DecisionEffects { decision, contacts, taken, standing, rest, found }
 }
