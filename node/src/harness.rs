@@ -82,6 +82,11 @@ impl TestCluster {
         Err("the nodes keep firing timers or sending messages".to_owned())
     }
 
+    /// Cancels a job on all nodes, for a test that does not need its work.
+    pub fn cancel_job(&self, name: &str) {
+        self.nodes.iter().for_each(|node| node.jobs.cancel(name));
+    }
+
     /// Stops all nodes together.
     pub fn stop(self) -> Result<(), NodeError> {
         std::thread::scope(|scope| {

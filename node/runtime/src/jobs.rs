@@ -307,6 +307,12 @@ impl Jobs {
         }
     }
 
+    /// Cancels a job until the node restarts.
+    pub fn cancel(&self, name: &str) {
+        let named = Vec::from_iter(self.instances().iter().filter(|one| one.job.name == name).cloned());
+        named.iter().for_each(|instance| self.remove(instance));
+    }
+
     /// Ends the jobs of this phase and of earlier ones. Draining jobs have until `deadline`.
     pub async fn stop(&self, phase: StopPhase, deadline: Instant) {
         let due = |instance: &&Arc<Instance>| instance.job.phase <= phase;

@@ -128,6 +128,8 @@ impl Site {
     }
 
     fn connect(&mut self) {
+        // It only logs advice, and would take more time than all the rest.
+        self.cluster.cancel_job("activation_preflight");
         let nodes = self.cluster.nodes.iter();
         self.clients = nodes.map(|node| Client::new(&format!("http://{}", node.address()))).collect();
     }
