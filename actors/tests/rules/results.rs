@@ -333,7 +333,7 @@ channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
         let request = DecisionRequest { run, ..crate::fixture::request(name, Direction::Outbound) };
         let decided = ann.apply(&Command::Decide(Box::new(request)));
         let (contact, cost) = (&decided.contacts[0], 0.25 * f64::from(parts));
-        assert_eq!(contact.charge, Some(Charge { parts, cost }), "{keys}");
+        assert_eq!(contact.charge, Some(Charge { parts, cost, offer_cost: None }), "{keys}");
         let taken = |cap: &str| decided.units.taken.iter().filter(|one| *one.unit.cap == *cap).count() as u32;
         assert_eq!([taken("run:r"), taken("budget of experiment e")], [parts, 20 * parts], "{keys}");
         let sent =

@@ -10,6 +10,7 @@ use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::value::{Name, Value};
+use playbook::offer::Offer;
 
 impl Customer {
     /// Completes a decision's contacts, and returns the origin of the decision.
@@ -33,7 +34,8 @@ impl Customer {
                 let parts = parts_sent(&message.channel, &first.content, &message.offer, 0, turn.active);
                 Charge::of(parts, &message.channel, playbook)
             };
-            message.charge = Some(charge);
+            let offer_cost = acceptance_cost(playbook.offer(&message.offer), None);
+            message.charge = Some(Charge { offer_cost, ..charge });
             // The decision has charged an experiment's budget for one part.
             let of_part = Vec::from_iter(decided.taken.iter().filter(|one| is_budget(&one.unit)).cloned());
             for _ in 1..charge.parts {
@@ -71,10 +73,22 @@ impl Customer {
     }
 }
 
+/// The cost of an acceptance: that of the active offer, or else the one recorded with the message.
+pub(super) fn acceptance_cost(offer: Option<&Offer>, contact: Option<&Contact>) -> Option<f64> {
+    match offer {
+        Some(offer) => offer.extras.as_ref()?.cost,
+        None => contact?.charge?.offer_cost,
+    }
+}
+
 impl Charge {
     /// So many parts at the channel's price.
     pub fn of(parts: u32, channel: &str, playbook: &Playbook) -> Self {
-        Charge { parts, cost: f64::from(parts) * playbook.results.contact_cost(channel, Direction::Outbound) }
+        Charge {
+            parts,
+            cost: f64::from(parts) * playbook.results.contact_cost(channel, Direction::Outbound),
+            offer_cost: None,
+        }
     }
 
     /// A contact's own, or one part if its text is not known.

@@ -2,10 +2,11 @@
 //!
 //! They are stored in the fact, so that past counts are unaffected when a price or rule changes.
 
+use crate::command::attribution::acceptance_cost;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::results::REACHED;
 use crate::customer::Customer;
-use crate::customer::contact_history::Charge;
+use crate::customer::contact_history::{Charge, Contact};
 use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::decision::context::CaseFacts;
 use playbook::Playbook;
@@ -40,9 +41,8 @@ impl Customer {
                 let experiment = Name::from(parse_report_id(experiment).0);
                 body = body.with("experiment", &experiment).with("experiment_arm", arm);
             }
-            let sent = fact.personal.text("contact_id").filter(|_| proves_sent(&body));
-            let sent = sent.and_then(|id| self.contacts.get(id));
-            fact.body = with_money(body, sent.map(|contact| Charge::of_contact(contact, playbook)), playbook);
+            let contact = fact.personal.text("contact_id").and_then(|id| self.contacts.get(id));
+            fact.body = with_money(body, contact, playbook);
         }
     }
 
@@ -74,18 +74,18 @@ fn proves_sent(body: &FactFields) -> bool {
 }
 
 /// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
-fn with_money(body: FactFields, sent: Option<Charge>, playbook: &Playbook) -> FactFields {
+fn with_money(body: FactFields, contact: Option<&Contact>, playbook: &Playbook) -> FactFields {
+    let sent = contact.filter(|_| proves_sent(&body)).map(|contact| Charge::of_contact(contact, playbook));
     let of_message = sent.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
     let body = body
         .with_some("parts", sent.map(|charge| f64::from(charge.parts)))
         .with_some("message_cost", of_message);
     let is_yes = body.text("response").is_some_and(|said| **said == *"accepted") && body.flag("applied");
     let offer = body.text("offer").filter(|_| is_yes).and_then(|id| playbook.offer(id));
-    let Some((offer, extras)) = offer.and_then(|offer| Some((offer, offer.extras.as_deref()?))) else {
-        return body.with_some("cost", of_message);
-    };
-    let partner = offer.partner().filter(|_| extras.partner_pays.is_some());
-    body.with_some("cost", of_message.into_iter().chain(extras.cost).reduce(|one, other| one + other))
+    let of_offer = acceptance_cost(offer, contact.filter(|_| is_yes));
+    let partner_pays = offer.and_then(|offer| offer.extras.as_ref()?.partner_pays);
+    let partner = offer.and_then(|offer| offer.partner()).filter(|_| partner_pays.is_some());
+    body.with_some("cost", of_message.into_iter().chain(of_offer).reduce(|one, other| one + other))
         .with_some("partner", partner)
-        .with_some("partner_pays", extras.partner_pays)
+        .with_some("partner_pays", partner_pays)
 }

@@ -4,6 +4,7 @@
 //! see `command::assignment`.
 
 use crate::command::assignment::reports_of;
+use crate::command::attribution::acceptance_cost;
 use crate::command::event::{AppliedEvent, Event};
 use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
@@ -96,7 +97,8 @@ impl Customer {
         }
         if is_counted {
             let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
-            let worth = accepted.and_then(|offer| offer.extras.as_ref()?.cost).map_or(0.0, |cost| -cost);
+            let cost = acceptance_cost(offer, contact).filter(|_| response.kind == ResponseKind::Accepted);
+            let worth = cost.map_or(0.0, |cost| -cost);
             let what = response.kind.word().into();
             counts.extend(self.credit_response(
                 about,

@@ -73,6 +73,9 @@ pub struct Charge {
     pub parts: u32,
     /// For all parts, in the tenant's currency.
     pub cost: f64,
+    /// The offer's `cost` at the decision. It applies if the offer is accepted after its removal from the playbook.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offer_cost: Option<f64>,
 }
 
 /// Bit set of a contact's receipts.
