@@ -151,8 +151,8 @@ impl Customer {
     /// Everything that waits to leave to this customer, or to billing for it, in the order in which it was decided.
     pub fn pending_dispatches(&self, playbook: &Playbook, now: Timestamp) -> Vec<PendingDispatch> {
         let messages = self.outbox.waiting().filter_map(|message| {
-            // A message without its contact is dropped by its next turn.
-            let contact = self.contacts.get(&message.contact_id)?;
+            // A message without its contact, or with a receipt, is dropped when it is next due.
+            let contact = self.contacts.get(&message.contact_id).filter(|one| one.sent_at.is_none())?;
             Some(self.pending_message(message, contact, playbook, now))
         });
         let questions = self.outbox.deferred().map(|deferred| self.pending_request(deferred, playbook, now));
