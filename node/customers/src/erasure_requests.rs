@@ -35,6 +35,10 @@ const LISTED_MAX: usize = 1_000;
 const READ_MAX: usize = 100_000;
 /// The `source` of the withdrawals that a request causes.
 const SOURCE: &str = "erasure request";
+/// The value of a withdrawn request. A deleted row would not prevail over the request if a replay wrote that later.
+const WITHDRAWN: &[u8] = b"withdrawn";
+/// How long that value is kept: longer than any replay takes.
+const WITHDRAWN_KEPT_MS: i64 = 7 * DAY_MS;
 const CHECK_EVERY: Duration = Duration::from_secs(600);
 
 /// `POST /v1/customers/{id}/erasure-request`. A repeated request keeps the first one's time, from which legal deadlines count.
@@ -49,8 +53,11 @@ pub(crate) async fn add(
     }
     stop_marketing(&core, &view).await?;
     let ids = ids_of(&named, &view);
-    if shared(&core, &ids, PARTITION).await?.is_empty() {
-        record(&core, &view.customer, &opening(&core, &caller, view.customer.as_str(), 0)).await?;
+    let rows = shared(&core, &ids, PARTITION).await?;
+    if !rows.iter().any(is_open) {
+        let known_version = rows.iter().map(|row| row.version).max().unwrap_or(0);
+        record(&core, &view.customer, &opening(&core, &caller, view.customer.as_str(), known_version))
+            .await?;
     }
     let mut requests = read(&core, &shared(&core, &ids, PARTITION).await?)?;
     for request in requests.iter_mut().filter(|_| !caller.may(Right::SeeCustomer)) {
@@ -70,7 +77,7 @@ pub(crate) async fn remove(
     caller: Caller,
     named: CustomerId,
 ) -> ApiResult<ErasureRequestsAnswer> {
-    for row in rows_of(&core, &named).await? {
+    for row in rows_of(&core, &named).await?.into_iter().filter(is_open) {
         let change = opening(&core, &caller, &decode::<ErasureRequest>(&row)?.customer, row.version);
         record(&core, &named, &ErasureRequestChange { open: false, ..change }).await?;
     }
@@ -120,7 +127,8 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
     };
     let mut writes = RowWrites::new(core, 0);
     writes.version = version;
-    let value = if change.open { encode(&request) } else { Vec::new() };
+    writes.expires_at_ms = (!change.open).then(|| (core.clock)().ms() + WITHDRAWN_KEPT_MS);
+    let value = if change.open { encode(&request) } else { WITHDRAWN.to_vec() };
     writes.put_shared(&[customer], PARTITION, &digest(&request.customer), value);
     Ok(writes.commit().await?)
 }
@@ -160,9 +168,14 @@ async fn read_all(core: &Core) -> Result<Vec<ErasureRequest>, StoreError> {
     read(core, &with_prefix(core, PARTITION, "", READ_MAX).await?)
 }
 
-/// The requests in these rows, oldest first.
+fn is_open(row: &Row) -> bool {
+    row.value != WITHDRAWN
+}
+
+/// The open requests in these rows, oldest first.
 fn read(core: &Core, rows: &[Row]) -> Result<Vec<ErasureRequest>, StoreError> {
-    let mut requests = rows.iter().map(decode).collect::<Result<Vec<ErasureRequest>, _>>()?;
+    let mut requests =
+        rows.iter().filter(|row| is_open(row)).map(decode).collect::<Result<Vec<ErasureRequest>, _>>()?;
     let overdue_before = (core.clock)().plus_ms(-i64::from(core.options.erasure_due_days) * DAY_MS);
     for request in &mut requests {
         request.overdue = request.at.0 < overdue_before;
