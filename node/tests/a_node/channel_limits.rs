@@ -1,5 +1,6 @@
 //! What holds for a channel across a cluster: its connections, test messages, and the pause after a surge of bounces.
 
+use crate::jobs::wait_until;
 use crate::opt_outs::site::{HOUR, MINUTE, ok, until};
 use crate::{Client, Json, json};
 use node::harness::TestCluster;
@@ -68,7 +69,7 @@ impl Setup {
         });
         let options = NodeOptions {
             playbook_dir: Some(playbook),
-            shard_count: 2,
+            shard_count: 16,
             log: "error".into(),
             deadline_ms: 30_000,
             ..NodeOptions::default()
@@ -77,12 +78,10 @@ impl Setup {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
         let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
-        for client in &clients {
-            until("each node owns a shard", || {
-                let is_ready = client.get("/readyz").status == 200;
-                (is_ready && client.get("/v1/cluster").json()["members"][1]["owned_count"] == 1).then_some(())
-            });
-        }
+        let has_share = |client: &Client| {
+            client.get("/readyz").status == 200 && client.get("/v1/cluster").json()["owned_shards"] == 8
+        };
+        wait_until("both nodes have their shards", || clients.iter().all(has_share));
         Setup { clients, gateway, clock, cluster, _dir: dir }
     }
 
