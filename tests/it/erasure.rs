@@ -170,7 +170,6 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
     until("a code", || client.view(ID)["orders"][0]["code"].as_str().map(drop));
     let block = json!({"offer": "film", "action": "block", "reason": format!("{NAME} asked"), "by": "desk", "expires_at": shown["expires_at"]});
     call(client, "PUT", &own("/overrides"), &block);
-    client.send("POST", &own("/erasure-request"), &[], b"").ok();
 
     // A message with a personal link, a click, a reply by address, and a blocklist.
     call(client, "POST", "/v1/blocklists/dnd", &json!({"add": ["+4915112345678"]}));
@@ -210,6 +209,7 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
     let recommendations = "recommendationManagement/v4/queryProductRecommendation";
     tmf(recommendations, &json!({"relatedParty": {"id": SPELLED, "name": NAME}}));
     until("the list to have it", || client.get(&format!("/tmf-api/{recommendations}")).ok().get(0).map(drop));
+    client.send("POST", &own("/erasure-request"), &[], b"").ok();
     path_of(&sent["unsubscribe_url"])
 }
 
