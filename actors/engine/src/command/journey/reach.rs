@@ -105,6 +105,9 @@ impl Customer {
         }
         if is_first(&decided) {
             let before = self.encode();
+            // If the message waits and is decided again, it must not turn into another offer.
+            let about = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
+            let question = DecisionRequest { about, ..question };
             let asked = PendingRequest { question: &question, since: turn.now, give_up_at: None };
             let sent = self.record_decision(&asked, request, decided, moment, &before, turn);
             outcome.absorb(sent);
