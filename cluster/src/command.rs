@@ -18,15 +18,9 @@ pub enum Command {
     /// Lets a node in: new, started again, or back after it was declared lost.
     Admit(Admission),
     /// A joining member has caught up and can take shards.
-    Ready {
-        node: NodeId,
-        incarnation: Incarnation,
-    },
+    Ready { node: NodeId, incarnation: Incarnation },
     /// A member's lease has run out.
-    Lost {
-        node: NodeId,
-        incarnation: Incarnation,
-    },
+    Lost { node: NodeId, incarnation: Incarnation },
     /// Shards whose owners are not up get new ones. Those that have changed since are passed over.
     Reassign(Vec<Move>),
     /// Starts handovers, skipping those that are no longer valid.
@@ -99,10 +93,7 @@ pub enum Ask {
     /// Ends [`Ask::Cordon`].
     Uncordon { node: NodeId },
     /// Begins a handover.
-    Move {
-        shard: ShardId,
-        to: NodeId,
-    },
+    Move { shard: ShardId, to: NodeId },
     /// The shard stays where it is while its owner is up.
     Pause { shard: ShardId },
     /// Ends [`Ask::Pause`].

@@ -18,15 +18,10 @@ pub enum ClusterError {
     },
     /// Another process has the directory.
     #[error("{} is already open in another process; stop that one, or use another --data-dir", path.display())]
-    InUse {
-        path: PathBuf,
-    },
+    InUse { path: PathBuf },
     /// The file can't be understood: restore it from a backup.
     #[error("{} is damaged ({detail}); restore it from a backup", path.display())]
-    Unreadable {
-        path: PathBuf,
-        detail: String,
-    },
+    Unreadable { path: PathBuf, detail: String },
     /// The member's Raft state is damaged. A backup would lack its latest votes and entries, so it must rejoin as a new member.
     #[error(
         "{} is damaged ({detail}). Do not restore an older copy: run `rapport node remove {node}` on \
@@ -49,8 +44,5 @@ pub enum ClusterError {
     },
     /// The file can't be read or written.
     #[error("{}: {detail}", path.display())]
-    Io {
-        path: PathBuf,
-        detail: String,
-    },
+    Io { path: PathBuf, detail: String },
 }

@@ -12,30 +12,22 @@ pub enum Refusal {
         "{node} is a running member with another data directory; start this node with another --node-id, or with the \
          member's own --data-dir"
     )]
-    UsedId {
-        node: NodeId,
-    },
+    UsedId { node: NodeId },
     /// A member returned without its Raft state.
     #[error(
         "{node} is a lost member that had a different data directory, so its Raft log is gone. Remove the \
          member with `rapport node remove {node}`, then start this node again with --join"
     )]
-    WipedDisk {
-        node: NodeId,
-    },
+    WipedDisk { node: NodeId },
     /// The directory belongs to a member that was removed.
     #[error(
         "{node} was removed from the cluster; to join again, empty its data directory (customers are in the \
          shared store) and start it with --join"
     )]
-    Removed {
-        node: NodeId,
-    },
+    Removed { node: NodeId },
     /// A later start of the same node is known.
     #[error("{node} has been started again since; stop this process")]
-    OldStart {
-        node: NodeId,
-    },
+    OldStart { node: NodeId },
     /// The directory belongs to another cluster.
     #[error(
         "this data directory belongs to cluster {theirs}, the nodes of --join to {ours}; check --join, or use an empty --data-dir"
@@ -84,43 +76,28 @@ pub enum Refusal {
     TooManyMembers,
     /// There is no such member.
     #[error("{node} is not a member; `rapport node list` shows the members")]
-    NotMember {
-        node: NodeId,
-    },
+    NotMember { node: NodeId },
     /// The member does not run.
     #[error("{node} is {phase}, not running", phase = .phase.as_str())]
-    NotUp {
-        node: NodeId,
-        phase: Phase,
-    },
+    NotUp { node: NodeId, phase: Phase },
     /// Without this member, nothing could be agreed any more.
     #[error(
         "{node} is the last voter: without it there is no quorum. Start two more nodes with --join first"
     )]
-    LastVoter {
-        node: NodeId,
-    },
+    LastVoter { node: NodeId },
     /// The member still owns shards.
     #[error("{node} is {phase} and owns {count} shards; `rapport node drain {node}` first, or wait until a lost node's are taken over",
         phase = .phase.as_str())]
-    OwnsShards {
-        node: NodeId,
-        count: usize,
-        phase: Phase,
-    },
+    OwnsShards { node: NodeId, count: usize, phase: Phase },
     /// No other member would take the shards.
     #[error(
         "no other member accepts shards, so {node} has to keep them; `rapport node uncordon` one, or start \
          another node with --join"
     )]
-    NobodyElse {
-        node: NodeId,
-    },
+    NobodyElse { node: NodeId },
     /// The member takes no shards.
     #[error("{node} accepts no shards (it is not active, or cordoned); see `rapport node list`")]
-    TakesNone {
-        node: NodeId,
-    },
+    TakesNone { node: NodeId },
     /// There is no such shard.
     #[error("there is no shard {shard}: they are numbered 0 to {last}", last = .count - 1)]
     NoSuchShard {
@@ -131,10 +108,7 @@ pub enum Refusal {
     },
     /// The shard is being handed over to another.
     #[error("shard {shard} is moving to {to}; try again when the move is complete")]
-    OnItsWay {
-        shard: ShardId,
-        to: NodeId,
-    },
+    OnItsWay { shard: ShardId, to: NodeId },
     /// The shard is paused.
     #[error("shard {shard} is paused; `rapport shard unpause {shard}` first")]
     Paused { shard: ShardId },
