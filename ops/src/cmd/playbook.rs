@@ -211,7 +211,7 @@ fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
     match client.post::<PlaybookAnswer>("/v1/playbooks?dry_run=true", &upload) {
         Ok(checked) => uses::warn_of(&checked.breaks),
         Err(CallError::Refused(problem)) => {
-            say(&format_args!("campaigns and journeys were not checked: {problem}"))
+            say(&format_args!("campaigns and journeys were not checked: {problem}"));
         }
         Err(error) => return Err(error.into()),
     }

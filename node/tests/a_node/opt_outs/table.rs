@@ -50,7 +50,7 @@ const OPT_OUTS: &[(&str, Step)] = &[
         ok(&site.client.json("POST", "/v1/channels/bulk/replies", &json!({"results": results})));
     }),
     ("stop-ucs2", |site, who| {
-        _ = ok(&site.reply_by_form(&who.number, "coding=8&content=%04%21%04%22%04%1E%04%1F"))
+        _ = ok(&site.reply_by_form(&who.number, "coding=8&content=%04%21%04%22%04%1E%04%1F"));
     }),
     ("erasure-request", |site, who| {
         ok(&site.client.send("POST", &format!("/v1/customers/{}/erasure-request", who.id), &[], b""));
