@@ -195,11 +195,11 @@ impl Callback {
         let playbook = core.node.require_playbook()?.playbook;
         let channel = playbook.vocabulary.channels.spelt(&named.into());
         require_channel(caller, &channel)?;
+        let body = request::read_body(request, core, payload, BODY_BYTES_MAX).await?;
+        let payload = Payload::parse(request.query_string(), &body)?;
         let Some(Destination::Http(http)) = playbook.adapter(&channel).and_then(|it| it.reach.clone()) else {
             return Err(no_mapping(&channel, "callbacks"));
         };
-        let body = request::read_body(request, core, payload, BODY_BYTES_MAX).await?;
-        let payload = Payload::parse(request.query_string(), &body)?;
         Ok(Callback { channel, http, payload, received_at: Instant::now() })
     }
 
