@@ -43,6 +43,8 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ),
     ("replayJournal", "since", Kind::Early, "all erasures are repeated"),
     ("replayJournal", "since", Kind::Late, "none is"),
+    ("liftSuppressions", "from", Kind::Early, "the period starts before the first entry"),
+    ("liftSuppressions", "to", Kind::Late, "the period ends now, as the response says"),
     ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),
     ("importModel", "categories", Kind::EmptyMap, "the file names all categories"),
     ("importModel", "check", Kind::Control, "padding around a cell is not read"),
