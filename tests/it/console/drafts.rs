@@ -98,6 +98,7 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     let path = format!("/v1/drafts/{}/edits", draft["id"].as_str().unwrap());
     sample.client.json("POST", &path, &json!({"edits": [edit], "began_from": draft["version"]})).ok();
     browser.press("Review");
+    browser.tick("I have checked the price warnings above");
     browser.press("Save to draft");
     // The third is the audience's report segment.
     browser.see("3 changes");
