@@ -55,8 +55,12 @@ impl Form {
     /// Replaces all values of a field.
     #[allow(clippy::needless_pass_by_value, reason = "takes numbers and temporary strings")]
     pub fn set(&mut self, name: &str, value: impl ToString) {
-        self.fields.retain(|(own, _)| own != name);
+        self.remove(name);
         self.add(name, value);
+    }
+
+    pub fn remove(&mut self, name: &str) {
+        self.fields.retain(|(own, _)| own != name);
     }
 
     #[allow(clippy::needless_pass_by_value, reason = "takes numbers and temporary strings")]
@@ -66,6 +70,12 @@ impl Form {
 
     pub fn pairs(&self) -> &[(String, String)] {
         &self.fields
+    }
+
+    /// All names, values and uploads.
+    pub fn contents(&self) -> impl Iterator<Item = &[u8]> {
+        let fields = self.fields.iter().flat_map(|(name, value)| [name.as_bytes(), value.as_bytes()]);
+        fields.chain(self.files.iter().map(|(_, contents)| &contents[..]))
     }
 
     /// A field without the space around it; empty if it was not filled in.

@@ -155,6 +155,7 @@ pub fn error_page(visit: &Visit, status: StatusCode, detail: &str) -> HttpRespon
     let title = match status {
         StatusCode::FORBIDDEN => "Not permitted",
         StatusCode::NOT_FOUND => "Not found",
+        StatusCode::GONE => "This page has expired",
         status if status.is_client_error() => "That did not work",
         _ => "Temporarily unavailable",
     };

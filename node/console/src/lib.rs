@@ -1,7 +1,7 @@
 //! The web console.
 //!
 //! Pages are API clients. They call the node's own routes as the signed-in user ([`own_api`]), so the API's permissions, masking
-//! and auditing apply. Nothing here accesses the store or a customer directly.
+//! and auditing apply. Only [`submission`] accesses the store directly.
 //!
 //! Reading order: the request context ([`visit`]), API calls ([`own_api`]), the [`layout`], the components ([`ui`], [`form`],
 //! [`table`], [`formatting`]), and a module for each menu item.
@@ -15,6 +15,7 @@ mod table;
 mod moved;
 mod settings;
 mod visit;
+mod submission;
 mod assets;
 mod sign_in;
 mod customer;
@@ -74,12 +75,14 @@ fn configure(app: &mut web::ServiceConfig) {
         .configure(moved::configure)
         .default_service(web::to(no_such_page))
         .wrap(from_fn(settings::first_run::guide))
+        .wrap(from_fn(show_errors))
+        .wrap(from_fn(submission::redirect))
         .wrap(from_fn(protect));
     app.service(pages).route("/", web::get().to(async || layout::lead_to(PAGES)));
 }
 
-/// Turns an error into a page, and sets the security headers that a page has not set itself.
-async fn protect(
+/// Turns an error into a page.
+async fn show_errors(
     request: ServiceRequest,
     next: Next<impl actix_web::body::MessageBody + 'static>,
 ) -> Result<ServiceResponse<actix_web::body::BoxBody>, actix_web::Error> {
@@ -92,6 +95,15 @@ async fn protect(
         let page = layout::error_page(&visit, response.status(), &detail);
         response = response.into_response(page);
     }
+    Ok(response)
+}
+
+/// Sets the security headers that a page has not set itself.
+async fn protect(
+    request: ServiceRequest,
+    next: Next<impl actix_web::body::MessageBody + 'static>,
+) -> Result<ServiceResponse<actix_web::body::BoxBody>, actix_web::Error> {
+    let mut response = next.call(request).await?.map_into_boxed_body();
     let headers = response.headers_mut();
     if !headers.contains_key(CONTENT_SECURITY_POLICY) {
         headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));

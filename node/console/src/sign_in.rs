@@ -5,7 +5,7 @@ use crate::layout::Place;
 use crate::own_api::ApiRefusal;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
 use node_api::limits::shortened;
@@ -39,7 +39,13 @@ pub struct SignInQuery {
 /// `GET /console/sign-in`
 pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiRefusal> {
     let visit = Visit::of_anybody(&request)?;
-    Ok(visit.answer(&form(&visit, query.to.as_deref().unwrap_or_default(), None)))
+    let error = visit.notice().filter(|_| visit.query().has("failed"));
+    let mut page = visit.answer(&form(&visit, query.to.as_deref().unwrap_or_default(), error.as_deref()));
+    if error.is_some() {
+        page = visit.with_notice("", page);
+        *page.status_mut() = StatusCode::UNAUTHORIZED;
+    }
+    Ok(page)
 }
 
 /// `POST /console/sign-in`
@@ -66,9 +72,12 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
             }
         },
     };
-    let mut response = visit.answer(&form(&visit, to, Some(why)));
-    *response.status_mut() = StatusCode::UNAUTHORIZED;
-    Ok(response)
+    Ok(ask_again(&visit, to, why))
+}
+
+/// The error travels in a cookie, because nothing is stored for somebody who has not signed in.
+fn ask_again(visit: &Visit, to: &str, error: &str) -> HttpResponse {
+    visit.done(&format!("{PAGES}/sign-in?failed=true&to={}", encode(to)), error)
 }
 
 /// `POST /console/sign-out`
@@ -133,6 +142,9 @@ fn failed(visit: &Visit, to: &str, why: TokenError) -> HttpResponse {
             (StatusCode::UNAUTHORIZED, "Single sign-on failed.".to_owned())
         }
     };
+    if visit.request.method() == Method::POST {
+        return ask_again(visit, to, &text);
+    }
     let mut response = visit.answer(&form(visit, to, Some(&shortened(text))));
     *response.status_mut() = status;
     response
@@ -167,7 +179,7 @@ fn form(visit: &Visit, to: &str, error: Option<&str>) -> Markup {
                     a.button.primary href={ (PAGES) "/sign-in/provider?to=" (encode(to)) } { "Sign in with " (sign_on.host()) }
                     p.quiet { "Or use an access token." }
                 }
-                form method="post" action={ (PAGES) "/sign-in" } {
+                form method="post" action={ (PAGES) "/sign-in" } data-transient {
                     (visit.form_fields())
                     input type="hidden" name="to" value=(to);
                     div.field {

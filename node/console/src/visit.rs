@@ -7,6 +7,7 @@ use crate::layout::Place;
 use crate::own_api::{ApiRefusal, OwnApi, PageClient};
 use crate::playbook::working_draft;
 use crate::sign_in::outage_text;
+use crate::submission;
 use crate::ui::{self, Confirm, Tone};
 use actix_web::dev::Payload;
 use actix_web::error::InternalError;
@@ -23,6 +24,7 @@ use node_web::error::Problem;
 use node_web::page_session::{PAGES, ProviderOutage, cookie, is_encrypted, set_cookie};
 use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
+use ring::hmac;
 use std::cell::Cell;
 use std::future::{Ready, ready};
 use std::rc::Rc;
@@ -91,11 +93,11 @@ impl Visit {
 
     /// A page within the frame, below the message that [`Visit::done`] has left.
     pub fn page(&self, title: &str, place: Place, body: &Markup) -> HttpResponse {
-        let Some(message) = cookie(self.request.headers(), NOTICE).and_then(request::percent_decoded) else {
+        let Some(message) = self.notice() else {
             return self.answer(&layout::page(self, title, place, body));
         };
         let body = html! { (ui::notice(Tone::Good, message)) (body) };
-        self.with_cookie(NOTICE, "", self.answer(&layout::page(self, title, place, &body)))
+        self.with_notice("", self.answer(&layout::page(self, title, place, &body)))
     }
 
     /// The same with the status 422 if the form has errors.
@@ -128,8 +130,42 @@ impl Visit {
 
     /// Redirects after a change. The next page shows the message, once.
     pub fn done(&self, path: &str, message: &str) -> HttpResponse {
+        self.with_notice(message, layout::lead_to(path))
+    }
+
+    /// Leaves a message for the next page. An empty one removes it.
+    pub fn with_notice(&self, message: &str, response: HttpResponse) -> HttpResponse {
         let message: String = message.chars().take(NOTICE_CHARS_MAX).collect();
-        self.with_cookie(NOTICE, &encode(&message), layout::lead_to(path))
+        self.with_cookie(NOTICE, &encode(&message), response)
+    }
+
+    /// The message that the previous request has left.
+    pub fn notice(&self) -> Option<String> {
+        cookie(self.request.headers(), NOTICE).and_then(request::percent_decoded)
+    }
+
+    pub fn is_signed_in(&self) -> bool {
+        !matches!(self.caller, Caller::Nobody)
+    }
+
+    /// Whether the next request will come from the same user with the same anti-forgery token.
+    pub fn has_session(&self) -> bool {
+        self.is_signed_in() && !self.is_new && !self.request.path().starts_with("/console/sign-")
+    }
+
+    /// The user comes back to this page afterwards.
+    pub fn lead_to_sign_in(&self) -> HttpResponse {
+        layout::lead_to(&format!("{PAGES}/sign-in?to={}", encode(&self.request.uri().to_string())))
+    }
+
+    /// A signature that can be computed only for this user in this browser.
+    pub fn sign<'a>(&'a self, parts: impl IntoIterator<Item = &'a [u8]>) -> hmac::Tag {
+        let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, self.form.as_bytes()));
+        for part in [self.caller.name(), self.caller.role()].map(str::as_bytes).into_iter().chain(parts) {
+            context.update(&(part.len() as u64).to_le_bytes());
+            context.update(part);
+        }
+        context.sign()
     }
 
     /// A page or a part of one as it is, unless the reader has asked for one of its tables as a file.
@@ -162,7 +198,9 @@ impl Visit {
 
     /// The query of the request.
     pub fn query(&self) -> Form {
-        Form::from_query(self.request.query_string())
+        let mut query = Form::from_query(self.request.query_string());
+        query.remove(submission::PARAMETER);
+        query
     }
 
     /// The customer whose page this is.
@@ -198,7 +236,7 @@ impl Visit {
     /// Reads a form that one of our pages made.
     ///
     /// # Errors
-    /// It comes from elsewhere or can't be read.
+    /// It comes from elsewhere, can't be read, or repeats an earlier submission.
     pub async fn read_form(&self, payload: web::Payload) -> Result<Form, ApiRefusal> {
         // The limits of pages are enforced already.
         let body = request::read_body(&self.request, &self.core, payload, usize::MAX).await?;
@@ -206,6 +244,7 @@ impl Visit {
         let form = Form::from_body(kind.unwrap_or_default(), &body);
         let is_ours: bool = form.text(TOKEN_FIELD).as_bytes().ct_eq(self.form.as_bytes()).into();
         if is_ours && !self.is_new {
+            Box::pin(submission::claim(self, &form)).await?;
             return Ok(form);
         }
         let detail = "this form has expired or comes from another browser; go back, reload the page, and send it again";
@@ -220,15 +259,13 @@ impl FromRequest for Visit {
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         ready(match Visit::of_anybody(request) {
-            Ok(visit) if matches!(visit.caller, Caller::Nobody) => {
+            Ok(visit) if !visit.is_signed_in() => {
                 if let Some(ProviderOutage(why)) = request.extensions().get() {
                     let outage =
                         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", outage_text(why));
                     return ready(Err(ApiRefusal::from(outage).into()));
                 }
-                let to = encode(&request.uri().to_string());
-                let asked = layout::lead_to(&format!("{PAGES}/sign-in?to={to}"));
-                Err(InternalError::from_response("not signed in", asked).into())
+                Err(InternalError::from_response("not signed in", visit.lead_to_sign_in()).into())
             }
             visit => visit.map_err(Into::into),
         })

@@ -127,16 +127,17 @@ fn a_publisher_rejects_or_approves_a_change_on_its_page() {
         let bearer = format!("Bearer {pat}");
         let kind = ("content-type", "application/x-www-form-urlencoded");
         let headers = [kind, ("authorization", &*bearer), ("cookie", "rapport_form=f")];
-        client.send("POST", &path, &headers, format!("form=f&{fields}").as_bytes()).status
+        let sent = client.send("POST", &path, &headers, format!("form=f&{fields}").as_bytes());
+        client.send("GET", sent.header("location"), &headers[1..], b"").status
     };
     assert!(page(&ann, &path).contains("Somebody else has to approve it"));
     let shown = page(&pat, &path);
     assert!(shown.contains("Approve and publish") && shown.contains("&lt;Small&gt;"), "{shown}");
-    assert_eq!([press("do=reject&reason="), press("do=reject&reason=Too+short")], [422, 303]);
+    assert_eq!([press("do=reject&reason="), press("do=reject&reason=Too+short")], [422, 200]);
     let listed = page(&ann, "/console/approvals");
     assert!(listed.contains("Nothing is waiting") && listed.contains("Too short"), "{listed}");
     submit();
-    assert_eq!(press("do=approve-publish"), 303);
+    assert_eq!(press("do=approve-publish"), 200);
     assert_eq!(read(&client, "offers/data-s")["item"]["title"], "<Small>");
     node.stop().unwrap();
 }

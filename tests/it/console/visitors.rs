@@ -54,6 +54,7 @@ fn people_sign_in_and_see_what_their_role_can_use() {
     let (form, own) = (field(&page, "form"), cookie(&page));
 
     let wrong = send(client, "/console/sign-in", &own, &format!("form={form}&token=rapport_guess"));
+    let wrong = read(client, wrong.header("location"), &format!("{own}; {}", cookie(&wrong)));
     assert_eq!(wrong.status, 401, "{wrong}");
     // Another site can send a form, but knows neither cookie nor field.
     let foreign = send(client, "/console/sign-in", &own, &format!("form=rapport_x&token={agent}"));

@@ -13,6 +13,17 @@ addEventListener("pageshow", () => {
   for (const button of document.querySelectorAll("button[aria-busy]")) button.removeAttribute("aria-busy");
 });
 
+// Leaving a page loses what was typed into any form but the one that is being sent, so the browser asks first.
+document.addEventListener("input", (event) => {
+  if (!closest(event, "[data-transient]")) closest(event, "form[method=post]")?.toggleAttribute("data-changed", true);
+});
+addEventListener("submit", (event) => {
+  if (!event.defaultPrevented) closest(event, "form")?.removeAttribute("data-changed");
+});
+addEventListener("beforeunload", (event) => {
+  if (document.querySelector("form[data-changed]")) event.preventDefault();
+});
+
 /**
  * Replaces a part: `data-load` with the fragment at that address, `data-refresh` with the same element of this page.
  * @param {HTMLElement} part

@@ -1,4 +1,4 @@
-// The journey diagram: keeps its scroll position across the editor's page loads, shows the counts there, and guards unsaved edits.
+// The journey diagram: keeps its scroll position across the editor's page loads, and shows the counts there.
 
 const POSITION = "journey-scroll";
 
@@ -30,12 +30,5 @@ async function showCounts(field) {
 
 document.querySelectorAll(".journey > .canvas").forEach(reveal);
 /** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll(".journey-editor [name=counts]")).forEach(showCounts);
-
-// The edited journey exists only in the form, so leaving the page would lose it.
-let isSubmitted = false;
-addEventListener("submit", () => { isSubmitted = true; });
-addEventListener("beforeunload", (event) => {
-  if (!isSubmitted && document.querySelector(".journey-editor[data-changed]")) event.preventDefault();
-});
 
 export {};

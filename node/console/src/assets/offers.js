@@ -54,6 +54,7 @@ function followWithPreview(form) {
     if (isLoading) return schedule();
     isLoading = true;
     const body = new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+    body.delete("once");
     body.set("fragment", "true");
     const answer = await fetch(form.getAttribute("action") ?? "", { method: "POST", body }).catch(() => null);
     const html = answer?.ok && !answer.redirected ? await answer.text().catch(() => "") : "";

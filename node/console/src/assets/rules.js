@@ -22,6 +22,7 @@ function enhance(rule) {
   const load = async (part, action) => {
     const body = new URLSearchParams({ rule_name: name, rule_legend: builder().querySelector("legend")?.textContent ?? "" });
     for (const [key, value] of new FormData(form)) if (typeof value === "string") body.append(key, value);
+    body.delete("once");
     body.set(`${name}.do`, action);
     const answer = await fetch(`/console/rules/${part}`, { method: "POST", body }).catch(() => null);
     return answer && answer.ok && !answer.redirected ? answer.text().catch(() => null) : null;

@@ -1,0 +1,219 @@
+//! Post/Redirect/Get for every form, so that Back, Forward and Reload never repeat an action or lose a page.
+//!
+//! The response to a `POST` is stored where all nodes can read it, and the browser is redirected to the stored copy. A copy may show
+//! a customer or a new token, so it is encrypted with a key that only the browser has. While the store is unavailable, forms are
+//! answered directly: an operator may need them most then.
+
+use crate::form::Form;
+use crate::layout;
+use crate::own_api::ApiRefusal;
+use crate::visit::Visit;
+use actix_web::body::{BoxBody, MessageBody};
+use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::error::ErrorInternalServerError;
+use actix_web::http::header::SET_COOKIE;
+use actix_web::http::{Method, StatusCode};
+use actix_web::middleware::Next;
+use actix_web::{HttpMessage, HttpResponse};
+use node_runtime::store::kv::Document;
+use node_web::access::token::new_secret;
+use node_web::error::Problem;
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use storage::row_store::{Row, RowRange};
+use storage::{StoreError, Ttl};
+use tokio::time::{sleep, timeout};
+
+/// The query parameter that names a stored response.
+pub const PARAMETER: &str = "submitted";
+/// A working day.
+const KEPT_MS: i64 = 12 * 3_600_000;
+/// As much as a form may send. CQL servers refuse much larger rows.
+const PAGE_BYTES_MAX: usize = 8 << 20;
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A second click waits for the result of the first for 20 seconds.
+const POLLS_MAX: u32 = 80;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const ROW_KEY: &str = "response";
+
+/// The latest submission of one rendered form.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct Claim {
+    /// Of the submitted values.
+    digest: String,
+    response_id: String,
+}
+
+/// What [`claim`] leaves in the request for [`redirect`].
+enum Submission {
+    First { key: String, response_id: String },
+    Repeated { response_id: String },
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredResponse {
+    status: u16,
+    headers: Vec<(String, String)>,
+    body: String,
+}
+
+/// Middleware. Fragments and files pass through, because they make no entry in the browser's history.
+pub async fn redirect(
+    request: ServiceRequest,
+    next: Next<impl MessageBody + 'static>,
+) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
+    if request.method() == Method::GET
+        && let Some(id) = Form::from_query(request.query_string()).written(PARAMETER)
+    {
+        let response = Box::pin(show(Visit::of_anybody(request.request())?, &id)).await;
+        return Ok(request.into_response(response));
+    }
+    let (request, mut response) = next.call(request).await?.map_into_boxed_body().into_parts();
+    if request.method() == Method::POST {
+        response = Box::pin(finish(Visit::of_anybody(&request)?, response)).await?;
+    }
+    Ok(ServiceResponse::new(request, response))
+}
+
+/// Fails if this form has been submitted with the same values before, which [`redirect`] turns into the first result.
+pub async fn claim(visit: &Visit, form: &Form) -> Result<(), ApiRefusal> {
+    if form.once().is_empty() || !visit.has_session() {
+        return Ok(());
+    }
+    // A confirmation carries the idempotency key of the form that it confirms.
+    let name = format!("{} {} {}", visit.request.path(), form.once(), form.is_confirmed());
+    let key = format!("console-form:{}", hex::encode(visit.sign([name.as_bytes()])));
+    let own = Claim { digest: hex::encode(visit.sign(form.contents())), response_id: new_id()? };
+    for _ in 0..POLLS_MAX {
+        let update = claim_record(visit, &key).update(|latest| {
+            if latest.digest != own.digest {
+                latest.clone_from(&own);
+            }
+            latest.response_id.clone()
+        });
+        let Ok(Ok(response_id)) = timeout(STORE_TIMEOUT, update).await else { return Ok(()) };
+        if response_id == own.response_id {
+            visit.request.extensions_mut().insert(Submission::First { key, response_id });
+            return Ok(());
+        }
+        if load(visit, &response_id).await.map_err(Problem::from)?.is_some() {
+            visit.request.extensions_mut().insert(Submission::Repeated { response_id });
+            break;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    let detail = "this form was already submitted and has no result yet; check whether it took effect before you fill in a new one";
+    Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail).into())
+}
+
+async fn finish(visit: Visit, response: HttpResponse) -> Result<HttpResponse, actix_web::Error> {
+    let submission = visit.request.extensions_mut().remove::<Submission>();
+    let (key, id) = match submission {
+        Some(Submission::Repeated { response_id }) => return Ok(lead_to_stored(&visit, &response_id)),
+        Some(Submission::First { key, response_id }) => (Some(key), response_id),
+        None if visit.has_session() && !response.status().is_redirection() => (None, new_id()?),
+        None => return Ok(response),
+    };
+    let (head, body) = response.into_parts();
+    let body = actix_web::body::to_bytes(body).await.map_err(ErrorInternalServerError)?;
+    let is_page = body.starts_with(maud::DOCTYPE.0.as_bytes()) && body.len() <= PAGE_BYTES_MAX;
+    let is_stored = (is_page || head.status().is_redirection()) && store(&visit, &id, &head, &body).await;
+    if let Some(key) = key.filter(|_| !is_stored || head.status().as_u16() >= 400) {
+        // What has failed may be tried again. If this fails too, the claim expires.
+        let _ = timeout(STORE_TIMEOUT, claim_record(&visit, &key).delete()).await;
+    }
+    if !is_page || !is_stored {
+        return Ok(head.set_body(BoxBody::new(body)));
+    }
+    let mut redirect = lead_to_stored(&visit, &id);
+    for cookie in head.headers().get_all(SET_COOKIE) {
+        redirect.headers_mut().append(SET_COOKIE, cookie.clone());
+    }
+    Ok(redirect)
+}
+
+async fn show(visit: Visit, id: &str) -> HttpResponse {
+    if !visit.is_signed_in() {
+        return visit.lead_to_sign_in();
+    }
+    let stored = match load(&visit, id).await {
+        Ok(Some(stored)) => stored,
+        Ok(None) => {
+            let detail = "The result of a form is kept for 12 hours, for the browser that sent it. Nothing was sent again.";
+            return layout::error_page(&visit, StatusCode::GONE, detail);
+        }
+        Err(why) => return layout::error_page(&visit, StatusCode::SERVICE_UNAVAILABLE, &why.to_string()),
+    };
+    let status = StatusCode::from_u16(stored.status).unwrap_or_default();
+    let mut response = HttpResponse::build(status);
+    // A browser drops the response to the first click of two, and with it the cookies.
+    for header in
+        stored.headers.into_iter().filter(|(name, _)| status.is_redirection() || name != "set-cookie")
+    {
+        response.append_header(header);
+    }
+    if status.is_redirection() {
+        return visit
+            .with_notice("This form was already submitted. Nothing was done twice.", response.finish());
+    }
+    response.body(stored.body)
+}
+
+fn lead_to_stored(visit: &Visit, id: &str) -> HttpResponse {
+    let own = format!("{PARAMETER}={id}");
+    let others = visit.request.query_string().split('&');
+    let others = others.filter(|pair| !pair.is_empty() && pair.split('=').next() != Some(PARAMETER));
+    layout::lead_to(&format!("{}?{}", visit.request.path(), Vec::from_iter(others.chain([&*own])).join("&")))
+}
+
+/// Returns whether the response was stored.
+async fn store(visit: &Visit, id: &str, head: &HttpResponse<()>, body: &[u8]) -> bool {
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let headers = head.headers().iter().map(|(name, value)| (name.to_string(), text(value.as_bytes())));
+    let response =
+        StoredResponse { status: head.status().as_u16(), headers: headers.collect(), body: text(body) };
+    let mut value = serde_json::to_vec(&response).expect("texts can be serialised");
+    let (key, nonce) = cipher(visit, id);
+    key.seal_in_place_append_tag(nonce, Aad::empty(), &mut value)
+        .expect("a page is within the cipher's limit");
+    let now_ms = (visit.core.clock)().ms();
+    let expires_at_ms = Some(now_ms + KEPT_MS);
+    let row = Row {
+        partition: partition(id),
+        key: ROW_KEY.to_owned(),
+        version: now_ms * 1_000,
+        value,
+        expires_at_ms,
+    };
+    matches!(timeout(STORE_TIMEOUT, visit.core.store.write_rows(vec![row], now_ms)).await, Ok(Ok(())))
+}
+
+/// `None`: it has expired, or belongs to another browser or user.
+async fn load(visit: &Visit, id: &str) -> Result<Option<StoredResponse>, StoreError> {
+    let partition = partition(id);
+    let mut rows =
+        visit.core.store.rows(RowRange::one(&partition, ROW_KEY), (visit.core.clock)().ms()).await?;
+    let (key, nonce) = cipher(visit, id);
+    let text = rows.first_mut().and_then(|row| key.open_in_place(nonce, Aad::empty(), &mut row.value).ok());
+    Ok(text.and_then(|text| serde_json::from_slice(text).ok()))
+}
+
+/// Each key encrypts one response, so the nonce can be constant.
+fn cipher(visit: &Visit, id: &str) -> (LessSafeKey, Nonce) {
+    let key = UnboundKey::new(&CHACHA20_POLY1305, visit.sign([partition(id).as_bytes()]).as_ref());
+    (LessSafeKey::new(key.expect("a signature has 32 bytes")), Nonce::assume_unique_for_key([0; 12]))
+}
+
+fn partition(id: &str) -> String {
+    format!("console/{id}")
+}
+
+fn claim_record<'a>(visit: &'a Visit, key: &str) -> Document<'a, Claim> {
+    let ttl = Ttl { now_ms: (visit.core.clock)().ms(), duration_ms: KEPT_MS };
+    Document::new(&*visit.core.store, key).with_ttl(ttl)
+}
+
+fn new_id() -> Result<String, ApiRefusal> {
+    Ok(new_secret().map_err(|why| ApiRefusal::ours(&why))?.replacen("rapport_", "", 1))
+}
