@@ -2,10 +2,11 @@
 //!
 //! A field is named by its path in the item. Only fields that were changed are written back.
 
+use super::journeys::duration;
 use crate::form::Form;
 use crate::formatting::{channel, plain, sentence};
 use crate::numbers;
-use maud::Markup;
+use maud::{Markup, html};
 use node_api::value::plain_text;
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
@@ -40,7 +41,13 @@ pub(super) enum Kind {
     /// Words with commas between them.
     List,
     Flag,
+    /// As people write it: `3 days`.
+    Duration,
     Choice(Vec<(String, String)>),
+    /// A choice whose first option is what a missing key means. `true` and `false` are written as flags.
+    Select(Vec<(String, String)>),
+    /// A list, as check boxes.
+    Checks(Vec<(String, String)>),
 }
 
 /// The fields of an item: all that the schema declares outside lists, and within lists and maps those that the item has.
@@ -115,7 +122,9 @@ impl Input {
     pub(super) fn new(item: &Json, path: &[&str], kind: Kind) -> Input {
         let value = at(item, path);
         let shown = match (&kind, value, value.as_f64()) {
+            (Kind::Select(options), Json::Null, _) if !options.is_empty() => options[0].0.clone(),
             (_, Json::Null, _) => String::new(),
+            (Kind::Duration, ..) => duration::words(value),
             (Kind::Percent, _, Some(share)) => numbers::editable((share * 1e10).round() / 1e8),
             (Kind::Number | Kind::Formula, _, Some(number)) => numbers::editable(number),
             (_, Json::Array(words), _) => Vec::from_iter(words.iter().map(plain_text)).join(", "),
@@ -137,8 +146,27 @@ impl Input {
     /// Gives the form the item's value, unless it has one.
     pub(super) fn prefill(&self, form: &mut Form) {
         if form.written(&self.name).is_none() {
-            form.add(&self.name, &self.shown);
+            self.shown_values().into_iter().for_each(|value| form.add(&self.name, value));
         }
+    }
+
+    fn shown_values(&self) -> Vec<&str> {
+        if matches!(self.kind, Kind::Checks(_)) {
+            self.shown.split(", ").collect()
+        } else {
+            vec![&self.shown]
+        }
+    }
+
+    /// The options, and the item's values that are not among them.
+    fn with_unlisted(&self, options: &[(String, String)]) -> Vec<(String, String)> {
+        let mut unlisted = self.shown_values();
+        unlisted.retain(|own| !own.is_empty() && !options.iter().any(|(value, _)| value == own));
+        unlisted
+            .into_iter()
+            .map(|own| (own.to_owned(), own.to_owned()))
+            .chain(options.iter().cloned())
+            .collect()
     }
 
     pub(super) fn show(&self, form: &Form) -> Markup {
@@ -150,28 +178,32 @@ impl Input {
             field = field.unit(&self.unit);
         }
         match &self.kind {
-            Kind::Text | Kind::Formula | Kind::List => field.text(),
+            Kind::Text | Kind::Formula | Kind::List | Kind::Duration => field.text(),
             Kind::Lines => field.area(3),
             Kind::Date => field.input("date"),
             Kind::Number | Kind::Percent => field.number(),
             Kind::Flag => field.select([("", "Default"), ("true", "Yes"), ("false", "No")]),
-            Kind::Choice(options) => {
-                let is_unlisted =
-                    !self.shown.is_empty() && !options.iter().any(|(value, _)| *value == self.shown);
-                let own = is_unlisted.then(|| (self.shown.clone(), self.shown.clone()));
-                field.select(
-                    [(String::new(), "Not set".to_owned())]
-                        .into_iter()
-                        .chain(own)
-                        .chain(options.iter().cloned()),
-                )
-            }
+            Kind::Choice(options) => field.select(
+                [(String::new(), "Not set".to_owned())].into_iter().chain(self.with_unlisted(options)),
+            ),
+            Kind::Select(options) => field.select(self.with_unlisted(options)),
+            // Without the hidden field, a form with no box ticked would look like one that lacks this input.
+            Kind::Checks(options) => html! {
+                div.wide { (field.checks(self.with_unlisted(options))) input type="hidden" name=(self.name) value=""; }
+            },
         }
     }
 
     /// Writes the field into the item if it was changed, or records its error in the form.
     pub(super) fn apply(&self, form: &Form, item: &mut Json) {
-        let Some(written) = form.written(&self.name).filter(|text| text.trim() != self.shown) else { return };
+        let mut written = form.written(&self.name);
+        if matches!(self.kind, Kind::Checks(_)) {
+            let (mut ticked, before) = (form.all(&self.name), self.shown_values());
+            ticked.retain(|value| !value.is_empty());
+            ticked.sort_by_key(|value| before.iter().position(|own| own == value).unwrap_or(usize::MAX));
+            written = written.map(|_| ticked.join(", "));
+        }
+        let Some(written) = written.filter(|text| text.trim() != self.shown) else { return };
         let text = written.trim();
         let is_numeric = text.chars().all(|sign| sign.is_ascii_digit() || "., ".contains(sign));
         let read = |scale: f64| form.number(&self.name).map_or(Json::Null, |typed| number(typed / scale));
@@ -181,7 +213,15 @@ impl Input {
             Kind::Formula if is_numeric => read(1.0),
             Kind::Percent => read(100.0),
             Kind::Flag => (text == "true").into(),
-            Kind::List => text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect(),
+            Kind::Select(_) => text.parse::<bool>().map_or_else(|_| text.into(), Json::Bool),
+            Kind::Duration if text.eq_ignore_ascii_case("forever") => "forever".into(),
+            Kind::Duration => match duration::parse(text) {
+                Some(length) => length.into(),
+                None => return form.fail(&self.name, "Enter a duration such as 7 days or 12 hours."),
+            },
+            Kind::List | Kind::Checks(_) => {
+                text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect()
+            }
             _ => text.into(),
         };
         set(item, &Vec::from_iter(self.path.iter().map(String::as_str)), value);

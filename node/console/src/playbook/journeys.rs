@@ -1,7 +1,7 @@
 //! The list of journeys, and a journey's page with the customers at each step.
 
 mod steps;
-mod duration;
+pub(super) mod duration;
 mod compiled;
 mod diagram;
 mod panel;

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 const UNITS: [(&str, i64); 5] =
     [("week", 604_800_000), ("day", 86_400_000), ("hour", 3_600_000), ("minute", 60_000), ("second", 1_000)];
 
-pub(super) fn words(written: &Json) -> String {
+pub(crate) fn words(written: &Json) -> String {
     let written = text(written);
     let in_words = |(unit, _): &(&str, i64)| {
         let count: u64 = written.strip_suffix(&unit[..1])?.parse().ok()?;
@@ -17,7 +17,7 @@ pub(super) fn words(written: &Json) -> String {
 }
 
 /// `None` if it is no duration that the compiler accepts.
-pub(super) fn parse(typed: &str) -> Option<String> {
+pub(crate) fn parse(typed: &str) -> Option<String> {
     let (count, unit) = typed.split_at(typed.find(|sign: char| !sign.is_ascii_digit())?);
     let unit = unit.trim().to_lowercase();
     let (name, _) = UNITS.iter().find(|(name, _)| format!("{name}s").starts_with(&unit))?;
