@@ -5,9 +5,11 @@
 //! that an unlikely treatment adds little noise. All three regressions are sums of rules (`rules`, `search`). For how trials are
 //! randomised, see `engine::decision::incremental`.
 
+mod check;
 mod rules;
 mod search;
 
+pub use check::{EffectCheck, Prediction};
 pub use rules::{Pools, Rules};
 
 use crate::interactions::{self, InteractionTable};
