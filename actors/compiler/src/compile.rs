@@ -53,7 +53,7 @@ use playbook::base::typed_text;
 use playbook::base::value::Name;
 use playbook::index::OfferIndex;
 use playbook::offer::Offer;
-use playbook::{Diagnostic, Dictionary, Extras, Journey, Playbook, Severity, Tenant};
+use playbook::{Diagnostic, Dictionary, Extras, Playbook, Severity, Tenant};
 use sha2::{Digest, Sha256};
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashSet};
@@ -179,23 +179,24 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
     }
 }
 
-/// Loads the journeys of an earlier playbook, for customers who are still in them. Cheap if `known`, which takes an id and a
-/// version, accepts all of them.
-pub fn journeys_from_canonical(
-    bytes: &[u8],
-    dictionary: &Dictionary,
-    known: impl Fn(&Name, &Name) -> bool,
-) -> Result<Vec<Arc<Journey>>, Vec<Diagnostic>> {
-    /// All that is read of a playbook at first.
-    #[derive(serde::Deserialize)]
-    struct Written {
-        journeys: Vec<source::Journey>,
-    }
-    let is_known =
-        |journey: &source::Journey| known(&journey.id.value.as_str().into(), &journeys::version(journey));
-    match msgpack::from_slice::<Written>(bytes) {
-        Ok(written) if written.journeys.iter().all(is_known) => Ok(Vec::new()),
-        _ => Ok(from_canonical(bytes, dictionary)?.journeys.iter().cloned().collect()),
+/// The journeys and offers of a stored playbook. Reading them is much cheaper than compiling it.
+#[derive(serde::Deserialize)]
+pub struct Outline {
+    #[serde(default)]
+    journeys: Vec<source::Journey>,
+    pub offers: Vec<OfferOutline>,
+}
+
+#[derive(serde::Deserialize)]
+pub struct OfferOutline {
+    pub id: Name,
+    pub extras: Option<serde::de::IgnoredAny>,
+}
+
+impl Outline {
+    /// The id and the version of each journey.
+    pub fn journey_versions(&self) -> impl Iterator<Item = (Name, Name)> {
+        self.journeys.iter().map(|journey| (journey.id.value.as_str().into(), journeys::version(journey)))
     }
 }
 

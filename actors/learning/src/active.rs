@@ -8,7 +8,9 @@ use playbook::base::hold::{Hold, Holds};
 use playbook::base::limits::CONTACTS_MAX;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::offer::Offer;
 use playbook::phases::Phases;
+use playbook::removed_offers::RemovedOffer;
 use playbook::{Journey, Playbook};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,6 +32,8 @@ pub struct Active {
     pub fault: Option<TierFault>,
     /// Journeys of earlier playbooks, for customers who go by them still.
     pub former: Arc<JourneyVersions>,
+    /// Offers of earlier playbooks, the latest removal first.
+    pub removed: Arc<[Arc<RemovedOffer>]>,
     /// The phases of its experiments, and of removed ones.
     pub phases: Arc<Phases>,
     /// Which sending is stopped by hand, whatever the playbook.
@@ -45,6 +49,8 @@ pub type JourneyVersions = BTreeMap<(Name, Name), Arc<Journey>>;
 
 /// Versions of journeys kept at most, some kilobytes each; beyond that, those who go by another one leave it.
 const FORMER_MAX: usize = 4_096;
+/// Removed offers that are kept, about a kilobyte each.
+pub const REMOVED_MAX: usize = 4_096;
 
 impl Active {
     /// A playbook with its priors as they are written.
@@ -60,6 +66,7 @@ impl Active {
             interactions: None,
             fault: None,
             former: Arc::default(),
+            removed: Arc::default(),
             phases: Arc::default(),
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
@@ -91,6 +98,20 @@ impl Active {
             }
         }
         Active { former: Arc::new(former), ..self }
+    }
+
+    /// An offer that a customer may accept: of this playbook, or removed from an earlier one.
+    pub fn offer_or_removed(&self, id: &str) -> Option<&Offer> {
+        let mut removed = self.removed.iter().map(|one| &one.offer);
+        self.playbook.offer(id).or_else(|| removed.find(|offer| *offer.id == *id))
+    }
+
+    /// Adds offers that were removed before those that it has.
+    #[must_use]
+    pub fn with_removed(self, older: &[Arc<RemovedOffer>]) -> Self {
+        let all = self.removed.iter().chain(older).filter(|one| self.playbook.offer(&one.offer.id).is_none());
+        let removed = all.take(REMOVED_MAX).cloned().collect();
+        Active { removed, ..self }
     }
 
     /// The same playbook with its priors as this evidence moves them.
@@ -152,6 +173,8 @@ impl ActivePlaybook {
     pub fn switch(&self, next: Active) {
         let before = self.current();
         let next = next.with_former(before.playbook.journeys.iter().chain(before.former.values()));
+        let removed = before.playbook.removed_offers(&|id| next.playbook.offer(id).is_none());
+        let next = next.with_removed(&removed).with_removed(&before.removed);
         let next = match (&next.evidence, before.evidence) {
             (None, Some(evidence)) => next.learned(evidence),
             _ => next,

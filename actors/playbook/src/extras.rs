@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The rarely used parts of an offer.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Extras {
     /// The exclusive calendar entry it belongs to.
     pub campaign: Option<Name>,
@@ -49,7 +49,7 @@ pub struct Extras {
 }
 
 /// Events that accept an offer when their sum reaches a target.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct AcceptedBy {
     /// The event type that counts.
     pub event: Name,
@@ -68,7 +68,7 @@ pub struct AcceptedBy {
 }
 
 /// An offer's declared response windows, counted from its presentation or impression.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct AnswerTimes {
     /// In channels that have no time of their own.
     pub default_ms: Option<i64>,
@@ -118,7 +118,7 @@ impl Extras {
 }
 
 /// How an offer stands to other offers and to products. All names are ids of offers or of products.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Relations {
     /// The customer must own all of these.
     pub requires: Vec<Name>,
@@ -135,7 +135,7 @@ pub struct Relations {
 }
 
 /// A volume that has to fit what the customer uses.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Fit {
     /// What the offer holds, in the unit of `usage`; `None`: its plan says it.
     pub volume: Option<f64>,
@@ -172,7 +172,7 @@ impl OfferPlace {
 }
 
 /// When a place is open.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct OpenHours {
     /// Local times of day as in [`QuietHours`](crate::contact_rules::QuietHours).
     pub local: Vec<(u16, u16)>,
@@ -183,7 +183,7 @@ pub struct OpenHours {
 }
 
 /// Limits an offer to a period after a triggering event.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Trigger {
     /// Where the time of the trigger stands.
     pub at: TriggerTime,
@@ -201,7 +201,7 @@ pub enum TriggerTime {
 }
 
 /// An offer's words for some customers; a part left out means any.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Variant {
     /// For customers of this language.
     pub language: Option<Name>,

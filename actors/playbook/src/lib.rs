@@ -25,6 +25,7 @@ pub mod journeys;
 pub mod extras;
 pub mod price_plans;
 pub mod orders;
+pub mod removed_offers;
 pub mod vouchers;
 pub mod use_cases;
 pub mod outcomes;

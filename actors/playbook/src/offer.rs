@@ -69,7 +69,7 @@ impl OfferKind {
 
 /// An offer or action that can be chosen. Its affinities stand in the index of all offers
 /// ([`AffinityIndex`](crate::index::affinity::AffinityIndex)).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Offer {
     /// Unique in the playbook.
     pub id: Name,

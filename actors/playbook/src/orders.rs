@@ -6,7 +6,7 @@ use super::Formula;
 use crate::base::value::Name;
 
 /// An order as the playbook declares it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct OrderTemplate {
     /// The channel that leads to the system.
     pub to: Name,

@@ -8,7 +8,9 @@ use engine::command::outcome::Outcome;
 use engine::command::respond::{Response, ResponseOutcome};
 use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Reply};
+use engine::customer::fact::FactFields;
 use engine::customer::orders::{OPEN_MAX, Order, OrderState};
+use learning::active::{Active, ActivePlaybook};
 use playbook::Dictionary;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
@@ -416,4 +418,28 @@ fn an_order_for_a_code_names_a_pool_and_nothing_else() {
     check("{id: a, voucher: cinma}", &["order a: unknown voucher pool cinma"]);
     check("{id: a, voucher: cinema, to: crm}", &["order a: a voucher order has no to"]);
     check("{id: a, voucher: cinema, data: {b: \"1\"}}", &["order a: a voucher order does not use data"]);
+}
+
+#[test]
+fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
+    let sold =
+        PLAYBOOK.replace("order: pass}", "order: pass, owner: \"partner:cafe\", partner_pays: 2, cost: 1}");
+    let rolled_back = PLAYBOOK.replace("pass", "other");
+    let mut ann = Subject::consenting(playbook_of(&sold));
+    let decision_id = shown(&mut ann);
+    let node = ActivePlaybook::new(ann.active.clone());
+    for next in [rolled_back.clone(), rolled_back.replace("4.9", "5.9")] {
+        node.switch(Active::new(playbook_of(&next), ann.now));
+    }
+    ann.active = node.current();
+    let said = yes(&ann, &decision_id);
+    let accepted = ann.apply(&said);
+    let order = only(&accepted).order.as_ref().expect("an order");
+    assert!(order.data.contains(&("price".into(), Value::Number(4.9))), "{order:?}");
+    let fact = accepted.facts.iter().find(|fact| fact.body.flag("applied")).expect("a response");
+    let money = FactFields::new().with_those_of(fact.body.clone(), &["cost", "partner", "partner_pays"]);
+    assert_eq!(money, FactFields::new().with("cost", 1.0).with("partner", "cafe").with("partner_pays", 2.0));
+    assert!(ann.apply(&said).orders.is_empty());
+    node.switch(Active::new(playbook_of(PLAYBOOK), ann.now));
+    assert!(node.current().removed.iter().all(|one| *one.offer.id != *"pass-7"), "it is back");
 }

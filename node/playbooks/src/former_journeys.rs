@@ -1,9 +1,12 @@
-//! Journeys of previously active playbooks. Customers stay in the version that they entered.
+//! What customers still use of previously active playbooks: the version of a journey that they entered, and removed offers.
 
 use super::PlaybookError;
 use super::compiling::run_blocking;
 use super::editions::written_id;
-use compiler::compile::journeys_from_canonical;
+use compiler::compile::{Outline, from_canonical};
+use learning::active::REMOVED_MAX;
+use playbook::base::msgpack;
+use playbook::removed_offers::RemovedOffer;
 use playbook::{Dictionary, Journey, Name, Playbook};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,6 +23,8 @@ pub(super) struct FormerJourneys {
     /// Playbooks that were read, or are left out for good.
     done: HashSet<String>,
     journeys: Vec<Arc<Journey>>,
+    /// The latest removal first.
+    pub removed: Vec<Arc<RemovedOffer>>,
 }
 
 impl FormerJourneys {
@@ -39,8 +44,9 @@ impl FormerJourneys {
         }
         let key = |journey: &Arc<Journey>| (Name::clone(&journey.id), Name::clone(&journey.version));
         let in_force: HashSet<(Name, Name)> = playbook.journeys.iter().map(key).collect();
-        let mut known =
-            Arc::new(self.journeys.iter().map(key).chain(in_force.iter().cloned()).collect::<HashSet<_>>());
+        let mut known = self.journeys.iter().map(key).chain(in_force.iter().cloned()).collect::<HashSet<_>>();
+        // Only the last version of an offer has its terms.
+        let mut seen_offers: HashSet<Name> = playbook.offers.iter().map(|one| Name::clone(&one.id)).collect();
         let mut bytes = 0;
         let mut ids = ids.into_iter().skip(1).take(FORMER_PLAYBOOKS_MAX);
         while let Some(id) = ids.next() {
@@ -55,17 +61,28 @@ impl FormerJourneys {
                 self.done.extend(std::iter::once(id).chain(ids).map(str::to_owned));
                 break;
             }
-            let (dictionary, already_known) = (Arc::clone(&dictionary), Arc::clone(&known));
-            let is_known = move |id: &Name, version: &Name| {
-                already_known.contains(&(Name::clone(id), Name::clone(version)))
-            };
-            match run_blocking(move || journeys_from_canonical(&row.body, &dictionary, is_known)).await? {
-                Ok(journeys) => {
-                    let known = Arc::make_mut(&mut known);
-                    self.journeys.extend(journeys.into_iter().filter(|journey| known.insert(key(journey))));
+            let (dictionary, body) = (Arc::clone(&dictionary), Arc::clone(&row.body));
+            let outline = run_blocking(move || msgpack::from_slice::<Outline>(&body).ok()).await?;
+            let has_new_journey = outline
+                .as_ref()
+                .is_none_or(|one| one.journey_versions().any(|version| !known.contains(&version)));
+            let mut removed = HashSet::new();
+            for offer in outline.map(|one| one.offers).unwrap_or_default() {
+                if seen_offers.insert(Name::clone(&offer.id)) && offer.extras.is_some() {
+                    removed.insert(offer.id);
                 }
-                Err(mistakes) => {
-                    warn!(playbook = id, mistakes = mistakes.len(), "can't read the journeys of a playbook");
+            }
+            if has_new_journey || (!removed.is_empty() && self.removed.len() < REMOVED_MAX) {
+                match run_blocking(move || from_canonical(&row.body, &dictionary)).await? {
+                    Ok(former) => {
+                        self.journeys
+                            .extend(former.journeys.iter().filter(|one| known.insert(key(one))).cloned());
+                        self.removed.extend(former.removed_offers(&|id| removed.contains(id)));
+                        self.removed.truncate(REMOVED_MAX);
+                    }
+                    Err(errors) => {
+                        warn!(playbook = id, errors = errors.len(), "can't read an earlier playbook")
+                    }
                 }
             }
             self.done.insert(id.to_owned());

@@ -227,8 +227,10 @@ impl Playbooks {
         let playbook = self.with_catalogue(id).await?;
         let dictionary = Arc::new(self.dictionary().await?.1);
         let mut former = self.former_journeys.lock().await;
-        let former = former.read(&*self.store, dictionary, &playbook, noted).await?;
-        Ok(Active::new(playbook, self.learning_since(noted)).with_former(&former))
+        let journeys = former.read(&*self.store, dictionary, &playbook, noted).await?;
+        Ok(Active::new(playbook, self.learning_since(noted))
+            .with_former(&journeys)
+            .with_removed(&former.removed))
     }
 
     /// Says whether a playbook is valid; stores nothing.
@@ -422,5 +424,24 @@ mod tests {
             assert!(started.journey(&"long".into(), version).is_some(), "{version}");
         }
         assert_eq!(started.former.len(), 39, "each once, and none that is in force");
+    }
+
+    #[actix_web::test]
+    async fn a_started_node_knows_the_last_terms_of_removed_offers() {
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let clock: Clock = Arc::new(|| Timestamp::from_ms(0));
+        let playbooks = Playbooks::new(Arc::clone(&store), Arc::clone(&clock));
+        let versions = [["a, cost: 1", "b, cost: 1"], ["a, cost: 2", "b"], ["c, cost: 3", "d"], ["d", "e"]];
+        for (number, offers) in (0..).zip(versions) {
+            let offers =
+                offers.map(|keys| format!("{{id: {keys}, channels: [app], value: {{clv: 1}}}}")).join(", ");
+            let text = format!("tags: [{{id: age, type: int}}]\nkpi: {{active: clv}}\noffers: [{offers}]\n");
+            let accepted = playbooks.accept(vec![("all.yaml".to_owned(), text)].into()).await.expect("valid");
+            let noted = Activation { playbook_id: accepted.playbook.id.to_string(), at_ms: 0 };
+            store.activate(noted, number).await.expect("noted");
+        }
+        let started = Playbooks::new(store, clock).last_activated().await.expect("read").expect("active");
+        let costs = ["a", "b", "c"].map(|id| started.offer_or_removed(id)?.extras.as_ref()?.cost);
+        assert_eq!(costs, [Some(2.0), None, Some(3.0)]);
     }
 }

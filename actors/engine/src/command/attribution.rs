@@ -73,7 +73,7 @@ impl Customer {
     }
 }
 
-/// The cost of an acceptance: that of the active offer, or else the one recorded with the message.
+/// The cost of an acceptance: that of the offer or, if the node no longer knows it, the one recorded with the message.
 pub(super) fn acceptance_cost(offer: Option<&Offer>, contact: Option<&Contact>) -> Option<f64> {
     match offer {
         Some(offer) => offer.extras.as_ref()?.cost,

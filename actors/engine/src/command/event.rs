@@ -56,7 +56,7 @@ impl Customer {
         self.move_on(Some(&event.kind), &heard);
         self.recent.record_event(hash, turn.now);
         self.count_event(event, &heard, turn, outcome);
-        self.count_for_targets(event, &heard);
+        self.count_for_targets(event, &heard, turn);
         self.advance_journeys_on_event(&event.kind, &heard, turn, outcome);
         EventOutcome::Accepted
     }

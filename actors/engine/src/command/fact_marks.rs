@@ -9,7 +9,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact};
 use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::decision::context::CaseFacts;
-use playbook::Playbook;
+use learning::active::Active;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Name;
@@ -42,7 +42,7 @@ impl Customer {
                 body = body.with("experiment", &experiment).with("experiment_arm", arm);
             }
             let contact = fact.personal.text("contact_id").and_then(|id| self.contacts.get(id));
-            fact.body = with_money(body, contact, playbook);
+            fact.body = with_money(body, contact, turn.active);
         }
     }
 
@@ -74,14 +74,15 @@ fn proves_sent(body: &FactFields) -> bool {
 }
 
 /// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
-fn with_money(body: FactFields, contact: Option<&Contact>, playbook: &Playbook) -> FactFields {
+fn with_money(body: FactFields, contact: Option<&Contact>, active: &Active) -> FactFields {
+    let playbook = &*active.playbook;
     let sent = contact.filter(|_| proves_sent(&body)).map(|contact| Charge::of_contact(contact, playbook));
     let of_message = sent.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
     let body = body
         .with_some("parts", sent.map(|charge| f64::from(charge.parts)))
         .with_some("message_cost", of_message);
     let is_yes = body.text("response").is_some_and(|said| **said == *"accepted") && body.flag("applied");
-    let offer = body.text("offer").filter(|_| is_yes).and_then(|id| playbook.offer(id));
+    let offer = body.text("offer").filter(|_| is_yes).and_then(|id| active.offer_or_removed(id));
     let of_offer = acceptance_cost(offer, contact.filter(|_| is_yes));
     let partner_pays = offer.and_then(|offer| offer.extras.as_ref()?.partner_pays);
     let partner = offer.and_then(|offer| offer.partner()).filter(|_| partner_pays.is_some());

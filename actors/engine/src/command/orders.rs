@@ -104,7 +104,7 @@ impl Customer {
         reached: Option<&Target>,
         turn: Turn<'_>,
     ) -> Option<Order> {
-        let offer = turn.active.playbook.offer(&target.subject.offer)?;
+        let offer = turn.active.offer_or_removed(&target.subject.offer)?;
         let order = offer.order()?;
         if self.orders().of_acceptance(decision_id, &offer.id).is_some() {
             return None;
@@ -126,7 +126,7 @@ impl Customer {
         self.make_order(order, cause, turn)
     }
 
-    /// Adds an order, to be sent at the end of the turn. `None`: the active playbook has no such order.
+    /// Adds an order, to be sent at the end of the turn. `None`: there is no such order.
     pub(super) fn make_order(
         &mut self,
         order: &Name,
@@ -134,7 +134,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<Order> {
         let playbook = &turn.active.playbook;
-        let template = playbook.orders.get(order)?;
+        let mut of_removed = turn.active.removed.iter().filter_map(|one| one.orders.get(order));
+        let template = playbook.orders.get(order).or_else(|| cause.offer.and_then(|_| of_removed.next()))?;
         let known = JourneyFacts::for_purpose("service", self, None, turn);
         let facts = OrderFacts { known, cause: &cause };
         let field = |(field, formula): &(Name, _)| {

@@ -74,7 +74,10 @@ impl Customer {
             }));
         }
         let needs_event = response.kind == ResponseKind::Accepted
-            && playbook.offer(&target.subject.offer).is_some_and(|offer| offer.accepted_by().is_some());
+            && turn
+                .active
+                .offer_or_removed(&target.subject.offer)
+                .is_some_and(|offer| offer.accepted_by().is_some());
         let flaw = match reached {
             Some(_) => None,
             None if needs_event => Some(NEEDS_EVENT),

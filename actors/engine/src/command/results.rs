@@ -82,7 +82,8 @@ impl Customer {
             return fact;
         }
         let channel = contact.map_or(shown_in, |contact| &contact.channel);
-        let offer = playbook.offer(id).filter(|_| contact.is_none_or(|contact| *contact.kind != *MESSAGE));
+        let is_offer = contact.is_none_or(|contact| *contact.kind != *MESSAGE);
+        let offer = playbook.offer(id).filter(|_| is_offer);
         let about = Responded { id, offer, contact, origin: origin.as_ref(), at };
         let mut counts = Vec::new();
         if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
@@ -97,7 +98,8 @@ impl Customer {
         }
         if is_counted {
             let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
-            let cost = acceptance_cost(offer, contact).filter(|_| response.kind == ResponseKind::Accepted);
+            let terms = turn.active.offer_or_removed(id).filter(|_| is_offer);
+            let cost = acceptance_cost(terms, contact).filter(|_| response.kind == ResponseKind::Accepted);
             let worth = cost.map_or(0.0, |cost| -cost);
             let what = response.kind.word().into();
             counts.extend(self.credit_response(

@@ -59,8 +59,14 @@ impl Customer {
         for cap in playbook.caps.iter().filter(|cap| is_stock(cap)) {
             let may_profile = self.consents.permits_profiling(&request.channel, &playbook.default_bases, now);
             let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
-            let case =
-                CaseFacts { customer: self, playbook, request, basis, now, offer: playbook.offer(offer) };
+            let case = CaseFacts {
+                customer: self,
+                playbook,
+                request,
+                basis,
+                now,
+                offer: turn.active.offer_or_removed(offer),
+            };
             // As for every cap, a rule that needs tags which may not be used applies.
             let is_blind = !may_profile && cap.matches.is_profiling();
             if case.offer.is_none_or(|offer| is_capped(&offer.purpose))

@@ -105,10 +105,10 @@ impl Customer {
     }
 
     /// Adds an event to the targets that it counts for.
-    pub(super) fn count_for_targets(&mut self, event: &Event, applied: &AppliedEvent<'_>) {
+    pub(super) fn count_for_targets(&mut self, event: &Event, applied: &AppliedEvent<'_>, turn: Turn<'_>) {
         for ix in 0..self.targets.0.len() {
             let target = &self.targets.0[ix];
-            let Some(rule) = applied.playbook.offer(&target.offer).and_then(Offer::accepted_by) else {
+            let Some(rule) = turn.active.offer_or_removed(&target.offer).and_then(Offer::accepted_by) else {
                 continue;
             };
             let is_reversal = rule.reversed_by.as_deref() == Some(event.kind.as_str());
@@ -198,7 +198,7 @@ impl Customer {
     }
 
     fn order_reversal(&mut self, target: &Target, turn: Turn<'_>, outcome: &mut Outcome) {
-        let Some(offer) = turn.active.playbook.offer(&target.offer) else { return };
+        let Some(offer) = turn.active.offer_or_removed(&target.offer) else { return };
         let Some(order) = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref()) else { return };
         let bonus = self.orders().of_acceptance(&target.decision_id, &offer.id);
         if bonus.is_some_and(|bonus| bonus.state == OrderState::Failed && !bonus.is_doubtful) {

@@ -73,7 +73,7 @@ pub struct Charge {
     pub parts: u32,
     /// For all parts, in the tenant's currency.
     pub cost: f64,
-    /// The offer's `cost` at the decision. It applies if the offer is accepted after its removal from the playbook.
+    /// The offer's `cost` at the decision. It applies if the node no longer knows the offer when it is accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offer_cost: Option<f64>,
 }
