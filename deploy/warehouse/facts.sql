@@ -49,7 +49,7 @@ FROM facts WHERE type = 'rapport.response' AND applied IS NOT FALSE;
 CREATE OR REPLACE VIEW activity AS
 SELECT subject, time, day, date, offer, channel, experiment || '/' || experiment_arm AS arm, segments,
     (type = 'rapport.decision')::INT AS decisions,
-    (type = 'rapport.decision' AND offer IS NOT NULL)::INT AS offered,
+    (type = 'rapport.decision' AND offer IS NOT NULL AND state IS DISTINCT FROM 'repeated')::INT AS offered,
     -- Facts of earlier releases have no `reached`.
     coalesce(list_contains(reached, 'sent'), said = 'sent', false)::INT AS sent,
     coalesce(list_contains(reached, 'delivered'), false)::INT AS delivered,

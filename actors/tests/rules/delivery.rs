@@ -8,6 +8,7 @@ use engine::command::respond::Response;
 use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
 use engine::command::{Command, Reply};
 use engine::customer::fact::FactKind;
+use learning::active::Active;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -519,4 +520,50 @@ fn an_offer_step_counts_as_withheld_once_and_only_until_it_sends() {
     let sent = fire_timer(&mut ann);
     assert_eq!((counted(&sent), &*sent_out(&sent).offer), (vec!["-consent".to_owned()], "coupon"));
     assert_eq!(unsent(&ann), []);
+}
+
+#[test]
+fn a_receipt_ends_the_wait_of_a_message_whose_response_was_lost() {
+    let mut ann = ann();
+    let message = sent_out(&deliver(&mut ann, "sms")).clone();
+    report(&mut ann, &message, DispatchResult::Doubtful { why: "502".into() });
+    let waiting = |ann: &Subject| ann.customer().pending_dispatches(&ann.active.playbook, ann.now).len();
+    assert_eq!(waiting(&ann), 1);
+    ann.receipt(&message.contact_id, ResponseKind::Delivered);
+    assert_eq!(waiting(&ann), 0);
+}
+
+#[test]
+fn a_journeys_queued_offer_is_not_replaced_by_a_better_one() {
+    let journey = "{id: sell, entry: {on: usage}, steps: [{id: ask, offer: coupon, send: sms, on_ignore: {after: 9d, then: end}}]}";
+    let sections = format!("{CHANNELS}\n  - {journey}");
+    let mut ann = Subject::consenting(playbook_with(&[("holdouts: []", &sections)]));
+    ann.event("usage", &[("mb", Value::Int(1))]);
+    let first = sent_out(&fire_timer(&mut ann)).clone();
+    report(&mut ann, &first, not_sent());
+    ann.tag("age", Value::Int(34));
+    ann.active = Active::new(playbook_with(&[("holdouts: []", &sections), ("\"60\"", "\"6000\"")]), ann.now);
+    let second = sent_out(&fire_timer(&mut ann)).clone();
+    assert_ne!(first.contact_id, second.contact_id, "it is decided again");
+    assert_eq!([&*first.offer, &*second.offer], ["coupon"; 2]);
+}
+
+#[test]
+fn a_decision_is_marked_as_repeated_only_if_it_replaces_a_message_with_its_offer() {
+    let is_repeated = |outcome: &Outcome| {
+        let decision = outcome.facts.iter().find(|fact| fact.kind == FactKind::Decision).expect("a decision");
+        decision.body.text("state").is_some_and(|state| **state == *"repeated")
+    };
+    let mut ann = ann();
+    ann.now = at("2026-11-10T22:00:00Z");
+    assert!(!is_repeated(&deliver(&mut ann, "sms")));
+    let mut outcome = fire_timer(&mut ann);
+    assert!(!is_repeated(&outcome), "quiet hours withheld the offer");
+    for (coupon_value, expected) in [(4, true), (3, true), (5_000, false), (6_000, true)] {
+        report(&mut ann, sent_out(&outcome), not_sent());
+        let changed = with_channels(&[("clv: \"5\"", &format!("clv: \"{coupon_value}\""))]);
+        ann.active = Active::new(changed, ann.now);
+        outcome = fire_timer(&mut ann);
+        assert_eq!(is_repeated(&outcome), expected, "{coupon_value}");
+    }
 }

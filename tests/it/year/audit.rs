@@ -180,10 +180,14 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
         let refused = world.books.refused.get(origin).unwrap_or(&0);
         found.compare(format_args!("{origin} refused"), &count(&messages["not_sent"]["failed"]), refused);
         waiting += count(&messages["waiting"]);
-        sum(&messages["withheld"])
-            + count(&messages["waiting"])
-            + count(&messages["sent"])
-            + sum(&messages["not_sent"])
+        let queued = count(&messages["waiting"]) + count(&messages["sent"]) + sum(&messages["not_sent"]);
+        // A message step has no decision, and a request that quiet hours defer has no offer yet.
+        let offered_min = if origin.starts_with("campaign:") { count(&messages["sent"]) } else { 0 };
+        found.require(
+            (offered_min..=queued).contains(&count(&messages["offered"])),
+            format_args!("{origin} must count each offer once: {messages}"),
+        );
+        sum(&messages["withheld"]) + queued
     };
     for run in &world.runs {
         let shown = runs.iter().find(|shown| shown["run"] == run.name).expect("every run is listed");

@@ -161,6 +161,7 @@ impl Customer {
             decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
         let mut told = facts::of_decision(&decision, &request);
         told.body = facts::with_origin(told.body, Some(&origin));
+        told.body = told.body.with_some("state", self.repeats_offer(asked, &decision).then_some("repeated"));
         if let Some(trial) = &trial {
             self.trials.results.begin_trial(turn.now);
             told.body = told.body.with("trial", if trial.is_treated { "treated" } else { "untreated" });
@@ -198,6 +199,13 @@ impl Customer {
             self.use_address(&contact, turn, &mut outcome);
         }
         outcome
+    }
+
+    /// Whether a queued message was cancelled to be decided again, and has the same offer as before.
+    fn repeats_offer(&self, asked: &PendingRequest<'_>, decision: &Decision) -> bool {
+        let Some(first) = decision.items.first().filter(|_| asked.give_up_at.is_some()) else { return false };
+        let mut same_offer = self.contacts.about(|contact| contact.offer == first.offer);
+        same_offer.any(|one| one.progress.reserved_at == asked.since && !one.progress.holds_slot())
     }
 
     /// Tries channels in order, where the request or quiet hours allow a fallback. Returns the effective request, which the log

@@ -105,6 +105,8 @@ impl CountedBody {
     fn activity(&self, kind: &str) -> ActivityCounts {
         let mut one = ActivityCounts::default();
         match kind {
+            // The decision that it replaces has counted the offer.
+            "decision" if self.state.as_deref() == Some("repeated") => one.decisions = 1,
             "decision" => (one.decisions, one.offered) = (1, u64::from(!self.offers.is_empty())),
             "response" | "contact" => {
                 let said = self.response.as_deref().or(self.state.as_deref());
@@ -489,7 +491,7 @@ impl Activity {
             "decision" => {
                 // Silence outranks the lesser offers of most lists; it keeps a decision away only when it outranks all.
                 for reason in
-                    body.withheld.iter().filter(|reason| one.offered == 0 || ***reason != *"silence")
+                    body.withheld.iter().filter(|reason| body.offers.is_empty() || ***reason != *"silence")
                 {
                     *self.withheld.entry(reason.to_string()).or_default() += 1;
                 }
