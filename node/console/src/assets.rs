@@ -18,6 +18,8 @@ const FILES: &[(&str, &str)] = files![
     "icon.svg",
     "console.css",
     "console.js",
+    "pickers.css",
+    "pickers.js",
     "customer.css",
     "campaigns.css",
     "rules.css",

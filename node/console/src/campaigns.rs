@@ -75,7 +75,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// The newest first. A node without a playbook has none.
-async fn all_runs(visit: &Visit) -> Result<Vec<CampaignAnswer>, ApiRefusal> {
+pub async fn all_runs(visit: &Visit) -> Result<Vec<CampaignAnswer>, ApiRefusal> {
     visit.require(Right::Report)?;
     if visit.formatter.playbook().is_none() {
         return Ok(Vec::new());

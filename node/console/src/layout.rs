@@ -1,11 +1,11 @@
 //! The frame around every page: the document, the side menu, and how a failure looks.
 
-use crate::assets;
 use crate::formatting::{marked, sentence};
 use crate::own_api::ApiRefusal;
 use crate::playbook::working_draft;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
+use crate::{assets, search};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderValue, LOCATION};
@@ -91,6 +91,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
         header.top { (brand()) button popovertarget="side" { "Menu" } }
         nav #side.side popover aria-label="Main" {
             (brand())
+            (search::field(visit))
             @for (own, icon) in menu(visit) {
                 a.item href=(own.path()) aria-current=[(own == place).then_some("page")] {
                     svg viewBox="0 0 20 20" aria-hidden="true" { path d=(icon) {} }

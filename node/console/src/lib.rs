@@ -29,6 +29,7 @@ mod numbers;
 mod rules;
 mod audience;
 mod used_by;
+mod search;
 mod playbook;
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};
@@ -64,6 +65,7 @@ fn configure(app: &mut web::ServiceConfig) {
         .route("/sign-in/provider", web::get().to(sign_in::depart))
         .route("/sign-in/back", web::get().to(sign_in::arrive))
         .route("/sign-out", web::post().to(sign_in::sign_out))
+        .route("/search", web::get().to(search::page))
         .configure(customer::configure)
         .configure(campaigns::configure)
         .configure(operations::configure)

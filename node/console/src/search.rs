@@ -1,0 +1,127 @@
+//! One search over offers, campaigns, journeys, audiences and customers, each for the roles that may open it.
+
+use crate::formatting::{grouped, plain, sentence};
+use crate::layout::{Place, refusal};
+use crate::own_api::ApiRefusal;
+use crate::playbook::{journey_path, offer_path};
+use crate::ui::{self, Header};
+use crate::visit::Visit;
+use crate::{audience, campaigns};
+use actix_web::HttpResponse;
+use maud::{Markup, html};
+use node_api::identity::MatchesAnswer;
+use node_api::url::{customer_path, encode};
+use node_web::access::rights::Right;
+use node_web::page_session::PAGES;
+use playbook::base::customer_id::CustomerId;
+
+/// Results that are listed of each kind.
+const LISTED_MAX: usize = 20;
+/// Words of a query that are compared with every name.
+const WORDS_MAX: usize = 12;
+
+struct Hit {
+    title: String,
+    id: String,
+    path: String,
+}
+
+/// The search box of the menu.
+pub fn field(visit: &Visit) -> Markup {
+    html! {
+        @if visit.may(Right::SeePlaybooks) {
+            form.search action={ (PAGES) "/search" } role="search" aria-label="Whole console" {
+                input type="search" name="q" placeholder="Search" aria-label="Search everything" dir="auto";
+            }
+        }
+    }
+}
+
+/// `GET /console/search?q=WORDS`
+pub async fn page(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+    visit.require(Right::SeePlaybooks)?;
+    let form = visit.query();
+    let mut groups = if form.has("q") { find(&visit, form.text("q")).await } else { Vec::new() };
+    groups.retain(|(_, hits)| !hits.as_ref().is_ok_and(Vec::is_empty));
+    let hint = match visit.may(Right::SeeCustomer) {
+        true => "Part of a name, or a customer's whole ID, phone number or e-mail address.",
+        false => "Part of the name of an offer, a campaign, a journey or an audience.",
+    };
+    let body = html! {
+        (Header::new("Search"))
+        div.narrow {
+            form.card role="search" {
+                (form.field("q", "Search for").hint(hint).required().input("search"))
+                button.primary { "Search" }
+            }
+            @if form.has("q") && groups.is_empty() {
+                (ui::card("", ui::empty("Nothing found", "Check the spelling, or use fewer words.", "")))
+            }
+            @for (kind, hits) in &groups {
+                @match hits {
+                    Ok(hits) => { (ui::card(kind, list(hits))) }
+                    Err(why) => { (refusal(kind, why)) }
+                }
+            }
+        }
+    };
+    Ok(visit.page("Search", Place::Nowhere, &body))
+}
+
+async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiRefusal>)> {
+    let Some(playbook) = visit.formatter.playbook() else { return Vec::new() };
+    let mut groups = Vec::new();
+    if visit.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {
+        let found = visit.api.get::<MatchesAnswer>(&customer_path(query, "/matches")).await;
+        let hit =
+            |id: String| Hit { title: id.clone(), path: format!("{PAGES}/customers/{}", encode(&id)), id };
+        groups.push(("Customers", found.map(|found| found.customers.into_iter().map(hit).collect())));
+    }
+    let offers = playbook.offers.iter().map(|offer| (&*offer.id, offer.title.to_string()));
+    groups.push(("Offers", Ok(matching(query, offers, offer_path))));
+    if visit.may(Right::Report) {
+        let hits = campaigns::all_runs(visit).await.map(|runs| {
+            matching(query, runs.iter().map(|run| (&*run.run, campaigns::title(run))), campaigns::path)
+        });
+        groups.push(("Campaigns", hits));
+    }
+    let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, sentence(&plain(&journey.id))));
+    groups.push(("Journeys", Ok(matching(query, journeys, journey_path))));
+    if visit.may(Right::Count) {
+        let audiences = playbook.audiences.keys().map(|id| (&**id, audience::title(visit, id)));
+        groups.push(("Audiences", Ok(matching(query, audiences, audience::path))));
+    }
+    groups
+}
+
+/// The items whose id or title has all words of the query. The shortest title is the closest match.
+fn matching<'a>(
+    query: &str,
+    items: impl Iterator<Item = (&'a str, String)>,
+    path: fn(&str) -> String,
+) -> Vec<Hit> {
+    let words = Vec::from_iter(query.split_whitespace().take(WORDS_MAX).map(str::to_lowercase));
+    let found = items.filter(|(id, title)| {
+        let text = format!("{title} {id}").to_lowercase();
+        words.iter().all(|word| text.contains(word))
+    });
+    let mut hits = Vec::from_iter(found.map(|(id, title)| Hit { title, id: id.to_owned(), path: path(id) }));
+    hits.sort_by_key(|hit| hit.title.len());
+    hits
+}
+
+fn list(hits: &[Hit]) -> Markup {
+    html! {
+        ul.plain {
+            @for hit in hits.iter().take(LISTED_MAX) {
+                li.row {
+                    a href=(hit.path) { bdi { (hit.title) } }
+                    @if hit.id != hit.title { bdi.note { (hit.id) } }
+                }
+            }
+        }
+        @if hits.len() > LISTED_MAX {
+            p.quiet { (grouped((hits.len() - LISTED_MAX) as u64)) " more. Add a word to narrow the search." }
+        }
+    }
+}
