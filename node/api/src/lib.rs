@@ -89,6 +89,7 @@ pub mod node_status;
 pub mod cluster;
 pub mod access;
 pub mod audit;
+pub mod export_text;
 pub mod problem;
 pub mod job;
 pub mod count;

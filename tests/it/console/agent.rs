@@ -110,7 +110,8 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.see("Nothing to offer");
     assert_eq!(marketing(), json!({"any": false, "desk": false, "sms": false}));
 
-    let data: Json = serde_json::from_str(&browser.download("Download data")).unwrap();
+    assert!(browser.download("Download data").contains("Consents and opt-outs, oldest first"));
+    let data: Json = serde_json::from_str(&browser.download("As JSON")).unwrap();
     assert_eq!(data["view"]["tags"]["first_name"]["value"], name);
     assert!(data["facts"].to_string().contains("too expensive"), "{}", data["facts"]);
 

@@ -13,6 +13,7 @@ use actix_web::http::header::CONTENT_DISPOSITION;
 use maud::{Markup, html};
 use node_api::consent::{ConsentAnswer, ConsentWord, ConsentsAnswer};
 use node_api::customer::CustomerAnswer;
+use node_api::export_text;
 use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
@@ -102,7 +103,8 @@ pub(super) async fn data(visit: &Visit, customer: &CustomerAnswer) -> Markup {
             @else { "If private attributes exist, only an administrator's download is complete." }
         }
         div.actions {
-            a.button download href={ (PAGES) "/customers/" (encode(id)) "/data" } { "Download data" }
+            a.button download href={ (PAGES) "/customers/" (encode(id)) "/data?as=text" } { "Download data" }
+            a.button.quiet download href={ (PAGES) "/customers/" (encode(id)) "/data" } { "As JSON" }
             @if visit.may(Right::Consents) {
                 @if request.is_some() { (button(visit, "keep", "Withdraw request", "", &[])) }
                 @else { (button(visit, "request_erasure", "Request erasure", "", &[])) }
@@ -113,11 +115,17 @@ pub(super) async fn data(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     ui::card("Personal data", body)
 }
 
-/// `GET /console/customers/{id}/data`
+/// `GET /console/customers/{id}/data[?as=text]`
 pub(super) async fn download(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let export: Box<RawValue> = visit.api.get(&api_path(&visit, "/export")?).await?;
-    let file = (CONTENT_DISPOSITION, "attachment; filename=\"customer-data.json\"");
-    Ok(HttpResponse::Ok().content_type("application/json").insert_header(file).body(export.get().to_owned()))
+    let (extension, kind, body) = match visit.query().text("as") {
+        "text" => {
+            ("txt", "text/plain; charset=utf-8", export_text::render(&serde_json::from_str(export.get())?))
+        }
+        _ => ("json", "application/json", export.get().to_owned()),
+    };
+    let file = (CONTENT_DISPOSITION, format!("attachment; filename=\"customer-data.{extension}\""));
+    Ok(HttpResponse::Ok().content_type(kind).insert_header(file).body(body))
 }
 
 /// The open requests for erasure, for who may erase.
