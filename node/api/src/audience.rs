@@ -8,6 +8,15 @@ use serde::{Deserialize, Serialize};
 /// Customers of one request at most: each takes a turn.
 pub const CUSTOMERS_MAX: usize = 5_000;
 
+/// The members of a list among one page of customers.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AudienceMembersPage {
+    /// Their ids, with or without consent to profiling.
+    pub customers: Vec<String>,
+    /// Cursor of the next page; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
 /// The audiences of the active playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AudiencesAnswer {

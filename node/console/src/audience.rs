@@ -3,6 +3,7 @@
 pub mod reach;
 mod editor;
 mod upload;
+mod members;
 mod exact;
 mod alike;
 
@@ -37,6 +38,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/audiences/id/{id}/{part:size|reach}", web::get().to(part))
         .route("/audiences/id/{id}/edit", web::get().to(editor::open))
         .route("/audiences/id/{id}/edit", web::post().to(editor::save))
+        .route("/audiences/id/{id}/members", web::get().to(members::show))
+        .route("/audiences/id/{id}/members.csv", web::get().to(members::download))
         .route("/audiences/id/{id}/upload", web::post().to(upload::again))
         .route("/audiences/id/{id}/{verb:archive|restore|track}", web::post().to(editor::act));
 }
@@ -168,6 +171,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
     let with_audience = |page: &str| format!("{PAGES}/{page}/new?audience={}", encode(id));
     let buttons = html! {
         (ui::menu("More", actions(visit, &audience)))
+        @if audience.list && visit.may(Right::List) { (ui::link_button(&format!("{path}/members"), "View members", "")) }
         @if !audience.archived {
             @if visit.may(Right::Draft) { (ui::link_button(&with_audience("offers"), "Create offer", "")) }
             @if visit.may(Right::Publish) { (ui::link_button(&with_audience("campaigns"), "Create campaign", "primary")) }

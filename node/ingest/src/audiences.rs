@@ -12,8 +12,10 @@ use engine::command::audiences::{Membership, MembershipChange};
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use node_api::audience::{
-    AudienceAnswer, AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudiencesAnswer, CUSTOMERS_MAX,
+    AudienceAnswer, AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudienceMembersPage,
+    AudiencesAnswer, CUSTOMERS_MAX,
 };
+use node_api::scan::EngagedQuery;
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
@@ -57,6 +59,20 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<AudiencesAnswer> {
         AudienceAnswer { id: Name::clone(id), list: rule.is_none(), rule, title, archived }
     };
     Ok(reply::json(&AudiencesAnswer { audiences: playbook.audiences.iter().map(answer).collect() }))
+}
+
+/// `GET /v1/audiences/{id}/members`
+pub async fn members(
+    core: web::Data<Core>,
+    query: web::Query<EngagedQuery>,
+    AudiencePath(id): AudiencePath,
+) -> ApiResult<AudienceMembersPage> {
+    let page = query.page()?;
+    let (list, playbook) = (find_list(&id, &core)?, core.node.require_playbook()?.playbook);
+    let member =
+        move |customer: Customer| customer.lists(&playbook).contains(&list).then(|| customer.id().to_owned());
+    let (customers, _, next_cursor) = scan::scan_page(&core, page, member).await?;
+    Ok(reply::json(&AudienceMembersPage { customers, next_cursor }))
 }
 
 /// `POST /v1/audiences/{id}`

@@ -94,6 +94,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/audiences/{id}/size", "getAudienceSize", Count, list_sizes::show)
         .summary("Get the exact size of a list audience. Starts a count if the last one is outdated.")
         .errors(&[400, 404, 503]),
+    route!(Get, "/v1/audiences/{id}/members", "listAudienceMembers", List, audiences::members)
+        .summary("List the members of a list audience. Paginated.")
+        .errors(&[400, 404, 422, 503]),
     route!(Post, "/v1/audiences/{id}", "changeAudience", LoadAudiences, audiences::change)
         .summary(
             "Add customers to a list audience or to a load of it, or remove some. Returns once the data is \

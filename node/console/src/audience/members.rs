@@ -1,0 +1,76 @@
+//! The members of a list audience: page by page, or all of them as a file.
+
+use super::{path, title};
+use crate::layout::Place;
+use crate::own_api::ApiRefusal;
+use crate::ui::{self, Header};
+use crate::visit::Visit;
+use actix_web::http::header::CONTENT_DISPOSITION;
+use actix_web::{HttpResponse, web};
+use bytes::Bytes;
+use futures_util::stream::{self, StreamExt};
+use maud::html;
+use node_api::audience::AudienceMembersPage;
+use node_api::scan::EngagedQuery;
+use node_api::url::encode;
+use node_tables::cells::csv_line;
+use node_web::access::rights::Right;
+use node_web::page_session::PAGES;
+use serde_json::json;
+use std::time::{Duration, Instant};
+
+/// A page stops scanning once it has so many members, or after this time.
+const ENOUGH_MEMBERS: usize = 100;
+const SCAN_MAX: Duration = Duration::from_secs(2);
+
+/// `GET /console/audiences/id/{id}/members[?cursor=CURSOR]`
+pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    let (started, mut cursor, mut members) = (Instant::now(), visit.query().written("cursor"), Vec::new());
+    loop {
+        let page = read(&visit, &id, cursor).await?;
+        members.extend(page.customers);
+        cursor = page.next_cursor;
+        if cursor.is_none() || members.len() >= ENOUGH_MEMBERS || started.elapsed() > SCAN_MAX {
+            break;
+        }
+    }
+    members.sort_unstable();
+    let list = html! {
+        @if members.is_empty() { p.quiet { "None of the customers read for this page is a member." } }
+        ul.chips { @for member in &members { li.chip {
+            @if visit.may(Right::SeeCustomer) { a href={ (PAGES) "/customers/" (encode(member)) } { bdi { (member) } } }
+            @else { bdi { (member) } }
+        } } }
+        @if let Some(cursor) = &cursor { div.actions { (ui::link_button(&format!("?cursor={}", encode(cursor)), "Next", "")) } }
+    };
+    let download = html! { a.button download href={ (path(&id)) "/members.csv" } { "Download all as CSV" } };
+    let header = Header::new("Members").back(&title(&visit, &id), &path(&id)).actions(download);
+    Ok(visit.page("Members", Place::Audiences, &html! { (header) (ui::card("", list)) }))
+}
+
+/// `GET /console/audiences/id/{id}/members.csv`. A page that fails aborts the download, so a saved file is complete.
+pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    let first = read(&visit, &id, None).await?;
+    let disposition = format!("attachment; filename=\"{}.csv\"", encode(&id));
+    let start = Bytes::from("customer\r\n".to_owned() + &lines(&first));
+    let rest = stream::try_unfold((visit, id, first.next_cursor), |(visit, id, cursor)| async move {
+        if cursor.is_none() {
+            return Ok::<_, String>(None);
+        }
+        let page = read(&visit, &id, cursor).await.map_err(|why| why.to_string())?;
+        Ok(Some((Bytes::from(lines(&page)), (visit, id, page.next_cursor))))
+    });
+    Ok(HttpResponse::Ok()
+        .content_type("text/csv; charset=utf-8")
+        .insert_header((CONTENT_DISPOSITION, disposition))
+        .streaming(stream::iter([Ok(start)]).chain(rest)))
+}
+
+async fn read(visit: &Visit, id: &str, cursor: Option<String>) -> Result<AudienceMembersPage, ApiRefusal> {
+    let query = EngagedQuery { limit: Some(1_000), cursor };
+    visit.api.query(&format!("/v1/audiences/{}/members", encode(id)), &query).await
+}
+
+fn lines(page: &AudienceMembersPage) -> String {
+    page.customers.iter().map(|id| csv_line(&json!([id])) + "\r\n").collect()
+}
