@@ -40,7 +40,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/audiences/id/{id}/edit", web::post().to(editor::save))
         .route("/audiences/id/{id}/members", web::get().to(members::show))
         .route("/audiences/id/{id}/members.csv", web::get().to(members::download))
-        .route("/audiences/id/{id}/upload", web::post().to(upload::again))
+        .route("/audiences/id/{id}/upload", web::post().to(upload::submit))
         .route("/audiences/id/{id}/{verb:archive|restore|track}", web::post().to(editor::act));
 }
 

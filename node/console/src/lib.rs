@@ -28,6 +28,7 @@ mod results;
 mod numbers;
 mod rules;
 mod audience;
+mod upload;
 mod used_by;
 mod search;
 mod playbook;

@@ -40,6 +40,12 @@ impl TableSubject {
         TableSubject { kind, free_fields: FieldList::default(), defaults: Vec::new() }
     }
 
+    /// The field that a column of this name stands for.
+    pub fn field(&self, column: &str) -> Option<&str> {
+        let id = Some(self.kind.customer_field()).filter(|id| name_key(column) == *id);
+        id.or_else(|| Some(self.free_fields.find(column).or_else(|| own_field(self.kind, column))?.0))
+    }
+
     /// What rows of consents get that don't say it: a list of customers is one of those who said no.
     pub fn opt_out(source: String, at: String) -> Vec<(&'static str, String)> {
         let said = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];

@@ -1,11 +1,11 @@
 //! A table with all that is to be known before its first row: found in one or two readings of the whole file.
 
 use crate::TableError;
-use crate::column_plan::{ColumnPlan, PlannedColumn, TableSubject, own_field};
+use crate::column_plan::{ColumnPlan, PlannedColumn, TableSubject};
 use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
-use crate::fields::{FieldKind, name_key};
+use crate::fields::FieldKind;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::row::Row;
@@ -49,9 +49,7 @@ impl Table {
         let is_known = |name: &str| {
             listed(name)
                 || mapping.customer.as_deref() == Some(mapping.name_of(name))
-                || name_key(name) == subject.kind.customer_field()
-                || subject.free_fields.find(name).is_some()
-                || own_field(subject.kind, name).is_some()
+                || subject.field(name).is_some()
         };
         let form = TableForm::of_rows(text.lines(reopen()?), mapping, subject.kind, &is_known)?;
         let plan =

@@ -72,14 +72,15 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     browser.choose("Attribute 4", "Monthly bill");
     browser.choose("Operator 4", "is more than");
     browser.fill("Value 4", "10.000");
-    browser.press("Create audience");
+    browser.press("Review");
     browser.see("“10.000” can mean 10000 or 10");
     browser.picture("audience-error");
     browser.fill("Value 4", "27,90");
     browser.see("(age is between 21 and 25 or monthly bill is more than 27.90)");
     browser.see("Matching customers 3");
     browser.look_over("audience-new");
-    browser.press("Create audience");
+    browser.press("Review");
+    browser.press("Publish");
     browser.see("Young <b>prepaid</b>");
     let id = "young-b-prepaid-b";
     let rule = "t.contract in ['prepaid', 'hybrid'] && !responded('rejected', 'data-m', 30) \
@@ -148,7 +149,8 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     browser.press("Edit as code");
     assert!(browser.value("Rule as code").ends_with("30) && t.age >= 37"));
     browser.picture("audience-code");
-    browser.press("Create audience");
+    browser.press("Review");
+    browser.press("Publish");
     assert_eq!(members(&client, &format!("{id}-copy")), [17, 19]);
 }
 
@@ -162,21 +164,26 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
         let file = dir.path().join("fair.csv");
         std::fs::write(&file, text).unwrap();
         browser.upload("CSV file", &file);
+        browser.press("Upload");
     };
     browser.open("/console/audiences");
     browser.press("New audience");
     browser.press("From a file");
     browser.fill("Name", "Trade fair");
-    attach("Name;Kunde\nAnn;c-1\n");
-    browser.press("Create audience");
-    assert!(browser.error_at("CSV file").contains("Name, Kunde"));
+    browser.press("Review");
     assert_eq!(client.get("/v1/audiences").ok()["audiences"], json!([]));
+    browser.press("Publish");
+    attach("Name;Kunde\nAnn;c-1\n");
+    browser.see("Ann c-1");
+    browser.choose("Column with the ids", "Kunde");
     browser.look_over("audience-file");
+    browser.press("Import");
+    browser.see("Matched 1");
 
     attach(
         "Name;Phone\r\nA;0170 1234501\r\nB;+49 (170) 123-4502\r\nC;00491701234503\r\nD;c-4\r\nE;0170 9999999\r\nF;4.91701E+11\r\n",
     );
-    browser.press("Create audience");
+    browser.press("Import");
     for words in ["Matched 4", "Unknown 1", "Unreadable 1", "Matching customers 4"] {
         browser.see(words);
     }
@@ -189,7 +196,7 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
     let upload = |text: &str, mode: &str, result: &str| {
         attach(text);
         browser.choose("What to do with these customers", mode);
-        browser.press("Upload");
+        browser.press("Import");
         browser.see(result);
     };
     upload("customer\nnobody\n", "Replace the members", "the members are unchanged");
@@ -198,4 +205,15 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
     assert_eq!(members(&client, "trade-fair"), [2, 3, 4]);
     upload("01701234504\n01701234505\n", "Replace the members", "Matched 2");
     until("former members are removed", || (members(&client, "trade-fair") == [4, 5]).then_some(()));
+
+    // Without consent to profiling, and with an id that a spreadsheet would run.
+    client.tag("=1", &json!({"age": 30})).ok();
+    client.json("POST", "/v1/audiences/trade-fair", &json!({"add": ["=1"]})).ok();
+    browser.press("View members");
+    browser.see("=1 c-4 c-5");
+    browser.look_over("audience-members");
+    let file = browser.download("Download all as CSV");
+    let mut lines = Vec::from_iter(file.lines());
+    lines.sort_unstable();
+    assert_eq!(lines, ["'=1", "c-4", "c-5", "customer"]);
 }

@@ -1,6 +1,6 @@
 //! Creating, editing, archiving and tracking an audience. Each is a change of the playbook.
 
-use super::{alike, is_tracked, membership, path, title, upload};
+use super::{alike, is_tracked, membership, path, title};
 use crate::campaigns::plan;
 use crate::form::{self, Form};
 use crate::formatting::{channel, plain, sentence};
@@ -8,7 +8,7 @@ use crate::layout::{Place, lead_to};
 use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
 use crate::rules::RuleField;
-use crate::ui::{self, Header};
+use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -82,8 +82,6 @@ async fn submit(
         Ok(None) => form.fail("rule", "Add at least one condition."),
         Err(error) => form.fail("rule", error),
     }
-    let has_file = is_list && edited.is_none() && form.text("do") == "publish";
-    let file = if has_file { upload::read(form).await } else { None };
     if !form.is_valid() {
         return Ok(None);
     }
@@ -100,14 +98,9 @@ async fn submit(
     };
     edits.extend((edited.is_none() && form.has("track") && can_track(visit, &id)).then(|| tracking(&id)));
     let change = Change { summary: format!("{verb} audience {name}"), edits, done: path(&id) };
-    match (change::submit(visit, form, change).await?, file) {
-        (Ok(_), Some(file)) => {
-            // This visit began with the playbook before.
-            let visit = Visit::of_anybody(&visit.request)?;
-            upload::load(&visit, &id, &Form::default(), &file).await.map(Some)
-        }
-        (Ok(response), None) => Ok(Some(response)),
-        (Err(rejected), _) => {
+    match change::submit(visit, form, change).await? {
+        Ok(response) => Ok(Some(response)),
+        Err(rejected) => {
             match rejected.at(&format!("{SECTION}.{id}.match")) {
                 Some(error) => form.fail("rule", error),
                 None => form.refuse(rejected.refusal(), &[]),
@@ -166,7 +159,10 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
     let tabs = [("By conditions", &*new), ("From a file", &*format!("{new}?kind=list"))];
     let tabs = ui::tabs(&tabs, tabs[usize::from(is_list)].0);
     let definition = match is_list {
-        true => upload::first_fields(visit, form),
+        true => ui::notice(
+            Tone::Info,
+            "This creates an empty list. Once it is published, upload the file on its page.",
+        ),
         false => rule.show_with_reach(visit, "Conditions").await,
     };
     let basics = html! {
@@ -180,7 +176,7 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
     let body = html! {
         (header)
         @if id.is_none() && may_save { (tabs) }
-        form method="post" action=(visit.request.path()) enctype=[(is_list && id.is_none()).then_some("multipart/form-data")] {
+        form method="post" action=(visit.request.path()) {
             (visit.form_fields()) (base) (form.errors())
             input type="hidden" name="kind" value=(form.text("kind"));
             div.columns {
@@ -188,19 +184,7 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
                     @if may_save { (ui::card("", basics)) }
                     @if !is_list || id.is_none() { (ui::card("", definition)) }
                     div.actions {
-                        @if id.is_some() {
-                            button.primary name="do" value="review" { "Review" }
-                        } @else if may_save {
-                            @let action = change::direct_action(visit);
-                            @if action != "review" {
-                                button.primary name="do" value=(action) {
-                                    @if action == "publish" { "Create audience" } @else { "Submit for review" }
-                                }
-                            }
-                            @if action == "review" || !is_list {
-                                button.primary[action == "review"] name="do" value="review" { "Review" }
-                            }
-                        }
+                        @if may_save { button.primary name="do" value="review" { "Review" } }
                         @if !is_list { button name="do" value="lookalikes" formnovalidate { "Find lookalikes" } }
                     }
                 }

@@ -1,14 +1,14 @@
 //! Loading the members of a list audience from an uploaded table, as `rapport import audience` does.
 
-use super::{page, path};
+use super::{page, path, title};
 use crate::form::Form;
-use crate::formatting::{grouped, many, percent, sentence};
+use crate::formatting::{grouped, many, percent};
+use crate::layout::Place;
 use crate::own_api::ApiRefusal;
-use crate::playbook::change;
-use crate::ui::{self, Tone};
+use crate::ui::{self, Header, Tone};
+use crate::upload::{COLUMNS_MAX, Upload, off_thread};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use bytes::Bytes;
 use maud::{Markup, html};
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
 use node_api::url::encode;
@@ -18,51 +18,23 @@ use node_tables::fields::RowKind;
 use node_tables::list::ListCounts;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
-use node_tables::table::Table;
-use node_tables::text_form::{TextForm, check_unpacked};
 use node_web::access::rights::Right;
 use serde_json::json;
-use std::io::{self, Cursor, Read};
 
 /// Rows of one upload: the browser waits while each takes a turn of its customer.
 const ROWS_MAX: usize = 200_000;
-/// Bytes that a compressed upload may unpack to.
-const UNPACKED_BYTES_MAX: u64 = 64 << 20;
 /// Ids in one request, well below the limit of a body.
 const REQUEST_IDS_MAX: usize = 1_000;
 /// Rows without a match that the result lists.
 const LISTED_MAX: usize = 1_000;
 
 /// The rows of an upload, each with its line.
-pub(super) struct IdFile {
+struct IdFile {
     name: String,
     column: String,
     ids: Vec<(u64, String)>,
     /// With the reason.
     unreadable: Vec<(u64, String)>,
-}
-
-/// The file's fields for a new audience. A list can be loaded only once it is published.
-pub(super) fn first_fields(visit: &Visit, form: &Form) -> Markup {
-    if visit.may(Right::LoadAudiences) && change::direct_action(visit) == "publish" {
-        return fields(form);
-    }
-    ui::notice(
-        Tone::Info,
-        "This creates an empty list. Once it is published, a publisher uploads the file on its page.",
-    )
-}
-
-fn fields(form: &Form) -> Markup {
-    let rows = grouped(ROWS_MAX as u64);
-    let hint =
-        format!("Customer ids, phone numbers or e-mail addresses, one per row. Up to {rows} rows and 8 MB.");
-    html! {
-        div {
-            (form.field("file", "CSV file").required().hint(&hint).input("file"))
-            (form.field("column", "Column with the ids").hint("Only needed if it is not found by its name.").text())
-        }
-    }
 }
 
 pub(super) fn card(visit: &Visit, id: &str, form: &Form) -> Markup {
@@ -72,12 +44,13 @@ pub(super) fn card(visit: &Visit, id: &str, form: &Form) -> Markup {
             html! { p.quiet { "This is an uploaded list. A publisher can change its members." } },
         );
     }
-    let modes =
-        [("add", "Add them to the members"), ("replace", "Replace the members"), ("remove", "Remove them")];
+    let rows = grouped(ROWS_MAX as u64);
+    let hint =
+        format!("Customer ids, phone numbers or e-mail addresses, one per row. Up to {rows} rows and 8 MB.");
     let content = html! {
         form method="post" action={ (path(id)) "/upload" } enctype="multipart/form-data" {
-            (visit.form_fields()) (form.errors()) (fields(form))
-            (form.field("mode", "What to do with these customers").select(modes))
+            (visit.form_fields()) (form.errors())
+            (form.field("file", "CSV file").required().hint(&hint).input("file"))
             div.actions { button { "Upload" } }
         }
     };
@@ -85,41 +58,52 @@ pub(super) fn card(visit: &Visit, id: &str, form: &Form) -> Markup {
 }
 
 /// `POST /console/audiences/id/{id}/upload`
-pub(super) async fn again(
+pub(super) async fn submit(
     visit: Visit,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::LoadAudiences)?;
-    let form = visit.read_form(payload).await?;
-    match read(&form).await {
-        Some(file) => load(&visit, &id, &form, &file).await,
-        None => page(&visit, &id, &form, &html! {}).await,
-    }
-}
-
-/// The form's file; `None` if the form now has an error instead.
-pub(super) async fn read(form: &Form) -> Option<IdFile> {
-    let Some((name, bytes)) = form.file("file") else {
-        form.fail("file", "Choose a file.");
-        return None;
+    let (mut form, subject) = (visit.read_form(payload).await?, TableSubject::plain(RowKind::Customers));
+    let Some(upload) = Upload::read(&form, subject.clone()).await else {
+        return page(&visit, &id, &form, &html! {}).await;
     };
-    let (name, bytes, column) =
-        (name.to_owned(), Bytes::copy_from_slice(bytes), form.text("column").to_owned());
-    let read = web::block(move || parse(name, &bytes, &column).map_err(|error| error.to_string())).await;
-    let read = read.unwrap_or_else(|error| Err(error.to_string()));
-    read.map_err(|error| form.fail("file", format!("{}.", sentence(&error)))).ok()
+    let (file, column) = (upload.clone(), form.text("column").to_owned());
+    if form.file("file").is_some() {
+        if let Ok(Ok(table)) = web::block(move || file.table(&Mapping::default(), &subject)).await {
+            form.set("column", table.id_column());
+        }
+    } else if let Some(file) = off_thread(&form, "column", move || parse(&file, &column)).await {
+        return load(&visit, &id, &form, &file).await;
+    }
+    Ok(preview(&visit, &id, &form, &upload))
 }
 
-fn parse(name: String, bytes: &Bytes, column: &str) -> Result<IdFile, TableError> {
-    let open = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(bytes.clone()))) };
-    check_unpacked(&open, UNPACKED_BYTES_MAX)?;
+fn preview(visit: &Visit, id: &str, form: &Form, upload: &Upload) -> HttpResponse {
+    let modes =
+        [("add", "Add them to the members"), ("replace", "Replace the members"), ("remove", "Remove them")];
+    let names = upload.columns().iter().take(COLUMNS_MAX).filter(|name| !name.is_empty());
+    let columns = [("", "Choose…")].into_iter().chain(names.map(|name| (name.as_str(), name.as_str())));
+    let body = html! {
+        (Header::new("Change the members").back(&title(visit, id), &path(id)))
+        form method="post" action={ (path(id)) "/upload" } {
+            (visit.form_fields()) (form.errors()) (upload.preview())
+            div.card.fields {
+                (form.field("column", "Column with the ids").hint("The other columns are skipped.").required().select(columns))
+                (form.field("mode", "What to do with these customers").select(modes))
+            }
+            div.actions { button.primary { "Import" } }
+        }
+    };
+    visit.form_page("Change the members", Place::Audiences, &body, form)
+}
+
+fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
     let mapping = Mapping { customer: (!column.is_empty()).then(|| column.to_owned()), ..Mapping::default() };
-    let table =
-        Table::find(&open, TextForm::find(&open, None)?, &mapping, &TableSubject::plain(RowKind::Customers))?;
-    let mut file =
-        IdFile { name, column: table.id_column().to_owned(), ids: Vec::new(), unreadable: Vec::new() };
-    for row in table.rows(open()?) {
+    let table = upload.table(&mapping, &TableSubject::plain(RowKind::Customers))?;
+    let (name, column) = (upload.name.clone(), table.id_column().to_owned());
+    let mut file = IdFile { name, column, ids: Vec::new(), unreadable: Vec::new() };
+    for row in table.rows(upload.reader()) {
         match row? {
             Row::Ready(row) => file.ids.push((row.line, row.customer.as_str().to_owned())),
             Row::Rejected(reject) => file.unreadable.push((reject.line, reject.detail)),
@@ -137,12 +121,7 @@ fn parse(name: String, bytes: &Bytes, column: &str) -> Result<IdFile, TableError
 }
 
 /// Applies a file as the form's `mode` says, and shows the audience's page with the result.
-pub(super) async fn load(
-    visit: &Visit,
-    id: &str,
-    form: &Form,
-    file: &IdFile,
-) -> Result<HttpResponse, ApiRefusal> {
+async fn load(visit: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiRefusal> {
     let outcome = Box::pin(apply(visit, id, form.text("mode"), file)).await.unwrap_or_else(|refusal| {
         let fix = "Some rows may have been applied. Upload the file again: repeating it is safe.";
         ui::notice(Tone::Bad, format!("The upload stopped: {}. {fix}", refusal.detail()))
@@ -218,7 +197,8 @@ mod tests {
     #[test]
     fn the_column_of_ids_is_found_or_asked_for() {
         let read = |text: &'static str, column: &str| {
-            let file = parse(String::new(), &text.into(), column).map_err(|error| error.to_string())?;
+            let upload = Upload::of(text, &TableSubject::plain(RowKind::Customers));
+            let file = upload.and_then(|upload| parse(&upload, column)).map_err(|error| error.to_string())?;
             let ids: Vec<String> = file.ids.into_iter().map(|(_, id)| id).collect();
             Ok::<_, String>((ids.join("|"), file.unreadable.len()))
         };
