@@ -12,5 +12,7 @@ mod offers;
 mod operator;
 mod phone;
 mod reports;
+mod search;
 mod strategy;
+mod uploads;
 mod visitors;

@@ -29,6 +29,7 @@ mod numbers;
 mod rules;
 mod audience;
 mod upload;
+mod import;
 mod used_by;
 mod search;
 mod playbook;
@@ -66,6 +67,8 @@ fn configure(app: &mut web::ServiceConfig) {
         .route("/sign-in/provider", web::get().to(sign_in::depart))
         .route("/sign-in/back", web::get().to(sign_in::arrive))
         .route("/sign-out", web::post().to(sign_in::sign_out))
+        .route("/import", web::get().to(import::show))
+        .route("/import", web::post().to(import::submit))
         .route("/search", web::get().to(search::page))
         .configure(customer::configure)
         .configure(campaigns::configure)

@@ -73,8 +73,12 @@ fn an_empty_node_leads_to_its_first_decision() {
     std::fs::write(&file, "customer;age\nc-1;40\nc-2;old\n").expect("written");
     browser.upload("CSV file", &file);
     browser.press("Upload");
+    browser.press("Import");
     browser.see("1 row applied, 0 unchanged, 1 rejected");
     assert_eq!(client.value("c-1", "age"), 40);
+    browser.press("Setup");
+    browser.press("Add customers");
+    browser.fill("Phone number", "+254 712 345679");
     browser.fill("Customer ID", "c-1");
     browser.choose("Contract", "Postpaid");
     browser.fill("Data used in 30 days (MB)", "12000");
@@ -87,6 +91,7 @@ fn an_empty_node_leads_to_its_first_decision() {
     browser.press("Add customer");
     browser.see("Customer <script>ann is added");
     assert_eq!(client.value("%3Cscript%3Eann", "usage_mb_30d").as_f64(), Some(12_000.0));
+    assert_eq!(client.get("/v1/customers/%2B254712345679/matches").ok()["customers"], json!([id]));
 
     browser.fill("Customer ID", "nobody");
     browser.press("Decide");

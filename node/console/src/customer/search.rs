@@ -2,6 +2,7 @@
 
 use super::{api_path, is_framed, privacy};
 use crate::form::Form;
+use crate::import;
 use crate::layout::{Place, lead_to};
 use crate::own_api::ApiRefusal;
 use crate::ui::{self, Header, Tone};
@@ -27,7 +28,7 @@ pub(super) async fn page(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     if form.has("id") {
         form.fail("id", "This is too long for an ID, a phone number or an e-mail address.");
     }
-    let body = html! { (search(&form)) (privacy::requests(&visit).await) };
+    let body = html! { (search(&visit, &form)) (privacy::requests(&visit).await) };
     Ok(visit.form_page("Customers", Place::Customers, &body, &form))
 }
 
@@ -53,7 +54,7 @@ pub(super) async fn resolve(visit: &Visit) -> Result<Result<CustomerAnswer, Http
         }
     };
     let body = html! {
-        @if is_framed(visit) { (Header::new("Customer")) } @else { (search(&Form::of(&[("id", typed.as_str())]))) }
+        @if is_framed(visit) { (Header::new("Customer")) } @else { (search(visit, &Form::of(&[("id", typed.as_str())]))) }
         (ui::notice(Tone::Warn, found))
     };
     let mut response = visit.page("Customers", Place::Customers, &body);
@@ -68,10 +69,10 @@ pub(super) fn address(visit: &Visit, id: &str) -> String {
     format!("{PAGES}/{}/{}", if is_framed(visit) { "frame" } else { "customers" }, encode(id))
 }
 
-fn search(form: &Form) -> Markup {
+fn search(visit: &Visit, form: &Form) -> Markup {
     let field = form.field("id", "Phone number, e-mail address or customer ID");
     html! {
-        (Header::new("Customers").about("Find a caller to see their best offer, history and consent."))
+        (Header::new("Customers").about("Find a caller to see their best offer, history and consent.").actions(import::link(visit)))
         form.card.narrow action={ (PAGES) "/customers" } role="search" {
             (field.hint("Spaces, dashes and capital letters do not matter.").required().input("search"))
             div.actions { button.primary { "Search" } }

@@ -1,14 +1,14 @@
-//! Adds one test customer, or imports a small table of attributes or consents.
+//! Adds one test customer, or starts an upload of many.
 
 use super::{PATH, step_page};
 use crate::form::Form;
-use crate::formatting::{grouped, many, plain, sentence};
+use crate::formatting::{plain, sentence};
+use crate::import;
 use crate::own_api::ApiRefusal;
-use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::html;
 use node_api::identity::MatchesAnswer;
 use node_api::import::ImportAnswer;
 use node_api::url::{customer_path, encode};
@@ -18,19 +18,14 @@ use serde_json::{Map, json};
 
 /// Attributes that the form of a test customer asks for.
 const TAGS_MAX: usize = 8;
-/// Rejected rows that the result of an upload lists.
-const LISTED_MAX: usize = 20;
 
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::LoadConsents).or_else(|_| visit.require(Right::Ingest))?;
-    Ok(page(&visit, &Form::default(), &html! {}))
+    Ok(page(&visit, &Form::default()))
 }
 
 pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     let form = visit.read_form(payload).await?;
-    if form.has("kind") {
-        return Ok(page(&visit, &form, &upload(&visit, &form).await));
-    }
     let id = form.required("id");
     if form.is_valid()
         && let Err(why) = create(&visit, &form, id).await
@@ -41,7 +36,7 @@ pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpRespo
         true => {
             visit.done(&format!("{PATH}/decision?id={}", encode(id)), &format!("Customer {id} is added."))
         }
-        false => page(&visit, &form, &html! {}),
+        false => page(&visit, &form),
     })
 }
 
@@ -56,17 +51,25 @@ fn tags(visit: &Visit) -> Vec<&Tag> {
 
 async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiRefusal> {
     // Test data must not replace a real customer's attributes or consent.
-    if !visit.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty() {
+    if exists(visit, id).await? {
         form.fail("id", "This customer exists already. Choose another ID.");
         return Ok(());
     }
-    let mut cells = Map::new();
+    let (mut cells, mut aliases) = (Map::new(), Vec::new());
     for tag in tags(visit) {
         let name = format!("tag-{}", tag.id);
         let text = match tag.kind {
             TagKind::Int | TagKind::Number => form.number(&name).map(|number| number.to_string()),
             _ => form.has(&name).then(|| form.text(&name).to_owned()),
         };
+        let address = import::address(visit, form.text(&name))
+            .filter(|address| tag.kind == TagKind::Text && address != id);
+        if let Some(address) = address {
+            if exists(visit, &address).await? {
+                form.fail(&name, "Another customer has this address. Enter a different one.");
+            }
+            aliases.push(address);
+        }
         cells.extend(text.map(|text| (tag.id.to_string(), text.into())));
     }
     if form.is_valid() && !cells.is_empty() {
@@ -85,40 +88,21 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiRefusal> 
             .send(Method::PUT, &customer_path(id, "/consents"), &["marketing", "profiling"].map(grant))
             .await?;
     }
+    // The search finds ids, not attributes.
+    for alias in aliases.iter().filter(|_| form.is_valid()) {
+        visit
+            .api
+            .send(Method::PUT, &customer_path(id, &format!("/aliases/{}", encode(alias))), &json!({}))
+            .await?;
+    }
     Ok(())
 }
 
-async fn upload(visit: &Visit, form: &Form) -> Markup {
-    let Some((name, bytes)) = form.file("file") else {
-        form.fail("file", "Choose a file.");
-        return html! {};
-    };
-    let kind = if form.text("kind") == "consents" { "consents" } else { "tags" };
-    let answer: ImportAnswer =
-        match visit.api.post_table(&format!("/v1/imports/{kind}?source=console"), bytes).await {
-            Ok(answer) => answer,
-            Err(why) => {
-                form.fail("file", sentence(why.detail()));
-                return html! {};
-            }
-        };
-    let is_clean = answer.rejected_count == 0 && answer.applied + answer.unchanged > 0;
-    ui::notice(
-        if is_clean { Tone::Good } else { Tone::Warn },
-        html! {
-            bdi { (name) } ": " (many(answer.applied, "row")) " applied, " (grouped(answer.unchanged)) " unchanged, "
-            (grouped(answer.rejected_count)) " rejected. " (many(answer.created, "customer")) " created."
-            @if answer.hold.is_some() { " Marketing is paused until you upload this file again." }
-            @if !answer.rejected.is_empty() {
-                ul { @for line in answer.rejected.iter().take(LISTED_MAX) {
-                    li { @if let Some(id) = &line.customer { bdi { (id) } ": " } (line.detail) }
-                } }
-            }
-        },
-    )
+async fn exists(visit: &Visit, id: &str) -> Result<bool, ApiRefusal> {
+    Ok(!visit.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty())
 }
 
-fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
+fn page(visit: &Visit, form: &Form) -> HttpResponse {
     let tags = tags(visit);
     let field = |tag: &Tag| {
         let (name, label) = (format!("tag-{}", tag.id), sentence(&visit.formatter.tag(&tag.id)));
@@ -131,10 +115,7 @@ fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
             _ => field.text(),
         }
     };
-    let kinds = [("tags", "Attributes", Right::Ingest), ("consents", "Consents", Right::LoadConsents)];
-    let kinds = kinds.into_iter().filter(|kind| visit.may(kind.2)).map(|kind| (kind.0, kind.1));
     let body = html! {
-        (result)
         @if visit.may(Right::Ingest) && visit.may(Right::SeeCustomer) {
             form.card method="post" {
                 h2 { "A test customer" }
@@ -145,16 +126,7 @@ fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
                 div.actions { button.primary { "Add customer" } }
             }
         }
-        form.card method="post" enctype="multipart/form-data" {
-            h2 { "Many customers" }
-            p { "A file of attributes has the column " code { "customer" } " and one for each attribute"
-                @if let Some(tag) = tags.first() { ", such as " code { (tag.id) } } ". A file of consents has the columns "
-                code { "customer,purpose,channel,state,at" } ", as in " code { "c-1,marketing,any,granted,2026-01-31" } "." }
-            (visit.form_fields())
-            (form.field("kind", "The file contains").select(kinds))
-            (form.field("file", "CSV file").hint("Up to 8 MB. Load larger files with `rapport import`.").required().input("file"))
-            div.actions { button { "Upload" } }
-        }
+        (import::file_card(visit, form))
     };
     step_page(visit, 2, form, &body)
 }

@@ -1,0 +1,176 @@
+//! What each column of an uploaded table becomes: the form for it, and the mapping that it stands for.
+
+use crate::form::{Form, id_from};
+use crate::formatting::{plain, sentence};
+use crate::ui;
+use crate::upload::{COLUMNS_MAX, Upload};
+use crate::visit::Visit;
+use maud::{Markup, html};
+use node_api::playbook_edit::ItemEdit;
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::{FieldKind, RowKind, name_key};
+use node_web::access::rights::Right;
+use serde_json::{Map, Value as Json, json};
+
+const CUSTOMER: &str = "customer";
+/// Like the choices below, it starts with a sign that no attribute has.
+const SKIP: &str = "-";
+const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
+    ("+string", "New attribute: text", FieldKind::Text),
+    ("+int", "New attribute: whole number", FieldKind::Int),
+    ("+number", "New attribute: number with decimals", FieldKind::Number),
+    ("+bool", "New attribute: yes or no", FieldKind::Bool),
+    ("+time", "New attribute: date", FieldKind::Time),
+];
+
+/// The user's choices.
+pub(super) struct Columns {
+    /// As the API takes it.
+    pub(super) mapping: String,
+    /// The positions of the id's column, and of a column of aliases.
+    pub(super) aliases: Option<(usize, usize)>,
+    pub(super) created: Vec<NewAttribute>,
+}
+
+pub(super) struct NewAttribute {
+    /// The form's field for its column.
+    pub(super) field: String,
+    pub(super) kind: FieldKind,
+    pub(super) edit: ItemEdit,
+}
+
+/// Proposes what the names of the columns say. An unknown column is left to the user.
+pub(super) fn propose(visit: &Visit, upload: &Upload, subject: &TableSubject, form: &mut Form) {
+    let has_id = upload.columns().iter().any(|name| subject.field(name) == Some(CUSTOMER));
+    for (at, name) in mappable(upload) {
+        let target = subject.field(name).or((at == 0 && !has_id).then_some(CUSTOMER));
+        form.set(&field(at), target.unwrap_or_default());
+        let is_address = |cell: &String| cell.contains(['+', '@']) && super::address(visit, cell).is_some();
+        if target != Some(CUSTOMER)
+            && !form.has("alias")
+            && upload.first_rows[0].get(at).is_some_and(is_address)
+        {
+            form.set("alias", at);
+        }
+    }
+}
+
+/// Records in the form what is missing or contradictory.
+pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Columns {
+    let formats = ["decimal", "dates"].into_iter().filter(|key| form.has(key));
+    let mut mapping: Json = formats.map(|key| (key, form.text(key))).collect();
+    let (mut rules, mut created, mut customer) = (Map::new(), Vec::<NewAttribute>::new(), None);
+    for (at, name) in mappable(upload) {
+        let field = field(at);
+        let choice = form.required(&field);
+        if upload.columns()[..at].contains(name) {
+            form.fail(&field, "Two columns have this name. Rename one in the file.");
+        }
+        let rule = if let Some(&(.., kind)) = NEW_ATTRIBUTES.iter().find(|new| new.0 == choice) {
+            let is_taken = |id: &str| {
+                subject.field(id).is_some()
+                    || created.iter().any(|new| name_key(&new.edit.id) == name_key(id))
+            };
+            let id = attribute_id(name, is_taken);
+            let edit = ItemEdit::create("tags", &id, json!({"type": &choice[1..], "text": plain(name)}));
+            created.push(NewAttribute { field, kind, edit });
+            json!({"tag": id})
+        } else if choice == CUSTOMER {
+            if customer.replace(at).is_some() {
+                form.fail(&field, "Only one column can be the customer ID.");
+            }
+            continue;
+        } else if choice == SKIP {
+            json!("skip")
+        } else {
+            json!({"field": choice})
+        };
+        rules.insert(name.clone(), rule);
+    }
+    match customer {
+        Some(at) => {
+            mapping["customer"] = upload.columns()[at].as_str().into();
+            mapping["columns"] = rules.into();
+        }
+        None if rules.is_empty() => {}
+        None => form.fail("", "Choose the column with the customer ID."),
+    }
+    let alias = form.text("alias").parse().ok().filter(|at| *at < upload.columns().len());
+    Columns { mapping: mapping.to_string(), aliases: customer.zip(alias), created }
+}
+
+pub(super) fn fields(visit: &Visit, upload: &Upload, subject: &TableSubject, form: &Form) -> Markup {
+    let is_tags = subject.kind == RowKind::Tags;
+    let mut fixed = vec![("", "Choose…"), (CUSTOMER, "Customer ID"), (SKIP, "Skip this column")];
+    if is_tags && visit.may(Right::Draft) {
+        fixed.extend(NEW_ATTRIBUTES.map(|(choice, label, _)| (choice, label)));
+    }
+    let names = subject.free_fields.names().chain(subject.kind.own_fields().iter().map(|own| own.0));
+    let mut targets = Vec::from_iter(names.map(|id| (sentence(&visit.formatter.tag(id)), id)));
+    targets.sort_unstable();
+    let choices = fixed.iter().copied().chain(targets.iter().map(|(label, id)| (*id, label.as_str())));
+    let aliases = mappable(upload).map(|(at, name)| (at.to_string(), name.as_str()));
+    let columns = html! {
+        @if upload.columns().len() > COLUMNS_MAX {
+            p { "The file has more than " (COLUMNS_MAX) " columns, so each is read as the attribute of its name." }
+        }
+        @if !is_tags { p { "Without a column for the state, every row is an opt-out." } }
+        div.fields {
+            @for (at, name) in mappable(upload) { (form.field(&field(at), name).required().select(choices.clone())) }
+        }
+    };
+    let options = html! {
+        div.fields {
+            (form.field("decimal", "Number format").select([("", "Detect"), (".", "1,234.56"), (",", "1.234,56")]))
+            (form.field("dates", "Date format").select([("", "Detect"), ("DD/MM/YYYY", "Day first"), ("MM/DD/YYYY", "Month first")]))
+            @if is_tags {
+                (form.field("alias", "Also find customers by").hint("Its phone numbers or e-mail addresses become further IDs.")
+                    .select([(String::new(), "No other column")].into_iter().chain(aliases)))
+            }
+        }
+    };
+    html! { (ui::card("What each column is", columns)) (ui::card("Options", options)) }
+}
+
+fn mappable(upload: &Upload) -> impl Iterator<Item = (usize, &String)> {
+    let columns = upload.columns();
+    columns.iter().enumerate().filter(move |(_, name)| !name.is_empty() && columns.len() <= COLUMNS_MAX)
+}
+
+fn field(at: usize) -> String {
+    format!("column-{at}")
+}
+
+/// An attribute's id starts with a letter, and has no dashes.
+fn attribute_id(column: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let starts_with_digit = id_from(column, |_| false).starts_with(|first: char| first.is_ascii_digit());
+    let prefix = if starts_with_digit { "attribute " } else { "" };
+    id_from(&format!("{prefix}{column}"), is_taken).replace('-', "_")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_tables::mapping::Mapping;
+
+    #[test]
+    fn choices_become_a_mapping_and_free_attribute_ids() {
+        let free_fields = [("age".to_owned(), FieldKind::Int)].into_iter().collect();
+        let subject = TableSubject { free_fields, ..TableSubject::plain(RowKind::Tags) };
+        let upload = Upload::of("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
+        let form =
+            Form::from_query("column-0=customer&column-1=age&column-2=%2Bstring&column-3=%2Bbool&column-4=-");
+        let columns = read(&upload, &subject, &form);
+        assert!(form.is_valid());
+        assert_eq!(
+            Vec::from_iter(columns.created.iter().map(|new| &*new.edit.id)),
+            ["age_2", "attribute_5g_ready"]
+        );
+        let mapping = Mapping::parse(&columns.mapping).unwrap();
+        assert_eq!((mapping.customer.as_deref(), mapping.columns.unwrap().len()), (Some("Kunde"), 4));
+
+        let form = Form::from_query("column-0=customer&column-1=customer");
+        read(&upload, &subject, &form);
+        assert!(form.error("column-1").is_some() && form.error("column-2").is_some());
+    }
+}
