@@ -56,7 +56,7 @@ impl Upload {
 
     /// Checks the whole file against a mapping.
     pub fn table(&self, mapping: &Mapping, subject: &TableSubject) -> Result<Table, TableError> {
-        Table::find(&|| Ok(self.reader()), self.text, mapping, subject)
+        Table::find(&|| Ok(self.reader()), self.text.clone(), mapping, subject)
     }
 
     pub fn reader(&self) -> Box<dyn Read + Send> {

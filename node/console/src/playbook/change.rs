@@ -133,15 +133,6 @@ pub(crate) fn is_submitted(form: &Form) -> bool {
     matches!(form.text("do"), "review" | "publish" | "submit" | "draft" | "patch")
 }
 
-/// The value of `do` that makes a change without a review, except while working in a draft.
-pub(crate) fn direct_action(visit: &Visit) -> &'static str {
-    if working_draft::get(visit).is_some() {
-        return "review";
-    }
-    let needs_approval = visit.formatter.playbook().is_some_and(|playbook| playbook.approvals > 0);
-    if visit.may(Right::Publish) && !needs_approval { "publish" } else { "submit" }
-}
-
 /// Reviews, submits or publishes a change, as the form's button says.
 pub(crate) async fn submit(
     visit: &Visit,
