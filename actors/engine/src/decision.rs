@@ -31,6 +31,7 @@ pub(crate) mod arbitration;
 mod exploration;
 pub mod central;
 pub mod incremental;
+pub mod trial;
 pub mod best_hour;
 mod withheld;
 pub mod full_scan;
@@ -80,6 +81,7 @@ use crate::decision::reserve::reserve;
 use arbitration::{Lead, RankedList, ScoredOffer};
 use central::Steering;
 use exploration::Draw;
+use incremental::{Steered, choose_and_steer};
 use kernel::Kernel;
 use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;
@@ -119,6 +121,8 @@ pub struct DecisionEffects {
     pub rest: Option<QuietHold>,
     /// What it found in the customer's contacts, where they are too many for the log.
     pub found: Option<ContactFindings>,
+    /// The offer that chance presented or withheld, under the incremental objective.
+    pub randomised: Option<trial::Trial>,
 }
 
 /// Current quiet hours, and how a contact is handled during them.
@@ -198,19 +202,8 @@ pub fn decide_by(
     let question = question(&case);
     let leading = LeadingOffer::of(&case, &question);
     let mut selection = way.select(&case, leading.lead);
-    let mut steering = steer(&case, &leading, &mut selection, moment).unwrap_or(Steering::Speaks(1.0));
-    let is_silent = matches!(steering, Steering::Silent(..));
-    if let (Steering::Silent(reason, _), Some(_)) = (steering, playbook.objective.window_ms()) {
-        incremental::silence(&case, &mut selection, reason);
-        steering = Steering::Speaks(1.0);
-    }
+    let Steered { choice, is_silent, trial } = choose_and_steer(&case, &leading, &mut selection, moment, way);
     let ghost = selection.ghost.filter(|ix| case.is_ghost(&playbook.offers[*ix]));
-    let mut choice = try_any(&case, &leading, &selection, ghost, moment, way)
-        .unwrap_or_else(|| choose(&case, &leading, &selection, ghost, moment));
-    choice.follow(steering, &mut selection.withheld);
-    if case.effect_rules().is_some() {
-        incremental::drop_harmful(&case, &mut choice, &mut selection);
-    }
     let pinned = leading.pinned.filter(|_| selection.lead.is_some());
     // A repeated top recommendation keeps the terms it was presented with.
     let told = leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|one| one.plan.as_ref());
@@ -282,17 +275,21 @@ pub fn decide_by(
         Some(until) => Some(QuietHold::for_best_hour(until, moment.now)),
         None => waits.then(|| QuietHold::for_blocklist(&decision).or_else(quiet)).flatten(),
     };
-    DecisionEffects { decision, contacts, taken, standing, rest, found }
+    let randomised = trial.filter(|_| waits_until.is_none());
+    DecisionEffects { decision, contacts, taken, standing, rest, found, randomised }
 }
 
-/// Whether something is said, by the central policy or else by the incremental objective; `None`: neither has a say.
-fn steer(
+/// The list before anything is withheld by chance or by a model.
+fn explore_or_choose(
     case: &Case<'_>,
     leading: &LeadingOffer<'_>,
-    selection: &mut Selection,
+    selection: &Selection,
     moment: &Moment,
-) -> Option<Steering> {
-    central::steer(case, selection, moment).or_else(|| incremental::steering(case, leading, selection))
+    way: &mut impl Ranker,
+) -> Choice {
+    let ghost = selection.ghost.filter(|ix| case.is_ghost(&case.facts.playbook.offers[*ix]));
+    try_any(case, leading, selection, ghost, moment, way)
+        .unwrap_or_else(|| choose(case, leading, selection, ghost, moment))
 }
 
 /// When a decision expires: with its top recommendation's validity, inbound response window or plan, whichever ends first. A

@@ -102,8 +102,7 @@ pub struct EffectModel {
 }
 
 impl EffectModel {
-    /// Learns and evaluates. A model starts to lead when the trials show an effect, and stops when it does worse than contacting
-    /// everybody.
+    /// Learns, and evaluates by cross-validation with an [`EffectCheck`].
     pub fn learn(trials: &[TrialExample], before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
         let treated = trials.iter().filter(|one| one.is_treated).count() as u64;
         let examined: BTreeSet<TagNumber> =
@@ -129,36 +128,38 @@ impl EffectModel {
         let weight =
             |one: &TrialExample| one.weight * (-latest.since_ms(one.at) as f64 / HALF_LIFE_MS).exp2();
         let weights: Vec<f64> = trials.iter().map(weight).collect();
-        let table = Table::new(trials, &relevant_tags(trials, &weights, &empty.examined));
-        let learner = Learner { trials, weights: &weights, table: &table };
+        let table_for =
+            |rows: &[usize]| Table::new(trials, &relevant_tags(trials, rows, &weights, &empty.examined));
         let all: Vec<usize> = (0..trials.len()).collect();
 
         // Predicted and observed effect, less the cost.
-        let mut held_out = vec![(0.0, 0.0); trials.len()];
+        let (mut held_out, mut check) = (vec![(0.0, 0.0); trials.len()], EffectCheck::default());
         for fold in 0..FOLDS {
             let (test, train): (Vec<usize>, Vec<usize>) =
                 all.iter().partition(|row| trials[**row].customer % FOLDS == fold);
-            let (fit, observed) = learner.fit(&train);
+            let table = table_for(&train);
+            let (fit, observed, baseline) = Learner { trials, weights: &weights, table: &table }.fit(&train);
             for row in test {
-                held_out[row] = (fit.value(&table, row) - trials[row].cost, observed[row] - trials[row].cost);
+                let (effect, trial) = (fit.value(&table, row), &trials[row]);
+                held_out[row] = (effect - trial.cost, observed[row] - trial.cost);
+                let mut one = EffectCheck::default();
+                one.judge(trial, Prediction { baseline: baseline.value(&table, row), effect: Some(effect) });
+                one.decay(weights[row] / trial.weight);
+                check.add(&one);
             }
         }
-        let estimate = |values: Vec<f64>| Estimate::of(&values, &weights);
-        let average = estimate(held_out.iter().map(|one| one.1).collect());
-        let gain = estimate(held_out.iter().map(|one| if one.0 > 0.0 { 0.0 } else { -one.1 }).collect());
-        let has_evidence =
-            before.is_some_and(|model| model.leads) || gain.is_positive() || average.is_positive();
-
-        let (fit, observed) = learner.fit(&all);
+        let (average, table) = (check.average(), table_for(&all));
+        let learner = Learner { trials, weights: &weights, table: &table };
+        let (fit, observed, _) = learner.fit(&all);
         let untagged = Table::new(trials, &[]);
         let without_tags = untagged.fit_effect(&all, &observed, &learner.overlap(), Vec::new());
         EffectModel {
             rules: fit.rules(&table),
             without_tags: without_tags.rules(&untagged),
             average,
-            gain,
-            qini: estimate(qini_terms(&held_out, &weights, average.mean)),
-            leads: has_evidence && !gain.is_negative(),
+            gain: check.gain(),
+            qini: Estimate::of(&qini_terms(&held_out, &weights, average.mean), &weights),
+            leads: check.leads(before.is_some_and(|model| model.leads)),
             ..empty
         }
     }
@@ -209,10 +210,6 @@ impl Estimate {
         [self.mean - Z * self.error, self.mean + Z * self.error]
     }
 
-    fn is_positive(self) -> bool {
-        self.interval()[0] > 0.0
-    }
-
     fn is_negative(self) -> bool {
         self.interval()[1] < 0.0
     }
@@ -225,8 +222,8 @@ struct Learner<'a> {
 }
 
 impl Learner<'_> {
-    /// The effect model of these rows, and the doubly robust estimate of every trial's effect.
-    fn fit(&self, rows: &[usize]) -> (Fit, Vec<f64>) {
+    /// The effect model of these rows, the doubly robust estimate of every trial's effect, and the model of untreated customers.
+    fn fit(&self, rows: &[usize]) -> (Fit, Vec<f64>, Fit) {
         let Learner { trials, weights, table } = *self;
         let worths: Vec<f64> = trials.iter().map(|one| one.worth).collect();
         let (treated, untreated): (Vec<usize>, Vec<usize>) =
@@ -244,7 +241,7 @@ impl Learner<'_> {
             with - without + correction
         };
         let observed: Vec<f64> = trials.iter().enumerate().map(observe).collect();
-        (table.fit_effect(rows, &observed, &self.overlap(), without.terms), observed)
+        (table.fit_effect(rows, &observed, &self.overlap(), without.terms.clone()), observed, without)
     }
 
     fn overlap(&self) -> Vec<f64> {
@@ -254,12 +251,17 @@ impl Learner<'_> {
 }
 
 /// All tags if they are few, else those that matter most to the outcome of treated or untreated customers.
-fn relevant_tags(trials: &[TrialExample], weights: &[f64], all: &[TagNumber]) -> Vec<TagNumber> {
+fn relevant_tags(
+    trials: &[TrialExample],
+    rows: &[usize],
+    weights: &[f64],
+    all: &[TagNumber],
+) -> Vec<TagNumber> {
     if all.len() <= TAGS_MAX {
         return all.to_vec();
     }
     let (treated, untreated) = (Name::from("treated"), Name::from("untreated"));
-    let rows = trials.iter().zip(weights).map(|(one, weight)| Row {
+    let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(one, weight)| Row {
         known: (None, &one.tags[..]),
         pools: match one.is_treated {
             true => [Some(&treated), Some(&one.pools[0]), Some(&one.pools[1])],

@@ -206,7 +206,7 @@ fn a_row_names_its_time_zones_where_programs_that_do_not_know_of_them_never_look
     assert_eq!(logged.time_zones.as_deref(), Some(zones_in_use()));
     let row = logged.encode();
     assert_eq!(LoggedDecision::decode(&row).expect("readable"), *logged);
-    let without = LoggedDecision { time_zones: None, ..logged.clone() };
+    let without = LoggedDecision { time_zones: None, revision: 0, ..logged.clone() };
     assert_eq!(rmp_serde::from_slice::<LoggedDecision>(&row).expect("readable"), without, "before them");
     assert_eq!(LoggedDecision::decode(&without.encode()).expect("readable"), without, "a row of before");
 }

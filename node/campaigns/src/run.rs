@@ -597,6 +597,7 @@ impl CampaignRun {
             budgets,
             parts_paid: 0,
             control_buckets: self.pace.control_buckets.unwrap_or(0),
+            is_recurring: self.pace.interval().is_some(),
         };
         DecisionRequest {
             purpose: Some(Name::clone(&self.question.purpose)),

@@ -9,13 +9,12 @@ use crate::customer::contact_history::ContactHistory;
 use crate::customer::dedupe::{IdHash, UsedFor};
 use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
-use crate::decision::log::LoggedDecision;
+use crate::decision::log::{LoggedDecision, REVISION};
 use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
-use crate::decision::{
-    Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide, incremental,
-};
+use crate::decision::trial::Trial;
+use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::zones::zones_in_use;
@@ -138,7 +137,7 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let origin = self.attribute(&mut decided, &request, turn);
         // Before the decision changes the customer.
-        let trial = incremental::trial(self, playbook, &request, &moment, &decided.decision);
+        let trial = Trial::of(self, playbook, &request, &moment, &decided);
         let counts = self.count_decision(&decided.decision, asked, &moment, turn);
         *self.decision_count += 1;
         for contact in &decided.contacts {
@@ -162,9 +161,12 @@ impl Customer {
         let mut told = facts::of_decision(&decision, &request);
         told.body = facts::with_origin(told.body, Some(&origin));
         told.body = told.body.with_some("state", self.repeats_offer(asked, &decision).then_some("repeated"));
+        let window_ms = playbook.objective.window_ms().unwrap_or(0);
+        let trial =
+            trial.filter(|trial| self.trials.results.open_trials.begin(&trial.offer, turn.now, window_ms));
         if let Some(trial) = &trial {
-            self.trials.results.begin_trial(turn.now);
-            told.body = told.body.with("trial", if trial.is_treated { "treated" } else { "untreated" });
+            let group = if trial.is_treated { "treated" } else { "untreated" };
+            told.body = told.body.with("trial", group).with("trial_offer", &trial.offer);
         }
         let told = std::iter::once(told.counting(counts)).chain(reserved).collect();
         let required =
@@ -181,6 +183,7 @@ impl Customer {
             fallback: moment.priors.fallback_text(),
             address: moment.address,
             trial,
+            revision: REVISION,
         };
         let mut outcome = Outcome {
             facts: told,

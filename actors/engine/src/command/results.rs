@@ -224,9 +224,14 @@ impl Customer {
             }
             let mut fact = facts::of_outcome(rule, [amount, worth], event, heard.at);
             if worth.is_some() && playbook.objective.window_ms().is_some() {
-                fact.body = fact
-                    .body
-                    .with_some("trial_at", self.trials.results.follow_trial(heard.at, rule.within_ms));
+                let followed = self.trials.results.open_trials.record_outcome(heard.at, rule.within_ms);
+                if let Some(&(_, last_at)) = followed.last() {
+                    let fields = |(offer, at): &(Name, Timestamp)| {
+                        FactFields::new().with("offer", offer).with("at", *at)
+                    };
+                    let trials: Vec<FactFields> = followed.iter().map(fields).collect();
+                    fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
+                }
             }
             outcome.emit(fact.counting(counts));
         }

@@ -4,9 +4,11 @@
 //! A customer counts once, from its exposure. Tracking that here makes a report a sum over facts, without customer lookups. For
 //! exposure, see `command::assignment`; for attribution, see [`crate::command::results`].
 
+mod open_trials;
 mod place;
 mod programme;
 
+pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
 pub(crate) use place::CountedPlace;
 pub use programme::period_id;
 
@@ -117,9 +119,8 @@ pub struct Results {
     /// What the customer owned before that.
     #[serde(rename = "b", default, skip_serializing_if = "Vec::is_empty")]
     baseline_products: Vec<Name>,
-    /// When the latest trial of the incremental objective was, and whether an outcome has followed.
-    #[serde(rename = "t", default, skip_serializing_if = "Option::is_none")]
-    trial: Option<(Timestamp, bool)>,
+    #[serde(rename = "o", default, skip_serializing_if = "OpenTrials::is_empty")]
+    pub(crate) open_trials: OpenTrials,
 }
 
 /// When and where a customer is exposed.
@@ -275,24 +276,6 @@ impl Results {
         }
     }
 
-    /// When the customer's latest trial was.
-    pub fn last_trial_at(&self) -> Option<Timestamp> {
-        self.trial.map(|(at, _)| at)
-    }
-
-    /// Notes a trial.
-    pub fn begin_trial(&mut self, at: Timestamp) {
-        self.trial = Some((at, false));
-    }
-
-    /// Notes an outcome, and returns the time of the latest trial if this is the first one within its window.
-    pub fn follow_trial(&mut self, at: Timestamp, within_ms: i64) -> Option<Timestamp> {
-        let is_open = |trial: &(Timestamp, bool)| !trial.1 && (0..=within_ms).contains(&at.since_ms(trial.0));
-        let (began, _) = self.trial.filter(is_open)?;
-        self.trial = Some((began, true));
-        Some(began)
-    }
-
     /// What the customer owned before the first treatment.
     pub fn baseline_products(&self) -> &[Name] {
         &self.baseline_products
@@ -343,7 +326,7 @@ impl Results {
             && self.events.is_empty()
             && self.programme.is_empty()
             && self.diverged.is_empty()
-            && self.trial.is_none()
+            && self.open_trials.is_empty()
     }
 }
 

@@ -183,7 +183,7 @@ impl<'a> Arrangement<'a> {
 
 /// Which of so many offers, in the order of the playbook, is the one that this decision may try.
 pub fn any_of(case: &Case<'_>, offers: usize) -> Option<usize> {
-    (offers > 0 && case.learned().is_some()).then(|| sample_offer_index(case.decision_id(), offers))
+    (offers > 0 && case.explores_all_offers()).then(|| sample_offer_index(case.decision_id(), offers))
 }
 
 /// Reranks the base tier's best offers by the learned model, if any; the rest keep their order. `again` scores an offer with that

@@ -2,12 +2,13 @@
 //!
 //! The base tier samples uniformly from the best offers. A learned model uses inverse gap weighting (Foster and Rakhlin 2020):
 //! the larger an offer's gap to the best, and the more data there is, the less often it is tried. An offer whose gap may be noise
-//! is tried more often, so that a bad start does not bury it. One sample in ten is uniform over all eligible offers. Sampling is
-//! seeded by the decision id, so it can be replayed.
+//! is tried more often, and so is one with far fewer outcomes than the others. One sample in ten is uniform over all eligible
+//! offers. Sampling is seeded by the decision id, so it can be replayed.
 
 use crate::decision::Selection;
 use crate::decision::arbitration::ScoredOffer;
 use crate::decision::offer_checks::Case;
+use learning::OfferModel;
 use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;
 use smallvec::SmallVec;
@@ -18,6 +19,8 @@ const ANY_SHARE: f64 = 0.1;
 const NARROWING: f64 = 10.0;
 /// The pseudo-count of a new offer, which inherits from the others.
 const OUTCOMES_AT_START: f64 = 20.0;
+/// An offer with this many outcomes has only the floor of the uniform samples.
+const FLOOR_OUTCOMES_MAX: f64 = 2_000.0;
 
 /// The exploration distribution of one decision.
 #[derive(Debug)]
@@ -39,22 +42,13 @@ pub(crate) enum Draw {
 impl Draw {
     /// The distribution for `list`, sorted best first, out of `may_be_shown` eligible offers.
     pub(crate) fn new(case: &Case<'_>, list: &[ScoredOffer], may_be_shown: usize, share: f64) -> Draw {
-        let (Some(learned), Some(best)) = (case.learned(), list.first()) else {
-            return Draw::Even { share, pool: list.len() };
+        let by_gap = match case.learned() {
+            Some(learned) if !list.is_empty() => weigh_gaps(case, learned.model, list),
+            None if case.explores_all_offers() && (1..may_be_shown).contains(&list.len()) => {
+                SmallVec::from_elem(1.0 / list.len() as f64, list.len())
+            }
+            _ => return Draw::Even { share, pool: list.len() },
         };
-        let known = learned.model.outcomes(&case.facts.request.channel);
-        let narrow = NARROWING * (known as f64).sqrt();
-        let gap = |one: &ScoredOffer| (best.propensity * (1.0 - one.priority / best.priority)).max(0.0);
-        let with_outcomes = |one: &ScoredOffer| Some((*one, learned.model.outcomes_of(one.ix)?));
-        let chance = |one: &ScoredOffer| {
-            let doubt =
-                with_outcomes(best).zip(with_outcomes(one)).map_or(0.0, |(best, one)| doubt(best, one));
-            doubt.max(1.0 / (list.len() as f64 + narrow * gap(one)))
-        };
-        let mut by_gap: SmallVec<[f64; ITEMS_MAX]> = list.iter().map(chance).collect();
-        let others: f64 = by_gap[1..].iter().sum();
-        by_gap.iter_mut().for_each(|chance| *chance /= others.max(1.0));
-        by_gap[0] = (1.0 - others).max(0.0);
         let each_beyond = ANY_SHARE / may_be_shown.max(list.len()) as f64;
         let probabilities = by_gap.iter().map(|chance| (1.0 - ANY_SHARE) * chance + each_beyond).collect();
         let beyond = each_beyond * may_be_shown.saturating_sub(list.len()) as f64;
@@ -129,6 +123,32 @@ impl Draw {
     }
 }
 
+/// The probability of each position of a list that is not empty.
+fn weigh_gaps(case: &Case<'_>, model: &OfferModel, list: &[ScoredOffer]) -> SmallVec<[f64; ITEMS_MAX]> {
+    let (best, narrow) = (&list[0], NARROWING * (model.outcomes(&case.facts.request.channel) as f64).sqrt());
+    let gap = |one: &ScoredOffer| (best.propensity * (1.0 - one.priority / best.priority)).max(0.0);
+    let with_outcomes = |one: &ScoredOffer| Some((*one, model.outcomes_of(one.ix)?));
+    let mean = list.iter().filter_map(|one| model.outcomes_of(one.ix)).map(f64::from).sum::<f64>()
+        / list.len() as f64;
+    let weight = |one: &ScoredOffer| {
+        let doubt = with_outcomes(best).zip(with_outcomes(one)).map_or(0.0, |(best, one)| doubt(best, one));
+        let outcomes = model.outcomes_of(one.ix).filter(|_| !case.replays_revision_0);
+        let floor = outcomes.map_or(0.0, |outcomes| floor(outcomes, mean));
+        doubt.max(floor).max(1.0 / (list.len() as f64 + narrow * gap(one)))
+    };
+    let mut weights: SmallVec<[f64; ITEMS_MAX]> = list.iter().map(weight).collect();
+    let others: f64 = weights[1..].iter().sum();
+    weights.iter_mut().for_each(|weight| *weight /= others.max(1.0));
+    weights[0] = (1.0 - others).max(0.0);
+    weights
+}
+
+/// The least weight of an offer with so many outcomes, where the listed ones have `mean`. An offer that is clearly worse on average
+/// may be the best for a minority, and only its own outcomes can show that.
+fn floor(outcomes: u32, mean: f64) -> f64 {
+    (1.0 - f64::from(outcomes) / (mean / 2.0).clamp(1.0, FLOOR_OUTCOMES_MAX)).max(0.0)
+}
+
 /// How plausibly the gap between two offers is noise, given their outcome counts: 1 at no gap, with Gaussian decay in standard
 /// errors.
 fn doubt(best: (ScoredOffer, u32), other: (ScoredOffer, u32)) -> f64 {
@@ -157,6 +177,12 @@ mod tests {
         check((0.4, 5_000), (0.3, 0), 0.623);
         check((0.4, 0), (0.3, 5_000), 0.660);
         check((0.4, 5_000), (0.3, 5_000), 0.0);
+    }
+
+    #[test]
+    fn a_starved_offer_has_a_floor_whatever_its_gap() {
+        let floors = [(0, 800.0), (100, 800.0), (400, 800.0), (1_000, 1e6), (2_000, 1e6)];
+        assert_eq!(floors.map(|(outcomes, mean)| floor(outcomes, mean)), [1.0, 0.75, 0.0, 0.5, 0.0]);
     }
 
     /// Draws as many decisions as it takes, and counts where each offer was shown.

@@ -11,10 +11,10 @@ use crate::customer::contact_history::{CapFinding, ContactFindings};
 use crate::decision::answer::Lineage;
 use crate::decision::blocklists::AddressCheck;
 use crate::decision::explanation::{Explanation, explain};
-use crate::decision::incremental::Trial;
 use crate::decision::offer_checks::Case;
 use crate::decision::open_experiment::stopped;
 use crate::decision::totals::{UnitsLeft, is_total};
+use crate::decision::trial::Trial;
 use crate::decision::{CapUse, Decision, Item, Moment, central, decide};
 use learning::PriorTable;
 use learning::active::Active;
@@ -30,6 +30,11 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+
+/// The revision of the sampling rules. 1 added withholding per offer and the exploration floor.
+pub const REVISION: u8 = 1;
+/// Passed with the totals to replay a decision of revision 0. Their names contain `@`, so none collides.
+pub(super) const REVISION_0: &str = "revision-0";
 
 /// Up to this many contacts (about 3 KB) are logged in full. Beyond that, only what the decision derived from them.
 const CONTACTS_LOGGED_MAX: usize = 16;
@@ -68,24 +73,21 @@ pub struct LoggedDecision {
     /// The trial, under the incremental objective. A trailing field.
     #[serde(skip)]
     pub trial: Option<Trial>,
+    /// The [`REVISION`] that took the decision. A trailing field.
+    #[serde(skip)]
+    pub revision: u8,
 }
 
 impl LoggedDecision {
     /// The decision by itself, as the first releases stored it. The log holds [`Frame`]s.
     pub fn encode(&self) -> Vec<u8> {
         let mut row = msgpack::to_vec(self);
-        let behind = [&self.time_zones, &self.interactions, &self.fallback];
-        let told = behind.iter().rposition(|one| one.is_some()).map_or(0, |last| last + 1);
-        let has_more = self.address.is_some() || self.trial.is_some();
-        for one in &behind[..if has_more { behind.len() } else { told }] {
+        for one in [&self.time_zones, &self.interactions, &self.fallback] {
             msgpack::write(&mut row, one);
         }
-        if has_more {
-            msgpack::write(&mut row, &self.address);
-        }
-        if let Some(trial) = &self.trial {
-            msgpack::write(&mut row, trial);
-        }
+        msgpack::write(&mut row, &self.address);
+        msgpack::write(&mut row, &self.trial);
+        msgpack::write(&mut row, &self.revision);
         row
     }
 
@@ -107,8 +109,9 @@ impl LoggedDecision {
         let mut next = || Option::<Name>::deserialize(&mut input).ok().flatten();
         let (time_zones, interactions, fallback) = (next(), next(), next());
         let address = if input.is_at_end() { None } else { input.read().ok().flatten() };
-        let trial = if input.is_at_end() { None } else { input.read().ok() };
-        Ok(LoggedDecision { time_zones, interactions, fallback, address, trial, ..logged })
+        let trial = if input.is_at_end() { None } else { input.read().ok().flatten() };
+        let revision = if input.is_at_end() { 0 } else { input.read().unwrap_or(0) };
+        Ok(LoggedDecision { time_zones, interactions, fallback, address, trial, revision, ..logged })
     }
 
     /// Replays the decision with its playbook and evidence, and explains the result for every offer.
@@ -158,7 +161,8 @@ impl LoggedDecision {
     /// # Errors
     /// [`Unreadable`] when the logged customer can't be read.
     pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
-        let (mut customer, moment) = self.before(customer, &active.playbook, &active.priors)?;
+        let (mut customer, mut moment) = self.before(customer, &active.playbook, &active.priors)?;
+        moment.left.retain(|one| *one.name != *REVISION_0);
         customer.changed_for_decisions();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &moment).decision)
@@ -178,6 +182,7 @@ impl LoggedDecision {
         {
             left.extend(playbook.experiments.iter().map(stopped));
         }
+        left.extend((self.revision == 0).then(|| UnitsLeft { name: REVISION_0.into(), units: 0 }));
         let moment = Moment {
             now: self.decision.at,
             decision_id: self.decision.decision_id.clone(),

@@ -12,6 +12,7 @@ use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::{Marketing, withholding_run};
 use crate::decision::holds::marks_of_offer;
+use crate::decision::log::REVISION_0;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
 use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
@@ -89,6 +90,8 @@ pub struct Case<'a> {
     barred: Vec<TagNumber>,
     /// Whether use cases are taken as if they had reached everybody.
     lets_all_in: bool,
+    /// Whether to sample as before [`REVISION`](super::log::REVISION) 1.
+    pub(crate) replays_revision_0: bool,
 }
 
 impl<'a> Case<'a> {
@@ -185,6 +188,7 @@ impl<'a> Case<'a> {
             barred: customer.barred(playbook, now),
             zone,
             lets_all_in: false,
+            replays_revision_0: moment.left.iter().any(|one| *one.name == *REVISION_0),
         }
     }
 
@@ -236,6 +240,12 @@ impl<'a> Case<'a> {
     #[inline]
     pub(crate) fn effect_rules(&self) -> Option<(&Rules, u128)> {
         Some((rules_for(self.priors.effects()?, self.facts.basis), self.matching_rules))
+    }
+
+    /// Whether exploration reaches beyond the best offers.
+    pub(crate) fn explores_all_offers(&self) -> bool {
+        self.priors.model().is_some()
+            || self.facts.playbook.objective.window_ms().is_some() && !self.replays_revision_0
     }
 
     /// Whether a learned model scores the best offers again.

@@ -1,16 +1,13 @@
-//! The champion/challenger check of the incremental model, by progressive validation: each trial is evaluated once, with a model
-//! that has not seen it.
+//! The champion/challenger check of the incremental model. Each trial is evaluated by a model that has not seen it.
 //!
 //! The check is read after every training, so it uses the reports' confidence sequence.
 
-use super::{Estimate, TrialExample};
+use super::{Estimate, TrialExample, Z};
 use playbook::statistics::sequence::reach;
 use serde::{Deserialize, Serialize};
 
 /// Each of the two ways to take the lead uses one side of this.
 const ALPHA: f64 = 0.05;
-/// Standard errors on each side of a fixed-horizon 95 % interval.
-const Z: f64 = 1.96;
 
 /// What a model expects of a trial that it has not seen.
 #[derive(Clone, Copy, Debug, Default)]

@@ -56,7 +56,7 @@ fn an_effect_that_needs_two_of_many_tags_is_found() {
     let world =
         |tags: &[f64], _| [0.7, 20.0 * tags[0], if tags[0] > 0.5 && tags[1] > 0.5 { -12.0 } else { 4.0 }];
     let model = EffectModel::learn(&trials("two", 1_500, 20, world), None, NOW);
-    assert!(model.leads && model.is_sound() && model.qini.is_positive(), "{model:?}");
+    assert!(model.leads && model.is_sound() && model.qini.interval()[0] > 0.0, "{model:?}");
     for (tags, expected) in [([0.8, 0.8], -12.0), ([0.8, 0.2], 4.0), ([0.2, 0.8], 4.0), ([0.2, 0.2], 4.0)] {
         assert_near(effect(&model.rules, tags, "f0"), expected, 2.5);
     }

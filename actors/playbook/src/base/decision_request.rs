@@ -55,6 +55,9 @@ pub struct RunTerms {
     /// The size of the run's own control group, in hash buckets.
     #[serde(default)]
     pub control_buckets: u16,
+    /// Whether the run has several rounds.
+    #[serde(default)]
+    pub is_recurring: bool,
 }
 
 /// Rows are positional. Unset fields at the end are left out, so a request without them is encoded as the releases did.

@@ -67,8 +67,8 @@ pub struct DecidedFact {
     pub ripe_at: Timestamp,
     /// What its message costs.
     pub cost: f64,
-    /// Whether it was a trial of the incremental objective.
-    pub is_trial: bool,
+    /// The offer of its trial, under the incremental objective.
+    pub trial_offer: Option<Name>,
 }
 
 /// The fields read from facts about an impression.
@@ -77,7 +77,8 @@ pub struct DecidedFact {
 pub struct ImpressionFact {
     pub(super) decision_id: Option<String>,
     pub(super) trial: Option<String>,
-    pub(super) trial_at: Option<String>,
+    pub(super) trial_offer: Option<Name>,
+    pub(super) trials: Vec<FollowedTrial>,
     outcome: Option<Name>,
     worth: Option<f64>,
     channel: Option<Name>,
@@ -93,6 +94,13 @@ pub struct ImpressionFact {
 #[serde(default)]
 struct ShownOffer {
     offer: Name,
+}
+
+/// A trial whose first outcome a fact is.
+#[derive(Deserialize)]
+pub(super) struct FollowedTrial {
+    pub offer: Name,
+    pub at: String,
 }
 
 impl ImpressionFact {
@@ -170,6 +178,6 @@ fn decided(fact: DecodedFact<ImpressionFact>, playbook: &Playbook) -> Option<Dec
         offer: offer.map(|offer| Name::clone(&offer.id)),
         ripe_at: offer.map_or(at, |offer| ripe_at(offer, &channel, direction, at)),
         cost: offer.map_or(0.0, |_| playbook.results.contact_cost(&channel, direction)),
-        is_trial: fact.body.trial.is_some(),
+        trial_offer: fact.body.trial_offer,
     })
 }

@@ -65,8 +65,8 @@ async fn candidates_of(
     }
     let is_incremental = playbook.objective.window_ms().is_some();
     let trials = if is_incremental { trials_of(turn) } else { Vec::new() };
-    for (index, (stratum, at)) in trials.into_iter().enumerate() {
-        let level = level_of(&format!("trial/{customer}/{}", at.ms()));
+    for (index, (stratum, at, offer)) in trials.into_iter().enumerate() {
+        let level = level_of(&format!("trial/{customer}/{offer}/{}", at.ms()));
         found.push(Candidate {
             pointer: Pointer { place: turn.place, index, stratum },
             level,
@@ -114,15 +114,20 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
     sources
 }
 
-/// The trials that a turn begins, and those whose first outcome it has, with the time of each trial.
-pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp)> {
+/// The trials that a turn begins, and those whose first outcome it has, with the time and offer of each trial. Trials of
+/// earlier releases name no offer, and are left out: they compared all marketing with none.
+pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp, Name)> {
     let facts: Vec<DecodedFact<ImpressionFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
-    let trial = |fact: DecodedFact<ImpressionFact>| match fact.body.trial.as_deref() {
-        Some("treated") => Some((Stratum::Treated, fact.at)),
-        Some(_) => Some((Stratum::Untreated, fact.at)),
-        None => Some((Stratum::Outcomes, Timestamp::parse(&fact.body.trial_at?)?)),
-    };
-    facts.into_iter().filter_map(trial).collect()
+    let mut trials = Vec::new();
+    for DecodedFact { at, body, .. } in facts {
+        let stratum =
+            if body.trial.as_deref() == Some("treated") { Stratum::Treated } else { Stratum::Untreated };
+        trials.extend(body.trial_offer.map(|offer| (stratum, at, offer)));
+        for trial in body.trials {
+            trials.extend(Timestamp::parse(&trial.at).map(|at| (Stratum::Outcomes, at, trial.offer)));
+        }
+    }
+    trials
 }
 
 impl Source {

@@ -1,31 +1,29 @@
 //! The matured trials of the sample, each with the net worth of what followed: what the incremental model is learned from.
 //!
-//! A trial is known by its customer and time. What followed is read from that customer's facts, so an erased customer has no trial.
+//! A trial is known by its customer, time and offer. What followed is read from that customer's facts, so an erased customer has no trial.
 
 use super::apart;
 use super::examples::TAGS_MAX;
 use super::news::{OfferNews, customer_key, logged, news_of, turn_at};
 use super::sample::{Entry, Pointer};
 use super::sources::{LOOKUPS_AT_ONCE, trials_of};
+use engine::customer::results::LATE_OUTCOME_MS;
 use futures_util::future::try_join_all;
 use learning::active::Active;
 use learning::uplift::{EffectModel, TrialExample};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::timestamp::DAY_MS;
-use playbook::{Playbook, Timestamp};
+use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use storage::{FactPlace, Store, StoreError};
 use tracing::{debug, warn};
 
-/// An outcome that happened in time may be reported this much later.
-const LATE_MS: i64 = 3 * DAY_MS;
 /// A customer's turns are read in pages. One with more of them in a window is left out.
 const TURNS_AT_ONCE: usize = 128;
 const PAGES_MAX: usize = 32;
 
-/// A hash that gives a pseudo-random order, the customer, and the time.
-type TrialKey = (u32, Arc<str>, Timestamp);
+/// A hash that gives a pseudo-random order, the customer, the time and the offer.
+type TrialKey = (u32, Arc<str>, Timestamp, Name);
 
 /// What was read for the last model.
 #[derive(Default)]
@@ -111,26 +109,31 @@ impl Trials {
 
 async fn follow(store: &dyn Store, pointer: Pointer) -> Result<Option<TrialKey>, StoreError> {
     let Some(turn) = turn_at(store, pointer.place).await? else { return Ok(None) };
-    let at = trials_of(&turn).get(pointer.index).map(|(_, at)| *at);
-    Ok(turn.customer.zip(at).map(|(id, at)| (CustomerId::hash_of(&format!("order/{id}")) as u32, id, at)))
+    let trial = trials_of(&turn).into_iter().nth(pointer.index);
+    Ok(turn
+        .customer
+        .zip(trial)
+        .map(|(id, (_, at, offer))| (CustomerId::hash_of(&format!("order/{id}")) as u32, id, at, offer)))
 }
 
 /// Goes back through the customer's facts, from the end of the window to the trial.
 async fn read_trial(
     store: &dyn Store,
-    (_, customer, at): &TrialKey,
+    (_, customer, at, offer): &TrialKey,
     playbook: &Playbook,
     window_ms: i64,
 ) -> Result<Option<TrialExample>, StoreError> {
     let (key, ends_ms) = (customer_key(customer), at.ms() + window_ms);
-    let mut before = FactPlace { at_us: (ends_ms + LATE_MS) * 1_000, log: 0 };
+    let mut before = FactPlace { at_us: (ends_ms + LATE_OUTCOME_MS) * 1_000, log: 0 };
     let (mut worth, mut has_outcome) = (0.0, false);
     for _ in 0..PAGES_MAX {
         let turns = store.facts_of(&key, Some(before), TURNS_AT_ONCE).await?;
         for turn in &turns {
             for news in news_of(turn, playbook).iter().rev() {
                 match news {
-                    OfferNews::Decided(decided) if decided.is_trial && decided.at == *at => {
+                    OfferNews::Decided(decided)
+                        if decided.trial_offer.as_ref() == Some(offer) && decided.at == *at =>
+                    {
                         let Some((id, row)) = logged(store, customer, &decided.decision_id).await? else {
                             return Ok(None);
                         };
