@@ -1,7 +1,9 @@
-//! Different normalized forms of one address: national mobile prefixes, and international domain names.
+//! Different normalized forms of one address: national mobile prefixes, international domain names, and combining accents.
 //!
 //! Normalization must never change, because blocklists hold only hashes of its results, and gateways receive them. Look-ups
 //! therefore try every equivalent form.
+
+use icu_normalizer::{ComposingNormalizer, DecomposingNormalizer};
 
 /// Countries whose mobile numbers are dialled with prefixes that `without_dialling_prefix` knows.
 pub(crate) const PREFIX_COUNTRIES: [&str; 3] = ["AR", "BR", "MX"];
@@ -41,14 +43,24 @@ pub(crate) fn without_dialling_prefix(number: &str) -> Option<String> {
 
 fn email_forms(address: &str) -> Option<Vec<String>> {
     let (mailbox, domain) = address.split_once('@')?;
-    if domain.is_ascii() && !domain.contains("xn--") {
+    if address.is_ascii() && !domain.contains("xn--") {
         return None;
     }
     let ascii = idna::domain_to_ascii(domain).ok()?;
     let (unicode, _) = idna::domain_to_unicode(&ascii);
-    let mut forms = vec![format!("{mailbox}@{ascii}"), format!("{mailbox}@{unicode}")];
-    forms.dedup();
-    Some(forms)
+    let mut domains = vec![ascii, unicode];
+    let mut mailboxes = vec![
+        ComposingNormalizer::new_nfc().normalize(mailbox),
+        DecomposingNormalizer::new_nfd().normalize(mailbox),
+    ];
+    domains.dedup();
+    mailboxes.dedup();
+    Some(
+        mailboxes
+            .iter()
+            .flat_map(|mailbox| domains.iter().map(move |domain| format!("{mailbox}@{domain}")))
+            .collect(),
+    )
 }
 
 fn phone_forms(number: &str) -> Option<Vec<String>> {
@@ -107,6 +119,7 @@ mod tests {
             (Phone, "AR", "02966 15 23 4567|+54 9 2966 234567"),
             (Phone, "BR", "(21) 98765-4321|+55 21 8765 4321"),
             (Email, "DE", "Ann@Bücher.example|ann@XN--bcher-kva.example"),
+            (Email, "DE", "Jürgen@a.example|ju\u{308}rgen@a.example"),
         ] {
             let stored: Vec<String> =
                 spellings.split('|').map(|text| kind.normalize(text, Some(country)).expect(text)).collect();
