@@ -41,6 +41,9 @@ impl Playbooks {
         let next = self.by_id(id).await?;
         check_build(&next)?;
         self.check_destinations(&next, Arc::default()).await?;
+        if self.store.playbook(id).await?.is_none() {
+            self.store.put_playbook(self.chunked_row(id).await?).await?;
+        }
         let whole = self.with_catalogue(id).await?;
         let active = node.playbook().map(|active| active.playbook);
         if node.ownership().decides_alone() {

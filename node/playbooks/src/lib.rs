@@ -2,7 +2,7 @@
 //!
 //! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
 //! (`succession`), [`approvals`], `former_journeys`, simulation on stored customers ([`preflight`], `activation_preflight`), id
-//! normalisation ([`spelling_links`]), original source files ([`sent_files`]), diffs ([`difference`], [`patch`]), `lineage`,
+//! normalisation ([`spelling_links`]), original source files ([`sent_files`], `chunks`), diffs ([`difference`], [`patch`]), `lineage`,
 //! what depends on a playbook (`uses`, `breaks`),
 //! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), and catalogue offers ([`editions`]).
 //!
@@ -24,6 +24,7 @@ mod proposals;
 mod partner_view;
 mod spelling_links;
 pub mod sent_files;
+mod chunks;
 mod difference;
 pub mod patch;
 mod lineage;
@@ -275,15 +276,21 @@ impl Playbooks {
 
     /// Stores a valid playbook as it was sent, and the tags it adds to the dictionary.
     pub async fn accept(&self, sent: SentFiles) -> Result<AcceptedPlaybook, PlaybookError> {
-        let _one_at_a_time = self.changing.lock().await;
-        let accepted = self.compile_with_tag_numbers(sent.files.clone()).await?;
+        let accepted = self.accept_draft(sent).await?;
         let row = PlaybookRow {
             id: accepted.playbook.id.to_string(),
             stored_at_ms: (self.clock)().ms(),
             body: Arc::clone(&accepted.canonical),
         };
         self.store.put_playbook(row).await?;
-        self.keep_sent_files(&accepted.playbook.id, sent).await?;
+        Ok(accepted)
+    }
+
+    /// The same for a version that may never be activated: stores only the chunks that no other version has.
+    async fn accept_draft(&self, sent: SentFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+        let _one_at_a_time = self.changing.lock().await;
+        let accepted = self.compile_with_tag_numbers(sent.files.clone()).await?;
+        self.keep_sent_files(&accepted, sent).await?;
         self.keep(Arc::clone(&accepted.playbook));
         Ok(accepted)
     }
@@ -345,7 +352,10 @@ impl Playbooks {
     }
 
     async fn row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
-        self.store.playbook(written_id(id)).await?.ok_or_else(|| PlaybookError::Unknown(id.to_string()))
+        match self.store.playbook(written_id(id)).await? {
+            Some(row) => Ok(row),
+            None => Box::pin(self.chunked_row(id)).await,
+        }
     }
 
     async fn dictionary(&self) -> Result<(u64, Dictionary), PlaybookError> {

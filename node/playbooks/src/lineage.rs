@@ -50,7 +50,7 @@ impl Playbooks {
     /// Refuses a playbook that would undo what its author has not seen.
     pub(super) async fn check_beginning(&self, in_force: &str, next: &str) -> Result<(), PlaybookError> {
         let in_force = in_force.to_owned();
-        match self.sent_files(next).await?.and_then(|sent| sent.began_from) {
+        match self.began_from(next).await? {
             Some(began_from) if began_from == in_force => Ok(()),
             Some(began_from) => {
                 let changed = self.difference(&in_force, &began_from).await?;
@@ -80,7 +80,7 @@ impl Playbooks {
     async fn beginning(&self, id: &str) -> Result<String, PlaybookError> {
         let mut first = id.to_owned();
         for _ in 0..DRAFTS_MAX {
-            match self.sent_files(&first).await?.and_then(|sent| sent.began_from) {
+            match self.began_from(&first).await? {
                 Some(before) if before != id => first = before,
                 _ => break,
             }

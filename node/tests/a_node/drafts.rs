@@ -282,3 +282,31 @@ fn a_partner_learns_nothing_of_private_tags_or_other_partners() {
     assert_eq!(edit["item"]["rules"]["eligible"], "t.arrears == 'settled'");
     node.stop().unwrap();
 }
+
+#[test]
+fn only_the_current_version_of_a_draft_is_listed_and_it_can_be_activated_by_its_id() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let admin = User::admin(&client);
+    let [.., last] = ["A", "B", "C"].map(|title| admin.rename("one", "data-m", title)["version"].take());
+    let listed = admin.call("GET", "playbooks").json()["playbooks"].take();
+    assert_eq!((listed.as_array().unwrap().len(), &listed[1]["id"]), (2, &last));
+    assert_eq!(admin.call("POST", &format!("playbooks/{}/activate", last.as_str().unwrap())).status, 200);
+    assert_eq!(admin.offer("data-m")["title"], "C");
+    node.stop().unwrap();
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn a_playbook_with_megabytes_of_files_is_editable() {
+    // Hashes, so that more than 4 MB remain after compression.
+    let hash = |n: u32| playbook::base::customer_id::CustomerId::hash_of(&n.to_string());
+    let comments = Vec::from_iter((0..500_000).map(|n| format!("# {:x}\n", hash(n)))).concat();
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), &format!("{PLAYBOOK}{comments}"), |_| {});
+    let admin = User::admin(&client);
+    admin.rename("one", "data-m", "Middle");
+    assert_eq!(admin.publish("one")["state"], "published");
+    assert_eq!(admin.offer("data-m")["title"], "Middle");
+    node.stop().unwrap();
+}

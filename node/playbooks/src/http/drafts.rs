@@ -183,7 +183,7 @@ async fn rebuild(
     // Edits that change nothing must not store the base as a draft of itself.
     let unchanged = playbooks.sent_files(&base).await?.filter(|sent| sent.files == files);
     let began_from = unchanged.map_or_else(|| Some(base.clone()), |sent| sent.began_from);
-    let accepted = match playbooks.accept(SentFiles { files: files.clone(), began_from }).await {
+    let accepted = match playbooks.accept_draft(SentFiles { files: files.clone(), began_from }).await {
         Ok(accepted) => accepted,
         Err(error) => return Err(locate_problem(core, error.into(), files, &draft.edits).await),
     };

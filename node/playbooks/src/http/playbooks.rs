@@ -336,7 +336,14 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<PlaybooksAnswer> {
             id,
         }
     };
-    let playbooks = core.store.playbooks().await?.into_iter().map(entry).collect();
+    let mut stored = core.store.playbooks().await?;
+    for draft in core.state::<Playbooks>().drafts().await? {
+        if !stored.iter().any(|(id, _)| *id == draft.version) {
+            stored.push((draft.version, draft.updated_at.ms()));
+        }
+    }
+    stored.sort_by_key(|(_, stored_at_ms)| *stored_at_ms);
+    let playbooks = stored.into_iter().map(entry).collect();
     let activations = activations
         .into_iter()
         .map(|activation| ActivationEntry {
