@@ -25,7 +25,12 @@ const LISTED_MAX: usize = 100;
 const LOCATED_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
-const WHOLE_SECTIONS: [&str; 4] = ["kpi", "learning", "context_weights", "channels"];
+const WHOLE_SECTIONS: [&str; 6] =
+    ["kpi", "learning", "context_weights", "channels", "quiet_hours", "suppress"];
+/// Those whose item has the entries of all files. An edit gathers them in the first.
+const GATHERED_SECTIONS: [&str; 2] = ["quiet_hours", "suppress"];
+/// Its items have their `type` as their id.
+const EVENTS: &str = "events";
 
 /// The sections that can be edited: those, and the lists of items with an id, by the playbook's schema.
 static SECTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -33,7 +38,9 @@ static SECTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let sections = schema["properties"].as_object().into_iter().flatten();
     sections
         .filter(|(name, it)| {
-            WHOLE_SECTIONS.contains(&name.as_str()) || it["items"]["properties"]["id"].is_object()
+            WHOLE_SECTIONS.contains(&name.as_str())
+                || *name == EVENTS
+                || it["items"]["properties"]["id"].is_object()
         })
         .map(|(name, _)| name.clone())
         .collect()
@@ -135,20 +142,38 @@ pub(crate) async fn files_of(core: &Core, id: &str) -> Result<PlaybookFiles, Pro
 
 /// An item, and the place of its file.
 pub(crate) fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Option<(usize, Json)> {
-    let may_have = |text: &str| {
+    let mut parts = find_parts(files, section, id);
+    let (at, mut item) = parts.next()?;
+    if GATHERED_SECTIONS.contains(&section) {
+        let others = parts.filter_map(|(_, part)| part["entries"].as_array().cloned());
+        item["entries"].as_array_mut()?.extend(others.flatten());
+    }
+    Some((at, item))
+}
+
+/// What each file has of an item.
+fn find_parts(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterator<Item = (usize, Json)> {
+    let may_have = move |text: &str| {
         text.contains(section) && (text.contains(id) || text.contains('\\') || id.contains('\''))
     };
-    files.iter().enumerate().filter(|(_, (_, text))| may_have(text)).find_map(|(at, (_, text))| {
-        let mut document = YamlFile::parse(text)?.to_json();
-        let items = items_in(section, document.get_mut(section)?.take());
-        Some((at, items.into_iter().find(|item| plain_text(&item["id"]) == id)?))
-    })
+    files.iter().enumerate().filter(move |(_, (_, text))| may_have(text)).filter_map(
+        move |(at, (_, text))| {
+            let mut document = YamlFile::parse(text)?.to_json();
+            let items = items_in(section, document.get_mut(section)?.take());
+            Some((at, items.into_iter().find(|item| plain_text(&item["id"]) == id)?))
+        },
+    )
 }
 
 /// The items of a section as a file has it.
 fn items_in(section: &str, written: Json) -> Vec<Json> {
     match (written, WHOLE_SECTIONS.contains(&section)) {
-        (Json::Array(items), false) => items,
+        (Json::Array(mut items), false) => {
+            for event in items.iter_mut().filter(|item| section == EVENTS && item.is_object()) {
+                event["id"] = event["type"].clone();
+            }
+            items
+        }
         (Json::Array(entries), true) => vec![json!({"id": section, "entries": entries})],
         (Json::Object(mut fields), true) => {
             fields.insert("id".to_owned(), section.into());
@@ -161,6 +186,9 @@ fn items_in(section: &str, written: Json) -> Vec<Json> {
 /// The reverse of [`items_in`].
 fn section_of(section: &str, mut items: Vec<Json>) -> Json {
     if !WHOLE_SECTIONS.contains(&section) {
+        for event in items.iter_mut().filter(|_| section == EVENTS).filter_map(Json::as_object_mut) {
+            event.remove("id");
+        }
         return items.into();
     }
     let Some(Json::Object(mut fields)) = items.pop() else { return Json::Null };
@@ -172,6 +200,9 @@ fn section_of(section: &str, mut items: Vec<Json>) -> Json {
 fn wanted(edit: &ItemEdit) -> Option<Json> {
     let mut item = edit.item.clone()?;
     item.as_object_mut()?.entry("id").or_insert_with(|| edit.id.as_str().into());
+    if edit.section == EVENTS {
+        item["type"] = edit.id.as_str().into();
+    }
     Some(item)
 }
 
@@ -216,7 +247,20 @@ fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {
         ));
         return Ok(());
     };
-    let (name, text) = &mut files[at];
+    if GATHERED_SECTIONS.contains(&section.as_str()) {
+        for (other, _) in Vec::from_iter(find_parts(files, section, id).skip(1)) {
+            write_item(&mut files[other], edit, Some(json!({"entries": []})))?;
+        }
+    }
+    write_item(&mut files[at], edit, wanted)
+}
+
+fn write_item(
+    (name, text): &mut (String, String),
+    edit: &ItemEdit,
+    wanted: Option<Json>,
+) -> Result<(), Problem> {
+    let ItemEdit { section, id, .. } = edit;
     let rewritten = match YamlFile::parse(text) {
         // The file has comments only.
         None => Some(format!("{text}\n{}", new_file(section, &section_of(section, Vec::from_iter(wanted))))),
@@ -263,7 +307,10 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
                 continue;
             };
             for (section, list) in sections.into_iter().filter(|(section, _)| SECTIONS.contains(section)) {
-                let list = items_in(&section, list);
+                let list = match GATHERED_SECTIONS.contains(&section.as_str()) {
+                    true => Vec::from_iter(find_item(files, &section, &section).map(|(_, item)| item)),
+                    false => items_in(&section, list),
+                };
                 items.extend(list.into_iter().map(|item| ((section.clone(), plain_text(&item["id"])), item)));
             }
         }
@@ -319,7 +366,7 @@ pub(crate) fn locate(mistakes: &mut [MistakeAnswer], files: &PlaybookFiles, edit
             let mut path = file.path_at(mistake.line);
             let [section, place, ..] = &mut path[..] else { continue };
             let item = place.parse::<usize>().ok().and_then(|place| document[&*section].get(place));
-            *place = item.map(|item| plain_text(&item["id"])).unwrap_or_default();
+            *place = item.map(|item| plain_text(item.get("id").unwrap_or(&item["type"]))).unwrap_or_default();
             if edits.iter().any(|edit| edit.section == *section && edit.id == *place) {
                 mistake.path = Some(path.join("."));
             }
@@ -343,4 +390,27 @@ pub(crate) async fn locate_problem(
         mistakes
     });
     located.await.map_or_else(|failure| failure, |mistakes| problem.with_diagnostics(mistakes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_and_entries_that_are_spread_over_files_are_edited() {
+        let files = |texts: [&str; 2]| {
+            vec![("a.yaml".to_owned(), texts[0].to_owned()), ("b.yaml".to_owned(), texts[1].to_owned())]
+        };
+        let before = files(["suppress: [{count: 1}]\nevents: [{type: paid}]\n", "suppress: [{count: 2}]\n"]);
+        let (_, mut item) = find_item(&before, "suppress", "suppress").unwrap();
+        item["entries"][1]["count"] = 3.into();
+        let edits =
+            [ItemEdit::replace("suppress", "suppress", item), ItemEdit::create("events", "left", json!({}))];
+        let after = apply_all(before.clone(), &edits).unwrap();
+        let gathered = "suppress: [{count: 1}, {count: 3}]\nevents: [{type: paid}, {type: left}]\n";
+        assert_eq!(after, files([gathered, "suppress: []\n"]));
+        assert_eq!(apply_all(after.clone(), &edits).unwrap(), after);
+        let changes = item_changes(&before, &after);
+        assert_eq!((&*changes[0].id, &changes[1].after), ("left", &edits[0].item));
+    }
 }
