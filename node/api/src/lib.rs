@@ -51,6 +51,7 @@ pub mod voucher;
 pub mod blocklist;
 pub mod audience;
 pub mod message_test;
+pub mod channel_test;
 pub mod hold;
 pub mod customer;
 pub mod customer_export;

@@ -1,6 +1,7 @@
 //! The routes of this crate, and their handlers.
 
 pub mod blocklists;
+pub mod channel_tests;
 pub mod holds;
 pub mod journey_previews;
 pub mod links;
@@ -22,6 +23,9 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/journey-previews", "previewJourney", SeePlaybooks, journey_previews::preview)
         .summary("A dry run of a journey for one customer: the steps and messages; stores and sends nothing.")
+        .errors(&[400, 404, 409, 413, 422, 503]),
+    route!(Post, "/v1/channel-tests", "testChannel", Publish, channel_tests::test)
+        .summary("Test a channel's connection, also with unpublished edits. Sends no message.")
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Get, "/v1/holds", "listHolds", Hold, holds::list)
         .summary("List holds (sending pauses), with start, author and reason.")

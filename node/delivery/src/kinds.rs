@@ -27,6 +27,9 @@ pub trait ChannelKind {
     /// Makes one attempt, whose waits are bounded by [`Outgoing::timeout`] or a multiple of it. It is never cancelled.
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt>;
 
+    /// Goes as far as possible without sending a message, and returns what it checked. It is cancelled after [`Probe::timeout`].
+    fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>>;
+
     /// The keys of the sessions that the whole cluster may have with the gateway, if they are limited. Only the
     /// [owners](node_runtime::jobs::owner) of these keys send then, and other nodes relay their messages to them.
     fn sessions(&self) -> Vec<String> {
@@ -72,6 +75,16 @@ impl Kinds {
         let kinds = core.state::<Kinds>().0.lock().clone();
         kinds.iter().find_map(|open| open(core, channel, to))
     }
+}
+
+/// What a connection test works with.
+pub struct Probe {
+    /// Names the secret.
+    pub channel: Name,
+    /// Shares no connection with the channel's messages.
+    pub transport: Transport,
+    /// For the whole test.
+    pub timeout: Duration,
 }
 
 /// A message that is cleared to leave.
@@ -201,5 +214,27 @@ impl Records {
 impl ChannelKind for Records {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
         Box::pin(async move { self.write(outgoing).await.map_or_else(|failed| failed, Attempt::from) })
+    }
+
+    fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
+        Box::pin(async move {
+            match &self.0 {
+                Destination::Kafka { brokers, topic } => {
+                    let secret = probe.transport.secret(&probe.channel).await?;
+                    probe
+                        .transport
+                        .test_topic(&Topic { brokers, name: topic, timeout: probe.timeout }, secret)
+                        .await?;
+                    Ok("the brokers have the topic".to_owned())
+                }
+                Destination::File { path } => {
+                    match probe.transport.append(path, Vec::new(), file::test).await {
+                        DispatchResult::NotSent { why, .. } | DispatchResult::Doubtful { why } => Err(why),
+                        _ => Ok("the file can be written".to_owned()),
+                    }
+                }
+                _ => unreachable!("it was opened for a file or a topic"),
+            }
+        })
     }
 }

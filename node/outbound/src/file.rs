@@ -50,6 +50,14 @@ pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
     }
 }
 
+/// Opens or creates the file as a writer would, and adds nothing.
+pub fn test(path: &Path, _: &[u8]) -> DispatchResult {
+    match open(path) {
+        Ok(_) => DispatchResult::Sent,
+        Err(error) => DispatchResult::NotSent { why: error.to_string(), not_before: None },
+    }
+}
+
 /// Where the last whole line ends.
 fn end_of_last_line(file: &File) -> io::Result<u64> {
     let (mut end, mut piece) = (file.metadata()?.len(), [0; 4096]);

@@ -96,6 +96,13 @@ impl HttpClient {
         Box::pin(self.exchange(endpoint, request, limits)).await
     }
 
+    /// Connects as a request would, with the proxy and TLS. The caller bounds the time of the handshakes.
+    pub(crate) async fn test_connection(&self, url: &str, timeout: Duration) -> Result<(), HttpError> {
+        let (endpoint, _) = encode(Request::get(url), &[]).map_err(HttpError::InvalidRequest)?;
+        let connection = Box::pin(self.connect(&endpoint, Instant::now() + timeout)).await;
+        connection.map(drop).map_err(HttpError::NoConnection)
+    }
+
     async fn exchange(
         &self,
         endpoint: Endpoint,

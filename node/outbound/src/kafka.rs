@@ -47,6 +47,10 @@ impl Kafka {
         Kafka
     }
 
+    pub(crate) fn test(&self, _topic: &Topic<'_>, _password: Option<&[u8]>) -> Result<(), String> {
+        Err(LACKING.to_owned())
+    }
+
     /// Sends nothing, and says why. A playbook comes here that a node with Kafka accepted.
     pub fn send(
         &self,

@@ -20,10 +20,12 @@ pub fn of_channel(channel: &str, secrets_dir: Option<&Path>) -> Result<Option<Ve
 
 /// Says where a secret belongs that [`of_channel`] did not find.
 pub fn missing(name: &str) -> String {
-    format!(
-        "a secret is missing: set {}, or write the file {name} in channel_secrets_dir",
-        variable(VARIABLE, name)
-    )
+    format!("a secret is missing: {}", how_to_set(name))
+}
+
+/// Where a channel's secret belongs, as an instruction.
+pub fn how_to_set(name: &str) -> String {
+    format!("set {}, or write the file {name} in channel_secrets_dir", variable(VARIABLE, name))
 }
 
 /// The password of a source: its variable, else the file `source-` and its id.

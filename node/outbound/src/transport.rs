@@ -108,6 +108,21 @@ impl Transport {
             .await
     }
 
+    /// Connects to the host of a URL or its template, and sends no request.
+    pub async fn test_url(&self, url: &str, timeout: Duration) -> Result<(), HttpError> {
+        let origin_end = url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(at, _)| at);
+        self.http.test_connection(&url[..origin_end], timeout).await
+    }
+
+    /// Asks the brokers for a topic's partitions.
+    pub async fn test_topic(&self, topic: &Topic<'_>, secret: Option<Vec<u8>>) -> Result<(), String> {
+        let (kafka, brokers, timeout) = (Arc::clone(&self.kafka), topic.brokers.clone(), topic.timeout);
+        let (name, password) = (topic.name.to_owned(), secret.filter(|_| brokers.user.is_some()));
+        let test =
+            move || kafka.test(&Topic { brokers: &brokers, name: &name, timeout }, password.as_deref());
+        blocking::run(test).await.map_err(|error| error.to_string())?
+    }
+
     /// Posts to a webhook. Returns the result and the response body.
     pub async fn post(
         &self,

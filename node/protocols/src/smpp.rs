@@ -5,6 +5,7 @@
 
 pub(crate) mod binds;
 mod bind;
+mod probe;
 mod pacer;
 mod link;
 mod pdu;
@@ -20,7 +21,7 @@ use bytes::Bytes;
 use engine::command::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
-use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
+use node_delivery::kinds::{Attempt, ChannelKind, Outgoing, Probe};
 use node_web::Core;
 use playbook::addresses::{AddressKind, national_digits};
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
@@ -45,6 +46,10 @@ pub(crate) struct SmppChannel {
 impl ChannelKind for SmppChannel {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
         Box::pin(async move { self.submit(outgoing).await.unwrap_or_else(|failure| failure) })
+    }
+
+    fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
+        Box::pin(probe::test(&self.core, &self.smpp.account, probe))
     }
 
     fn sessions(&self) -> Vec<String> {

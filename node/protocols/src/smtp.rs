@@ -14,7 +14,7 @@ use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use mail::Mail;
 use node_delivery::gateway_ids;
-use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
+use node_delivery::kinds::{Attempt, ChannelKind, Outgoing, Probe};
 use node_outbound::socket::Connector;
 use node_web::Core;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
@@ -46,6 +46,23 @@ pub(crate) struct SmtpChannel {
 impl ChannelKind for SmtpChannel {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
         Box::pin(async move { self.send_mail(outgoing).await.unwrap_or_else(|failure| failure) })
+    }
+
+    fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
+        Box::pin(async move {
+            let (password, deadline) =
+                (probe.transport.secret(&probe.channel).await?, Instant::now() + probe.timeout);
+            let name_sender = async {
+                let mut session =
+                    Session::open(&self.connector, &self.smtp, password.as_deref(), deadline).await?;
+                let reply = session.command(&format!("MAIL FROM:<{}>", self.smtp.return_path)).await?;
+                let _ = session.command("QUIT").await;
+                reply.require(2, "the sender")
+            };
+            Box::pin(name_sender).await.map_err(|error| error.to_string())?;
+            let login = if password.is_some() { "and the password" } else { "without a password" };
+            Ok(format!("the relay accepts the sender {login}"))
+        })
     }
 
     fn close_idle(&self) {

@@ -186,3 +186,35 @@ fn nobody_enters_an_archived_journey_and_those_in_it_stay() {
     assert_eq!(inside.collect::<Json>(), json!(["ann"]));
     node.stop().unwrap();
 }
+
+#[test]
+fn testing_an_unpublished_channel_needs_the_right_to_publish_and_an_allowed_host() {
+    let [allowed, other] = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let [here, there] = [&allowed, &other].map(|listener| listener.local_addr().unwrap().to_string());
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |options| options.allowed_hosts = here.as_str().into());
+    let test = |token: &str, channel: Json| {
+        let edits = setting(&client, "channels/channels", "push", channel)["edits"].take();
+        ask(&client, token, "POST", "/v1/channel-tests", &json!({"channel": "push", "edits": edits}))
+    };
+    let webhook = |address: &str| json!({"kind": "webhook", "url": format!("http://{address}/push")});
+    let (_, marketer) = token(&client, &json!({"name": "mia", "role": "marketer"}));
+    assert_eq!(code(&test(&marketer, webhook(&here))), "forbidden");
+    assert!(test(ADMIN, webhook(&there)).json().to_string().contains("allowed_hosts"));
+    for listener in [&allowed, &other] {
+        listener.set_nonblocking(true).unwrap();
+        assert!(listener.accept().is_err(), "a refused test connects to nothing");
+    }
+    let with_token = json!({"kind": "http", "url": format!("http://{here}/"), "auth": {"kind": "bearer"}});
+    for (channel, is_ok, words) in [
+        (webhook(&here), true, "connected"),
+        (with_token, false, "RAPPORT_CHANNEL_SECRET_PUSH"),
+        (json!({"kind": "file", "path": "push.ndjson"}), true, "can be written"),
+        (json!({"kind": "file", "path": "missing/push.ndjson"}), false, "No such file"),
+    ] {
+        let answer = test(ADMIN, channel).json();
+        assert!(answer["ok"] == is_ok && answer["detail"].to_string().contains(words), "{answer}");
+    }
+    assert_eq!(code(&test(ADMIN, json!({"kind": "inbound"}))), "unknown_channel");
+    node.stop().unwrap();
+}

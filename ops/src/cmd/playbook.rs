@@ -13,6 +13,7 @@ use clap::Subcommand;
 use compiler::compile::{self, CompiledPlaybook};
 use diff::Changes;
 use files::Files;
+use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::playbook::{
     ChangesAnswer, ChangesQuery, MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookSummary,
     PlaybookUpload, PlaybooksAnswer, ScheduledAnswer, ScheduledEntry,
@@ -44,6 +45,13 @@ pub enum PlaybookCommand {
     },
     /// List what uses an offer, an audience, a journey or a channel
     Uses(uses::UsesArgs),
+    /// Test the connection of a published channel, without sending a message
+    TestChannel {
+        /// The channel's name
+        channel: String,
+        #[command(flatten)]
+        call: CallArgs,
+    },
     /// Print the JSON Schema of a playbook's files
     Schema,
     /// Dry-run a playbook on the node's stored customers: reach per offer, unused offers and warnings
@@ -120,6 +128,13 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         PlaybookCommand::Validate { dir, json } => validate(&dir, Shape::of(json)),
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
+        PlaybookCommand::TestChannel { channel, call } => {
+            let ((client, shape), test) =
+                (call.open(), ChannelTest { channel: channel.into(), edits: Vec::new() });
+            let answer = client.post::<ChannelTestAnswer>("/v1/channel-tests", &test)?;
+            answer.print(shape, &answer.detail.show());
+            if answer.ok { Ok(()) } else { Err(Failure::AlreadyPrinted) }
+        }
         PlaybookCommand::Schema => {
             print(&node_api::schema::PLAYBOOK.trim_end());
             Ok(())

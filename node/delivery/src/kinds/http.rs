@@ -5,7 +5,7 @@
 mod oauth;
 mod template;
 
-use super::{Attempt, ChannelKind, Outgoing};
+use super::{Attempt, ChannelKind, Outgoing, Probe};
 use crate::gateway_ids;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use engine::command::dispatch_report::DispatchResult;
@@ -45,6 +45,20 @@ pub(super) fn open(core: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dy
 impl ChannelKind for Http {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
         Box::pin(async move { self.call(outgoing).await.unwrap_or_else(|failed| failed) })
+    }
+
+    fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
+        Box::pin(async move {
+            let named = self.channel.placeholders().filter(|name| name.starts_with("secret"));
+            for placeholder in named.chain(self.channel.auth.as_ref().map(|_| "secret")) {
+                let name = placeholder.replacen("secret", &probe.channel, 1);
+                probe.transport.secret(&name).await?.ok_or_else(|| secret::missing(&name))?;
+            }
+            for url in self.channel.addresses() {
+                probe.transport.test_url(url, probe.timeout).await.map_err(|error| error.to_string())?;
+            }
+            Ok("connected; only a test message shows whether it accepts requests".to_owned())
+        })
     }
 }
 

@@ -62,6 +62,10 @@ impl Kafka {
         }
     }
 
+    pub(crate) fn test(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<(), String> {
+        self.producer(topic, password)?.find_partition("").map(drop)
+    }
+
     fn producer(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<Arc<Producer>, String> {
         let mut kept = self.producer.lock();
         if let Some(producer) = kept

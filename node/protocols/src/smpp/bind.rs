@@ -10,7 +10,7 @@ use engine::command::dispatch_report::DispatchResult;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use node_delivery::kinds::Attempt;
-use node_outbound::socket::Connector;
+use node_outbound::socket::{Connector, Socket};
 use node_outbound::transport::Transport;
 use node_web::Core;
 use playbook::Name;
@@ -28,7 +28,7 @@ use tracing::{info, warn};
 const RECONNECT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
 /// How long a bind that ends waits for the texts in flight, and then for the response to its `unbind`.
 const CLOSING: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(500));
-const REFUSED: &str = "the SMSC refused the bind";
+pub const REFUSED: &str = "the SMSC refused the bind";
 
 /// What a bind is made with. It ends when any of this changes.
 #[derive(Clone, Debug, PartialEq)]
@@ -235,13 +235,7 @@ impl Bind {
     ) -> Result<Infallible, String> {
         let BindSettings { key, channel, account, timeout: patience, .. } = &self.settings;
         let password = Transport::new(Arc::clone(&core.outbound)).secret(channel).await?.unwrap_or_default();
-        let deadline = Instant::now() + *patience;
-        let connect = async {
-            let socket = connector.connect(host, port, deadline).await?;
-            if account.is_tls { connector.secure(socket, host).await } else { Ok(socket) }
-        };
-        let socket = timeout_at(deadline, connect).await.map_err(|_| "no connection in time")?;
-        let socket = socket.map_err(|error| format!("no connection: {error}"))?;
+        let socket = connect(connector, account, (host, port), *patience).await?;
         let (link, connection) =
             Link::open(socket, *patience, |link, request| incoming.receive(link, request));
         let call = async |command, body| match link.call(command, body).await {
@@ -288,4 +282,20 @@ impl Bind {
     pub fn is_closing(&self) -> bool {
         self.is_closing.load(Ordering::Acquire)
     }
+}
+
+/// Connects to one of an account's servers.
+pub async fn connect(
+    connector: &Connector,
+    account: &SmppAccount,
+    (host, port): (&str, u16),
+    patience: Duration,
+) -> Result<Socket, String> {
+    let deadline = Instant::now() + patience;
+    let connect = async {
+        let socket = connector.connect(host, port, deadline).await?;
+        if account.is_tls { connector.secure(socket, host).await } else { Ok(socket) }
+    };
+    let socket = timeout_at(deadline, connect).await.map_err(|_| "no connection in time")?;
+    socket.map_err(|error| format!("no connection: {error}"))
 }

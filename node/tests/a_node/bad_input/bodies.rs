@@ -276,6 +276,13 @@ pub fn all(client: &Client) -> Vec<Body> {
             }),
             &["customer", "set", "data", "accepts", "events_arrive", "orders_fail", "edits"],
         ),
+        object(
+            "testChannel",
+            "POST",
+            "/v1/channel-tests".into(),
+            json!({"channel": "sms", "edits": edits}),
+            &["edits"],
+        ),
         object("editPlaybook", "POST", "/v1/playbooks/edits".into(), edit.clone(), OF_AN_EDIT),
         object(
             "editDraft",

@@ -45,7 +45,8 @@ fn is_change(route: &Route) -> bool {
     let is_dry_run = route.right == Right::Draft
         && !route.path.starts_with("/v1/drafts/")
         && !["postPlaybook", "editPlaybook", "importModel"].contains(&route.operation);
-    route.method != Method::Get && !evaluates.contains(&route.right) && !is_dry_run
+    let is_test = route.operation == "testChannel";
+    route.method != Method::Get && !evaluates.contains(&route.right) && !is_dry_run && !is_test
 }
 
 /// Who has looked at a customer or changed them, the newest first. Leaves out tokens and addresses, which are the staff's own data.

@@ -1,0 +1,50 @@
+//! Tests the connection of a channel, which may be unpublished. No message is sent.
+
+use crate::kinds::{Kinds, Probe};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, web};
+use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
+use node_api::limits::{NAME_BYTES_MAX, check_name};
+use node_outbound::allowlist::address;
+use node_outbound::transport::Transport;
+use node_playbooks::edits::try_edits;
+use node_web::Core;
+use node_web::admission::note_subject;
+use node_web::error::Problem;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// `POST /v1/channel-tests`
+pub async fn test(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    body: Body<ChannelTest>,
+) -> ApiResult<ChannelTestAnswer> {
+    let ChannelTest { channel, edits } = body.read(&core).await?;
+    check_name("channel", &channel, NAME_BYTES_MAX)?;
+    // Compiling refuses the hosts and paths that the node does not allow.
+    let playbook = match edits.is_empty() {
+        true => core.node.require_playbook()?.playbook,
+        false => Box::pin(try_edits(&core, &edits)).await?.playbook,
+    };
+    let unknown = || {
+        let detail = format!("no channel {channel} sends messages; name one that is not inbound");
+        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", detail)
+    };
+    let adapter = playbook.adapter(&channel).ok_or_else(unknown)?;
+    let destination = adapter.reach.as_ref().ok_or_else(unknown)?;
+    let kind = Kinds::open(&core, &channel, destination).ok_or_else(unknown)?;
+    note_subject(&request, format!("channel {channel} to {}", address(destination)));
+    let timeout = Duration::from_millis(adapter.timeout_ms.unsigned_abs());
+    let probe = Probe { channel, transport: Transport::new(Arc::clone(&core.outbound)), timeout };
+    let result = tokio::time::timeout(timeout, kind.test_connection(&probe)).await;
+    let result =
+        result.unwrap_or_else(|_| Err("no response in time; check the address and the firewall".to_owned()));
+    let (Ok(detail) | Err(detail)) = &result;
+    Ok(reply::json(&ChannelTestAnswer {
+        ok: result.is_ok(),
+        detail: format!("{}: {detail}", address(destination)),
+    }))
+}

@@ -1,0 +1,64 @@
+//! The connection test of an account. It adds no bind to a published account, whose binds may be all that the SMSC allows.
+
+use super::bind::{REFUSED, State, connect};
+use super::binds::Binds;
+use super::link::Link;
+use super::pdu;
+use bytes::Bytes;
+use node_delivery::kinds::Probe;
+use node_outbound::socket::{Connector, Socket};
+use node_web::Core;
+use playbook::protocols::SmppAccount;
+use playbook::{Adapter, Destination};
+
+pub async fn test(core: &Core, account: &SmppAccount, probe: &Probe) -> Result<String, String> {
+    for bind in core.state::<Binds>().of(account) {
+        match (bind.state.borrow().clone(), bind.receiver_failure()) {
+            (State::Down(why), _) | (_, Some(why)) => return Err(why),
+            (State::Bound(_), _) => return Ok("the account is bound".to_owned()),
+            (State::Connecting, _) => {}
+        }
+    }
+    let uses_account = |adapter: &Adapter| match &adapter.reach {
+        Some(Destination::Smpp(smpp)) => smpp.account.id() == account.id(),
+        _ => false,
+    };
+    let is_published = core
+        .node
+        .playbook()
+        .is_some_and(|active| active.playbook.adapters().any(|(_, one)| uses_account(one)));
+    let connector = Connector::new(&core.outbound.options().authorities);
+    for server in account.servers() {
+        let socket = connect(&connector, account, server, probe.timeout).await?;
+        if !is_published {
+            bind_once(socket, account, probe).await?;
+        }
+    }
+    Ok(match is_published {
+        true => "connected; the password was not tested, because the account is in use".to_owned(),
+        false => "the SMSC accepts the bind".to_owned(),
+    })
+}
+
+async fn bind_once(socket: Socket, account: &SmppAccount, probe: &Probe) -> Result<(), String> {
+    let password = probe.transport.secret(&probe.channel).await?.unwrap_or_default();
+    let command = if account.has_separate_binds { pdu::BIND_TRANSMITTER } else { pdu::BIND_TRANSCEIVER };
+    // Receipts and replies stay unacknowledged, so the SMSC delivers them again.
+    let (link, connection) = Link::open(socket, probe.timeout, |_, _| {});
+    let session = async {
+        let response = link.call(command, pdu::bind(account, &password)).await;
+        let status = response.map_err(|_| "no response to the bind; check the port and TLS")?.status;
+        if status != pdu::OK {
+            return Err(format!("{REFUSED} with {}", pdu::describe(status)));
+        }
+        let _ = link.call(pdu::UNBIND, Bytes::new()).await;
+        Ok(())
+    };
+    tokio::pin!(session);
+    tokio::select! {
+        result = &mut session => return result,
+        _ = connection => {}
+    }
+    // The response may have arrived just before the connection ended.
+    session.await
+}
