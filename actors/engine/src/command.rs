@@ -6,6 +6,7 @@
 pub mod outcome;
 pub mod event;
 pub mod tags;
+pub mod tag_row;
 pub mod audiences;
 mod consents;
 pub(crate) mod decide;
@@ -104,6 +105,8 @@ pub enum Command {
     PutConsents(Vec<ConsentRecord>),
     /// Set and unset tags.
     PatchTags(TagPatch),
+    /// The same for a row of a table.
+    ImportRow(tag_row::TagRow),
     /// Join or leave a list audience. Creates no customer.
     SetMembership(audiences::Membership),
     /// Pin or block an offer.
@@ -160,6 +163,7 @@ impl Command {
             Command::Decide(request) => request.request_id.is_some(),
             Command::Respond(response) => response.response_id.is_some(),
             Command::PatchTags(patch) => patch.as_of.is_some(),
+            Command::ImportRow(row) => row.as_of.is_some(),
             Command::SetMembership(_) => true,
             Command::Look(_)
             | Command::Clearance(_)
@@ -226,7 +230,7 @@ pub enum Reply {
         /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
         matched: bool,
     },
-    /// To [`Command::PatchTags`].
+    /// To [`Command::PatchTags`] and [`Command::ImportRow`].
     Tags(PatchOutcome),
     /// To [`Command::SetMembership`].
     Membership {
@@ -353,7 +357,10 @@ impl Customer {
         outcome.facts.extend(outcome.plans.iter().map(facts::of_plan));
         outcome.facts.extend(outcome.orders.iter().map(facts::of_order));
         // Not in every turn: most events need not decode the results.
-        if outcome.changed && (swept_on != *self.swept_on || matches!(command, Command::PatchTags(_))) {
+        if outcome.changed
+            && (swept_on != *self.swept_on
+                || matches!(command, Command::PatchTags(_) | Command::ImportRow(_)))
+        {
             let counts = self.assign_to_programme(turn);
             outcome.facts.extend(facts::of_assignment(counts, turn.now));
         }
@@ -384,6 +391,7 @@ impl Customer {
             Command::ReceiveText(text) => self.on_text(text, turn),
             Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),
             Command::PatchTags(patch) => self.on_patch(patch, turn),
+            Command::ImportRow(row) => self.on_row(row, turn),
             Command::SetMembership(membership) => self.on_membership(membership, turn),
             Command::PutOverride(wanted) => self.on_override(wanted, turn),
             Command::RemoveOverride(offer) => self.on_override_removed(offer, turn),

@@ -166,7 +166,7 @@ pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
         Command::Look(_) => turns!("look"),
         Command::Respond(_) => turns!("respond"),
         Command::PutConsents(_) => turns!("put_consents"),
-        Command::PatchTags(_) => turns!("patch_tags"),
+        Command::PatchTags(_) | Command::ImportRow(_) => turns!("patch_tags"),
         Command::SetMembership(_) => turns!("set_membership"),
         Command::PutOverride(_) => turns!("put_override"),
         Command::RemoveOverride(_) => turns!("remove_override"),

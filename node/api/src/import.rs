@@ -46,6 +46,15 @@ pub struct TagLine {
     pub unset: Vec<String>,
 }
 
+/// The optional first line of a tag import. Lines after it may be lists: the customer, `as_of` or null, and a value for each column.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TagHeader {
+    /// The ids of the tags.
+    pub columns: Vec<String>,
+    pub source: String,
+}
+
 /// One line of an import of aliases.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -30,7 +30,10 @@ const SHARES_IN_PARALLEL: usize = 16;
 /// What the lines of an import say.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum ImportFormat {
-    Tags,
+    /// With the line that names the columns, if there is one.
+    Tags {
+        header: Option<Arc<str>>,
+    },
     Aliases,
     Contacts,
     Events,
@@ -71,7 +74,12 @@ impl<A: Serialize + DeserializeOwned> PartialAnswer<A> {
 }
 
 /// Has each line applied by the owner of its customer. A customer's lines stay together, in their order.
-pub(super) async fn spread(core: &Core, lines: Vec<Line>, tally: &mut impl RowTally) -> Result<(), Problem> {
+pub(super) async fn spread(
+    core: &Core,
+    mut lines: Vec<Line>,
+    tally: &mut impl RowTally,
+) -> Result<(), Problem> {
+    tally.take_header(&mut lines)?;
     if core.router.peers().is_none() {
         return tally.apply(core, lines).await;
     }
@@ -142,6 +150,10 @@ impl Field {
         struct Named {
             customer: Option<String>,
             subject: Option<String>,
+        }
+        if let Some(row) = line.trim_ascii_start().strip_prefix('[') {
+            let id = String::deserialize(&mut serde_json::Deserializer::from_str(row)).ok()?;
+            return Some(CustomerId::hash_of(&id));
         }
         let beginning = match self {
             Field::Customer => r#"{"customer":""#,

@@ -65,7 +65,7 @@ impl ImportRows {
         }
         let table = Table::find(&reopen, text, mapping, subject)?;
         let bytes = body.open()?;
-        Ok(ImportRows::of_table(&table, bytes, Some(body)))
+        Ok(ImportRows::of_table(table, bytes, Some(body)))
     }
 
     /// The rows of a table that is read as it comes: its mapping says how it is written.
@@ -78,11 +78,13 @@ impl ImportRows {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(begun.clone()))) };
         let text = TextForm::find(&reopen, mapping.encoding)?;
         let table = Table::find(&reopen, text, mapping, subject)?;
-        Ok(ImportRows::of_table(&table, Box::new(Cursor::new(begun.clone()).chain(rest)), None))
+        Ok(ImportRows::of_table(table, Box::new(Cursor::new(begun.clone()).chain(rest)), None))
     }
 
     /// `body` is kept as long as its rows are read.
-    fn of_table(table: &Table, bytes: Box<dyn Read + Send>, body: Option<Arc<KeptBody>>) -> ImportRows {
+    fn of_table(mut table: Table, bytes: Box<dyn Read + Send>, body: Option<Arc<KeptBody>>) -> ImportRows {
+        let header = table.write_by_position(usize::MAX);
+        let header = header.map(|text| Ok(Ok(Line { index: 0, text: Ok(text.into()) })));
         let rows = table.rows(bytes).map(move |row| {
             let _kept = &body;
             Ok(match row? {
@@ -90,7 +92,7 @@ impl ImportRows {
                 Row::Rejected(reject) => Err(reject),
             })
         });
-        ImportRows { rows: Box::new(rows), found: Some(table.to_string()) }
+        ImportRows { rows: Box::new(header.into_iter().chain(rows)), found: Some(table.to_string()) }
     }
 
     /// Only the rows whose first lines, counted from 1, are in this range.

@@ -3,6 +3,7 @@
 //! Leaves out what is held while consents are noted ([`super::import_hold`]).
 
 mod aliases;
+mod tag_lines;
 
 use crate::batches;
 use crate::batches::CommandQueue;
@@ -21,9 +22,8 @@ use engine::command::{Command, Reply};
 use futures_util::future::join;
 use learning::active::Active;
 use node_api::consent::ConsentWord;
-use node_api::customer::TagsPatch;
 use node_api::event::EventsAnswer;
-use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine, TagLine};
+use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine};
 use node_api::limits::shortened;
 use node_api::strict;
 use node_api::understood::UnderstoodWord;
@@ -40,9 +40,10 @@ use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
-use playbook::{TagKind, Timestamp, Value, Vocabulary};
+use playbook::{Timestamp, Vocabulary};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
+use tag_lines::TagLines;
 
 /// `POST /v1/imports/tags`
 ///
@@ -54,7 +55,7 @@ pub async fn tags(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::of(TagLines { active: core.node.playbook() });
+    let mut tally = ImportTally::of(TagLines::new(core.node.playbook()));
     import_rows(&request, &core, payload, &query, RowKind::Tags, &mut tally).await?;
     tally.answer()
 }
@@ -116,6 +117,10 @@ pub async fn consents(
 
 /// Takes the rows of an import, and counts what became of them.
 pub(super) trait RowTally {
+    /// Removes the body's header from these lines, if they begin with it.
+    fn take_header(&mut self, _lines: &mut Vec<Line>) -> Result<(), Problem> {
+        Ok(())
+    }
     /// Sends lines to their customers.
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem>;
     /// Counts a row that can't be read.
@@ -137,7 +142,7 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
     }
     let active = core.node.playbook();
     match format {
-        ImportFormat::Tags => apply(core, TagLines { active }, lines).await,
+        ImportFormat::Tags { header } => apply(core, TagLines::relayed(active, header).ok()?, lines).await,
         ImportFormat::Aliases => apply(core, AliasLines, lines).await,
         ImportFormat::Contacts => apply(core, ContactLines, lines).await,
         ImportFormat::Consents { now, mapping } => {
@@ -251,6 +256,10 @@ type ByCustomer<T> = Vec<(CustomerId, Vec<(u64, T)>)>;
 /// Lines of which each changes one customer.
 trait ImportLines: LineFormat<Said: Change, Rejected = RejectedLine> + Clone {
     fn format(&self) -> ImportFormat;
+    /// See [`RowTally::take_header`].
+    fn take_header(&mut self, _lines: &mut Vec<Line>) -> Result<(), Problem> {
+        Ok(())
+    }
 }
 
 /// What such a line says.
@@ -279,12 +288,6 @@ impl Change for Command {
     }
 }
 
-impl ImportLines for TagLines {
-    fn format(&self) -> ImportFormat {
-        ImportFormat::Tags
-    }
-}
-
 impl ImportLines for ContactLines {
     fn format(&self) -> ImportFormat {
         ImportFormat::Contacts
@@ -294,34 +297,6 @@ impl ImportLines for ContactLines {
 impl ImportLines for ConsentLines {
     fn format(&self) -> ImportFormat {
         ImportFormat::Consents { now: self.now, mapping: self.mapping_text.clone() }
-    }
-}
-
-/// Lines that set tags, under the playbook that was active at the start of the import.
-#[derive(Clone)]
-struct TagLines {
-    active: Option<Active>,
-}
-
-impl TagLines {
-    fn kind_of(&self, tag: &str) -> Option<TagKind> {
-        Some(self.active.as_ref()?.playbook.tag(tag)?.kind)
-    }
-}
-
-impl LineFormat for TagLines {
-    type Said = Command;
-    type Rejected = RejectedLine;
-
-    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
-        let index = line.index;
-        let line = read_object(line).and_then(|line| tag_command(line, |tag| self.kind_of(tag)));
-        line.map_err(|bad| bad.rejected(index))
-    }
-
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
-        let line = strict::object_if_right(line.text.as_ref().ok()?)?;
-        tag_command(line, |tag| self.kind_of(tag)).ok()
     }
 }
 
@@ -418,39 +393,6 @@ fn read_object<T: DeserializeOwned>(line: Line) -> Result<T, BadLine> {
     strict::object(&text, "").map_err(|error| bad(request::json_code(&error), error.detail))
 }
 
-fn tag_command(
-    mut line: TagLine,
-    kind_of: impl Fn(&str) -> Option<TagKind>,
-) -> Result<(CustomerId, Command), BadLine> {
-    let bad = |customer, code, detail: String| BadLine { customer, code, detail };
-    let customer = customer_of(&line.customer)?;
-    for (tag, cell) in line.cells {
-        if line.set.insert(tag.to_string(), cell_value(kind_of(&tag), &cell)).is_some() {
-            let detail = format!("cells: tag {tag} is in set as well; keep one");
-            return Err(bad(Some(line.customer), "bad_request", detail));
-        }
-    }
-    let patch = TagsPatch { source: line.source, as_of: line.as_of, set: line.set, unset: line.unset };
-    match patch.into_patch() {
-        Ok(patch) => Ok((customer, Command::PatchTags(patch))),
-        Err(error) => Err(bad(Some(line.customer), error.code, error.detail)),
-    }
-}
-
-/// A table does not say whether `1204` is a number or a name: the tag does. What can't be read stays text,
-/// and is refused by name with the others that do not fit.
-fn cell_value(kind: Option<TagKind>, cell: &str) -> Value {
-    let value = match kind {
-        Some(TagKind::Int | TagKind::Number) => {
-            let number = || cell.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::Number);
-            cell.parse::<i64>().ok().map(Value::Int).or_else(number)
-        }
-        Some(TagKind::Bool) => cell.to_ascii_lowercase().parse::<bool>().ok().map(Value::Bool),
-        Some(TagKind::Enum | TagKind::Text | TagKind::Time) | None => None,
-    };
-    value.unwrap_or_else(|| Value::Text(cell.to_owned()))
-}
-
 fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> {
     let (id, report) = line.split();
     let customer = customer_of(&id)?;
@@ -517,6 +459,10 @@ struct ImportTally<F> {
 }
 
 impl<F: ImportLines> RowTally for ImportTally<F> {
+    fn take_header(&mut self, lines: &mut Vec<Line>) -> Result<(), Problem> {
+        self.format.take_header(lines)
+    }
+
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
         let listed_max = REJECTED_LISTED_MAX.saturating_sub(self.answer.rejected.len());
         let read = lines::read_lines(core, self.format.clone(), lines, listed_max).await?;
@@ -612,55 +558,5 @@ impl<F> ImportTally<F> {
                 Ok(reply::json(&self.answer))
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use bytes::Bytes;
-
-    #[test]
-    fn a_line_that_cannot_be_used_says_why() {
-        let check = |text: &str, expected: Result<&str, &str>| {
-            let line = Line { index: 0, text: Ok(Bytes::copy_from_slice(text.as_bytes())) };
-            let result = read_object(line)
-                .and_then(|line| tag_command(line, |_| None))
-                .map(|(customer, _)| customer.as_str().to_string())
-                .map_err(|bad| bad.code);
-            assert_eq!(result.as_deref().map_err(|code| *code), expected, "{text}");
-        };
-        check(r#"{"customer":"c1","source":"dwh","set":{"age":31},"unset":["x"]}"#, Ok("c1"));
-        check(r#"{"customer":"c1","source":"dwh","as_of":"2026-01-01T00:00:00Z"}"#, Ok("c1"));
-        check(r#"{"customer":"c1","source":"dw"#, Err("bad_json"));
-        check(r#"{"customer":"c1","source":"dwh","set":{"age":1e999}}"#, Err("bad_json"));
-        check(r#"{"customer":"c1"}"#, Err("bad_request"));
-        check(r#"{"customer":"c1","source":"dwh","as_of":"today"}"#, Err("bad_request"));
-        check(r#"{"customer":"","source":"dwh"}"#, Err("bad_customer_id"));
-        check(r#"{"customer":"c1","source":"dwh","cells":{"age":31}}"#, Err("bad_request"));
-        check(
-            r#"{"customer":"c1","source":"dwh","set":{"age":31},"cells":{"age":"31"}}"#,
-            Err("bad_request"),
-        );
-        let source = "s".repeat(65);
-        check(&format!(r#"{{"customer":"c1","source":"{source}"}}"#), Err("text_too_long"));
-    }
-
-    #[test]
-    fn a_cell_is_read_as_its_tags_type() {
-        let check = |kind: TagKind, cell: &str, expected: Value| {
-            assert_eq!(cell_value(Some(kind), cell), expected, "{cell} for {kind:?}");
-        };
-        let text = |text: &str| Value::Text(text.to_owned());
-        check(TagKind::Text, "1204", text("1204"));
-        check(TagKind::Text, "true", text("true"));
-        check(TagKind::Enum, "12", text("12"));
-        check(TagKind::Int, "1204", Value::Int(1204));
-        check(TagKind::Int, "-3.0", Value::Number(-3.0));
-        check(TagKind::Number, "0.5", Value::Number(0.5));
-        check(TagKind::Number, "nan", text("nan"));
-        check(TagKind::Bool, "TRUE", Value::Bool(true));
-        check(TagKind::Bool, "1", text("1"));
-        check(TagKind::Time, "2026-03-01T09:00:00Z", text("2026-03-01T09:00:00Z"));
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Cells, one after the other in one text.
+/// Cells, one after the other in one text, with one byte between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cells {
     text: String,
@@ -13,6 +13,11 @@ impl Cells {
     /// Cuts a record into its cells; `None` when a quote is opened and never closed. A quote within a cell that does not begin
     /// with one is a character like others. Blanks before a quote don't count.
     pub fn split(record: &str, separator: char) -> Option<Cells> {
+        if separator.is_ascii() && !record.contains('"') {
+            let separators = record.bytes().enumerate().filter(|(_, byte)| *byte == separator as u8);
+            let ends = separators.map(|(end, _)| end).chain([record.len()]).collect();
+            return Some(Cells { text: record.to_owned(), ends });
+        }
         let mut cells = Cells { text: String::with_capacity(record.len()), ends: Vec::new() };
         let mut rest = Some(record);
         while let Some(record) = rest {
@@ -42,6 +47,7 @@ impl Cells {
         let end = rest.find(separator);
         self.text.push_str(&rest[..end.unwrap_or(rest.len())]);
         self.ends.push(self.text.len());
+        self.text.push(',');
         Some(end.map(|end| &rest[end + separator.len_utf8()..]))
     }
 
@@ -66,8 +72,7 @@ impl Cells {
 
     /// A cell by its place; empty when there is none.
     pub fn get(&self, place: usize) -> &str {
-        let begin =
-            place.checked_sub(1).map_or(0, |before| self.ends.get(before).copied().unwrap_or_default());
+        let begin = place.checked_sub(1).and_then(|before| self.ends.get(before)).map_or(0, |end| end + 1);
         self.ends.get(place).map_or("", |end| &self.text[begin..*end])
     }
 

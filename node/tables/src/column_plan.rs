@@ -1,12 +1,14 @@
 //! What the columns of one table become: a line of JSON for each record, as the API takes it.
 
+mod by_position;
+
 use crate::cells::Cells;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
 use crate::dates::{DateOrder, DateStyle, WrittenTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::first_line::looks_like_value;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
-use crate::numbers::{Decimal, read_number, read_whole};
+use crate::numbers::{Decimal, is_canonical, read_number, read_whole};
 use crate::row::{ReadyRow, Reject, Row, lost_digits, ready};
 use crate::text_form::shown;
 use crate::words::{
@@ -67,6 +69,8 @@ pub struct ColumnPlan {
     defaults: Vec<(&'static str, String)>,
     truths: TruthWords,
     zone: Option<TimeZone>,
+    /// Rows are lists of values below a header, instead of objects.
+    is_by_position: bool,
 }
 
 /// A column whose cells are values.
@@ -187,6 +191,7 @@ impl ColumnPlan {
             defaults,
             truths: mapping.truths.clone(),
             zone: mapping.zone.clone(),
+            is_by_position: false,
         })
     }
 
@@ -202,7 +207,11 @@ impl ColumnPlan {
             let reject = Reject::new(line, "bad_customer", detail);
             return Row::Rejected(Reject { customer: Some(customer.to_owned()), written, ..reject });
         }
-        let row = match self.write_row(customer, cells) {
+        let json = match self.is_by_position {
+            true => self.write_values(customer, cells),
+            false => self.write_row(customer, cells),
+        };
+        let row = match json {
             Ok(json) => ready(line, Some(customer), json),
             Err(CellFault { code, detail, tag }) => {
                 Row::Rejected(Reject { tag, ..Reject::new(line, code, detail) })
@@ -224,8 +233,8 @@ impl ColumnPlan {
             Ok(CellValue::Json(state)) => state.as_str().is_some_and(is_opt_out),
             _ => false,
         };
-        let state = self.columns.iter().find(|column| column.rule.target == "state");
-        self.kind == RowKind::Consents && state.is_none_or(forbids)
+        let state = || self.columns.iter().find(|column| column.rule.target == "state");
+        self.kind == RowKind::Consents && state().is_none_or(forbids)
     }
 
     fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellFault> {
@@ -384,6 +393,11 @@ impl PlannedColumn {
         if self.is_order_open { DateStyle::either(cell) } else { self.dates.parse(cell) }
     }
 
+    /// Whether a cell is a number of its type that needs no conversion but for this decimal sign. Most are.
+    pub(crate) fn is_canonical(&self, cell: &str, decimal: Decimal) -> bool {
+        self.has_numbers() && is_canonical(cell, (self.kind == FieldKind::Number).then_some(decimal))
+    }
+
     /// A cell as a number that is written so.
     pub fn number<'a>(&self, cell: &'a str, decimal: Decimal) -> Option<Cow<'a, str>> {
         if self.kind == FieldKind::Int { read_whole(cell, decimal) } else { read_number(cell, decimal) }
@@ -427,7 +441,10 @@ impl PlannedColumn {
             }
             FieldKind::Id => Some(CellValue::Text(cell.into())),
             FieldKind::Consent => Some(CellValue::Text(consent_state(cell, truths).into())),
-            FieldKind::Int | FieldKind::Number => bare(self.number(cell, self.decimal)),
+            FieldKind::Int | FieldKind::Number => {
+                let number = self.number(cell, self.decimal);
+                bare(number.filter(|number| number.parse().is_ok_and(f64::is_finite)))
+            }
             FieldKind::Bool => {
                 bare(truths.read(cell).map(|truth| if truth { "true" } else { "false" }.into()))
             }

@@ -54,6 +54,13 @@ impl Evidence {
         place.get_or_insert_with(|| Example { line, cell: cell.to_owned() });
     }
 
+    /// Adds what later rows say.
+    pub fn extend(&mut self, later: Evidence) {
+        self.first = self.first.take().or(later.first);
+        self.second = self.second.take().or(later.second);
+        self.ambiguous = self.ambiguous.take().or(later.ambiguous);
+    }
+
     /// What is left.
     pub fn verdict(&self) -> Verdict {
         match (&self.first, &self.second, &self.ambiguous) {

@@ -21,6 +21,7 @@ pub mod fields;
 pub mod column_plan;
 pub mod consent_line;
 pub mod row;
+mod parallel;
 pub mod table;
 pub mod folder;
 pub mod list;

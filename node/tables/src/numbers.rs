@@ -75,6 +75,23 @@ pub fn read_whole(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
     read_number(cell, decimal).filter(|number| is_whole(number))
 }
 
+/// Whether the cell is a number as JSON writes it, but for the decimal sign. Without `decimal`, only a whole number is.
+pub(crate) fn is_canonical(cell: &str, decimal: Option<Decimal>) -> bool {
+    /// A longer one may be beyond the range of a number.
+    const BYTES_MAX: usize = 32;
+    let digits = cell.strip_prefix('-').unwrap_or(cell).as_bytes();
+    let (whole, rest) = digits.split_at(digits.iter().take_while(|byte| byte.is_ascii_digit()).count());
+    let ends_well = match rest {
+        [] => cell != "-0",
+        [_] => false,
+        [sign, decimals @ ..] => {
+            decimal.is_some_and(|decimal| decimal.signs().0 == char::from(*sign))
+                && decimals.iter().all(u8::is_ascii_digit)
+        }
+    };
+    ends_well && cell.len() <= BYTES_MAX && matches!(whole, [_] | [b'1'..=b'9', ..])
+}
+
 /// Digits, perhaps with a minus, and with decimals behind a point: most cells are written so.
 fn is_plain(cell: &str, decimal: Decimal) -> bool {
     let digits = cell.strip_prefix('-').unwrap_or(cell);

@@ -8,8 +8,9 @@ use crate::evidence::{Evidence, Verdict};
 use crate::fields::FieldKind;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
+use crate::parallel::map_batches;
 use crate::row::Row;
-use crate::table_form::{TableForm, TableReader, TableRecord};
+use crate::table_form::{RawRecord, TableForm, TableReader, TableRecord};
 use crate::text_form::{Reopen, TextForm, shown};
 use crate::words::{is_no_value, unwrapped};
 use std::fmt;
@@ -30,6 +31,17 @@ pub struct Table {
     pub assumes_utc: bool,
     /// The first line with an opt-out whose time can't be read.
     undated_opt_out: Option<u64>,
+    threads: usize,
+}
+
+/// What rows reveal about how the table is written.
+#[derive(Clone, Default)]
+struct Observations {
+    /// For each column of the plan.
+    evidence: Vec<Evidence>,
+    has_opt_outs: bool,
+    assumes_utc: bool,
+    undated_opt_out: Option<u64>,
 }
 
 impl Table {
@@ -38,6 +50,17 @@ impl Table {
     /// # Errors
     /// [`TableError::Unclear`] when the file leaves two readings as well.
     pub fn find(
+        reopen: &Reopen<'_>,
+        text: TextForm,
+        mapping: &Mapping,
+        subject: &TableSubject,
+    ) -> Result<Table, TableError> {
+        Table::find_on_threads(1, reopen, text, mapping, subject)
+    }
+
+    /// The same for a table that so many threads parse, now and in [`Table::rows`].
+    pub fn find_on_threads(
+        threads: usize,
         reopen: &Reopen<'_>,
         text: TextForm,
         mapping: &Mapping,
@@ -57,19 +80,27 @@ impl Table {
                 0 | 1 => TableError::Unclear(what),
                 line => TableError::Unclear(format!("line {line}, which was read as the header: {what}")),
             })?;
-        let mut table = Table { text, form, plan, assumes_utc: false, undated_opt_out: None };
+        let mut table = Table { text, form, plan, assumes_utc: false, undated_opt_out: None, threads };
         table.find_styles(reopen, mapping)?;
         Ok(table)
     }
 
     /// The rows of the same bytes.
     pub fn rows(&self, bytes: Box<dyn Read + Send>) -> impl Iterator<Item = io::Result<Row>> + Send + use<> {
-        let (mut records, plan) = (self.records(bytes), self.plan.clone());
-        let read = move |record| match record {
-            TableRecord::Cells { line, cells, written } => plan.row(line, &cells, written),
-            TableRecord::Unreadable(reject) => Row::Rejected(reject),
-        };
-        std::iter::from_fn(move || records.next_record().transpose()).map(move |record| record.map(&read))
+        let (mut records, table) = (self.records(bytes), self.clone());
+        let rounds = std::iter::from_fn(move || {
+            let convert = |batch: Vec<RawRecord>| -> Vec<io::Result<Row>> {
+                batch.into_iter().map(|record| Ok(table.row(record))).collect()
+            };
+            Some(map_batches(&mut records, table.threads, &convert)).filter(|batches| !batches.is_empty())
+        });
+        rounds.flatten().flat_map(|batch| batch.unwrap_or_else(|error| vec![Err(error)]))
+    }
+
+    /// Makes [`Table::rows`] write tags by column position, and returns the line that has to precede them. `None`, and no change, for
+    /// other kinds of rows and for a longer header.
+    pub fn write_by_position(&mut self, header_bytes_max: usize) -> Option<String> {
+        self.plan.write_by_position(header_bytes_max)
     }
 
     /// The name of the column with the id.
@@ -80,6 +111,13 @@ impl Table {
     /// Whether its text came in another encoding than UTF-8.
     pub fn was_translated(&self) -> bool {
         self.text.is_translated()
+    }
+
+    fn row(&self, record: RawRecord) -> Row {
+        match record.parse(&self.form) {
+            TableRecord::Cells { line, cells, written } => self.plan.row(line, &cells, written),
+            TableRecord::Unreadable(reject) => Row::Rejected(reject),
+        }
     }
 
     fn records(&self, bytes: Box<dyn Read + Send>) -> TableReader {
@@ -98,45 +136,9 @@ impl Table {
         if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(|it| is_open(it) || it.has_days()) {
             return Ok(());
         }
-        let mut evidence = vec![Evidence::default(); self.plan.columns.len()];
-        let (mut records, mut has_opt_outs) = (self.records(reopen()?), false);
-        while let Some(record) = records.next_record()? {
-            let TableRecord::Cells { line, cells, .. } = record else { continue };
-            if let Some(place) = self.plan.nameless.iter().find(|place| !cells.get(**place).trim().is_empty())
-            {
-                let (column, cell) = (place + 1, shown(cells.get(*place)));
-                let detail = format!(
-                    "column {column} has no name, but `{cell}` in line {line}; name it in line {}",
-                    self.form.header_line
-                );
-                return Err(TableError::Unclear(detail));
-            }
-            let is_opt_out = self.plan.is_opt_out(&cells);
-            has_opt_outs |= is_opt_out;
-            for column in self.plan.columns.iter().filter(|column| column.has_days()) {
-                let cell = unwrapped(cells.get(column.place));
-                let month_first = DateStyle { order: DateOrder::MonthFirst, short_years: false };
-                let time = column.time(cell).or_else(|| mapping.dates.unwrap_or(month_first).parse(cell));
-                self.assumes_utc |= mapping.zone.is_none()
-                    && time.is_some_and(|time| {
-                        !(time.has_offset || column.kind == FieldKind::Day && time.is_date())
-                    });
-                if is_opt_out && !is_no_value(cell) && !time.is_some_and(|time| is_plausible(time.as_utc)) {
-                    self.undated_opt_out.get_or_insert(line);
-                }
-            }
-            for (column, evidence) in
-                self.plan.columns.iter().zip(&mut evidence).filter(|(column, _)| is_open(column))
-            {
-                let cell = unwrapped(cells.get(column.place));
-                if numbers(column) {
-                    observe_number(column, line, cell, evidence);
-                } else {
-                    let read = |order| DateStyle { order, short_years: false }.read(cell);
-                    evidence.add(line, cell, read(DateOrder::DayFirst), read(DateOrder::MonthFirst));
-                }
-            }
-        }
+        let Observations { evidence, has_opt_outs, assumes_utc, undated_opt_out } =
+            self.observe_all(reopen, mapping)?;
+        (self.assumes_utc, self.undated_opt_out) = (assumes_utc, undated_opt_out);
         let separator = self.form.separator;
         // Where commas separate cells, a point alone stands before decimals.
         let is_point = |evidence: &Evidence| {
@@ -162,6 +164,70 @@ impl Table {
             }
         }
         Ok(())
+    }
+
+    fn observe_all(&self, reopen: &Reopen<'_>, mapping: &Mapping) -> Result<Observations, TableError> {
+        let evidence = vec![Evidence::default(); self.plan.columns.len()];
+        let mut all = Observations { evidence, ..Observations::default() };
+        let mut records = self.records(reopen()?);
+        loop {
+            let observe = |batch: Vec<RawRecord>| self.observe(batch, mapping, all.clone());
+            let batches = map_batches(&mut records, self.threads, &observe);
+            if batches.is_empty() {
+                return Ok(all);
+            }
+            for seen in batches {
+                let seen = seen??;
+                all.evidence.iter_mut().zip(seen.evidence).for_each(|(known, later)| known.extend(later));
+                all.has_opt_outs |= seen.has_opt_outs;
+                all.assumes_utc |= seen.assumes_utc;
+                all.undated_opt_out = all.undated_opt_out.or(seen.undated_opt_out);
+            }
+        }
+    }
+
+    fn observe(
+        &self,
+        batch: Vec<RawRecord>,
+        mapping: &Mapping,
+        mut seen: Observations,
+    ) -> Result<Observations, TableError> {
+        for record in batch {
+            let TableRecord::Cells { line, cells, .. } = record.parse(&self.form) else { continue };
+            if let Some(place) = self.plan.nameless.iter().find(|place| !cells.get(**place).trim().is_empty())
+            {
+                let (column, cell) = (place + 1, shown(cells.get(*place)));
+                let detail = format!(
+                    "column {column} has no name, but `{cell}` in line {line}; name it in line {}",
+                    self.form.header_line
+                );
+                return Err(TableError::Unclear(detail));
+            }
+            let is_opt_out = self.plan.is_opt_out(&cells);
+            seen.has_opt_outs |= is_opt_out;
+            for column in self.plan.columns.iter().filter(|column| column.has_days()) {
+                let cell = unwrapped(cells.get(column.place));
+                let month_first = DateStyle { order: DateOrder::MonthFirst, short_years: false };
+                let time = column.time(cell).or_else(|| mapping.dates.unwrap_or(month_first).parse(cell));
+                seen.assumes_utc |= mapping.zone.is_none()
+                    && time.is_some_and(|time| {
+                        !(time.has_offset || column.kind == FieldKind::Day && time.is_date())
+                    });
+                if is_opt_out && !is_no_value(cell) && !time.is_some_and(|time| is_plausible(time.as_utc)) {
+                    seen.undated_opt_out.get_or_insert(line);
+                }
+            }
+            for (column, evidence) in self.plan.columns.iter().zip(&mut seen.evidence) {
+                if mapping.decimal.is_none() && column.has_numbers() {
+                    observe_number(column, line, cells.get(column.place), evidence);
+                } else if mapping.dates.is_none() && column.has_days() {
+                    let cell = unwrapped(cells.get(column.place));
+                    let read = |order| DateStyle { order, short_years: false }.read(cell);
+                    evidence.add(line, cell, read(DateOrder::DayFirst), read(DateOrder::MonthFirst));
+                }
+            }
+        }
+        Ok(seen)
     }
 }
 
@@ -190,10 +256,16 @@ impl fmt::Display for Table {
 }
 
 fn observe_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut Evidence) {
-    // Most cells are digits alone, the same in every way.
-    if cell.bytes().all(|byte| byte.is_ascii_digit()) {
+    // Most cells are digits alone, or only confirm what is known.
+    let is_confirming = match evidence.verdict() {
+        Verdict::First => column.is_canonical(cell, Decimal::Point),
+        Verdict::Second => column.is_canonical(cell, Decimal::Comma),
+        _ => false,
+    };
+    if is_confirming || cell.strip_prefix('-').unwrap_or(cell).bytes().all(|byte| byte.is_ascii_digit()) {
         return;
     }
+    let cell = unwrapped(cell);
     let read = |decimal| column.number(cell, decimal)?.parse::<f64>().ok();
     evidence.add(line, cell, read(Decimal::Point), read(Decimal::Comma));
 }
@@ -340,6 +412,30 @@ mod tests {
             "decimal: ','",
             &["2 bad_tag_value", r#"c2 {"bill":0.5}"#],
         );
+    }
+
+    #[test]
+    fn threads_keep_the_order_of_rows_and_the_last_row_decides_the_format() {
+        let record = |number: u32| match number % 1_000 {
+            1 => format!("c{number};\"two\nlines\";1.250\n"),
+            2 => format!("c{number};\"a;b\";1\n"),
+            3 => format!("c{number};\"open;1\n"),
+            _ => format!("c{number};x;{number}\n"),
+        };
+        let file = format!("customer;name;bill\n{}last;x;0,5", (1..9_000).map(record).collect::<String>());
+        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.clone()))) };
+        let [one, three] = [1, 3].map(|threads| {
+            let table =
+                Table::find_on_threads(threads, &reopen, TextForm::plain(), &Mapping::default(), &tags());
+            let describe = |row: io::Result<Row>| match row.unwrap() {
+                Row::Ready(row) => (row.line, String::from_utf8(row.json).unwrap()),
+                Row::Rejected(reject) => (reject.line, reject.code),
+            };
+            table.unwrap().rows(reopen().unwrap()).map(describe).collect::<Vec<_>>()
+        });
+        assert!(one == three && three.len() == 9_000 && three.is_sorted());
+        assert!(three[0].1.contains("\"bill\":1250"), "{:?}", three[0]);
+        assert_eq!(three[2], (5, "unclosed_quote".to_owned()));
     }
 
     #[test]

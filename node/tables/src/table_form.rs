@@ -303,6 +303,29 @@ pub enum TableRecord {
     Unreadable(Reject),
 }
 
+/// A record whose end was found.
+pub(crate) enum RawRecord {
+    Line(FileLine),
+    Parsed(TableRecord),
+}
+
+impl RawRecord {
+    pub fn parse(self, form: &TableForm) -> TableRecord {
+        match self {
+            RawRecord::Line(line) => form.parse_record(&line),
+            RawRecord::Parsed(record) => record,
+        }
+    }
+
+    pub fn size_bytes(&self) -> usize {
+        match self {
+            RawRecord::Line(line) => line.bytes.len(),
+            RawRecord::Parsed(TableRecord::Cells { written, .. }) => written.len(),
+            RawRecord::Parsed(TableRecord::Unreadable(reject)) => reject.written.len(),
+        }
+    }
+}
+
 /// Reads a table record by record.
 pub struct TableReader {
     form: TableForm,
@@ -313,6 +336,11 @@ pub struct TableReader {
 impl TableReader {
     /// The next record; `None` after the last. A line without anything in its cells is no record.
     pub fn next_record(&mut self) -> io::Result<Option<TableRecord>> {
+        Ok(self.next_raw()?.map(|raw| raw.parse(&self.form)))
+    }
+
+    /// The same, but leaves the parsing to the caller where the record certainly ends with its line.
+    pub(crate) fn next_raw(&mut self) -> io::Result<Option<RawRecord>> {
         loop {
             let Some(first) = self.next_line()? else { return Ok(None) };
             let is_separator = |byte: &u8| u32::from(*byte) == u32::from(self.form.separator);
@@ -323,16 +351,25 @@ impl TableReader {
                 && !is_header
                 && (first.cut || !first.bytes.iter().all(is_empty))
             {
-                return self.record(first).map(Some);
+                return Ok(Some(match self.is_whole_record(&first.bytes) {
+                    true => RawRecord::Line(first),
+                    false => RawRecord::Parsed(self.record(first)?),
+                }));
             }
         }
     }
 
+    fn is_whole_record(&self, line: &[u8]) -> bool {
+        let separator = self.form.separator;
+        !line.contains(&b'"')
+            || separator.is_ascii() && Quote::default().after(line, separator) != Quote::Open
+    }
+
     /// A record may go on in the next lines while a quote is open.
     fn record(&mut self, mut whole: FileLine) -> io::Result<TableRecord> {
-        let Ok(text) = whole.text() else { return Ok(self.parse_record(&whole)) };
-        if let Some(cells) = Cells::split(self.without_reasons(text), self.form.separator) {
-            return Ok(self.judge(&whole, cells));
+        let Ok(text) = whole.text() else { return Ok(self.form.parse_record(&whole)) };
+        if let Some(cells) = Cells::split(self.form.without_reasons(text), self.form.separator) {
+            return Ok(self.form.judge(&whole, cells));
         }
         let (first_length, mut further) = (whole.bytes.len(), Vec::new());
         let mut quote = Quote::default().after(&whole.bytes, self.form.separator);
@@ -347,7 +384,7 @@ impl TableReader {
             whole.cut = line.cut;
             further.push(line);
         }
-        let mut record = self.parse_record(&whole);
+        let mut record = self.form.parse_record(&whole);
         if let TableRecord::Unreadable(reject) = &mut record {
             reject.written = String::from_utf8_lossy(&whole.bytes[..first_length]).into_owned();
             further.into_iter().rev().for_each(|line| self.given_back.push_front(line));
@@ -355,12 +392,21 @@ impl TableReader {
         Ok(record)
     }
 
+    fn next_line(&mut self) -> io::Result<Option<FileLine>> {
+        match self.given_back.pop_front() {
+            Some(line) => Ok(Some(line)),
+            None => self.lines.next_line(),
+        }
+    }
+}
+
+impl TableForm {
     fn parse_record(&self, whole: &FileLine) -> TableRecord {
         let text = match whole.text() {
             Ok(text) => text,
             Err(reject) => return TableRecord::Unreadable(reject),
         };
-        match Cells::split(self.without_reasons(text), self.form.separator) {
+        match Cells::split(self.without_reasons(text), self.separator) {
             Some(cells) => self.judge(whole, cells),
             None => {
                 let detail = "a quote is opened and never closed";
@@ -375,7 +421,7 @@ impl TableReader {
 
     /// Empty cells after the last column are none.
     fn judge(&self, whole: &FileLine, cells: Cells) -> TableRecord {
-        let (line, columns) = (whole.number, self.form.columns.len());
+        let (line, columns) = (whole.number, self.columns.len());
         let written = String::from_utf8_lossy(&whole.bytes);
         let written = self.without_reasons(&written).to_owned();
         if cells.count() < columns || cells.filled_width() > columns {
@@ -389,16 +435,9 @@ impl TableReader {
     }
 
     fn without_reasons<'a>(&self, text: &'a str) -> &'a str {
-        match self.form.reasons {
+        match self.reasons {
             0 => text,
-            reasons => Cells::after(text, self.form.separator, reasons),
-        }
-    }
-
-    fn next_line(&mut self) -> io::Result<Option<FileLine>> {
-        match self.given_back.pop_front() {
-            Some(line) => Ok(Some(line)),
-            None => self.lines.next_line(),
+            reasons => Cells::after(text, self.separator, reasons),
         }
     }
 }

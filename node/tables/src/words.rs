@@ -137,6 +137,14 @@ pub struct TruthWords {
 impl TruthWords {
     /// Yes or no; `None` for other words.
     pub fn read(&self, cell: &str) -> Option<bool> {
+        if self.yes.is_empty() && self.no.is_empty() {
+            // Comparing in every spelling takes much longer.
+            let is_in = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(cell));
+            let is_yes = is_in(&YES);
+            if is_yes || is_in(&NO) {
+                return Some(is_yes);
+            }
+        }
         let among = |words: &[String]| words.iter().any(|word| is_same_word(word, cell));
         let usual = |named: &[String], usual: &[&str]| {
             named.is_empty() && usual.iter().any(|word| *word == cell || is_same_word(word, cell))

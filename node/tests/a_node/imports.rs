@@ -1,5 +1,7 @@
 //! Imports, list audiences and folder sources, on whole nodes under a test clock.
 
+mod columns;
+
 use super::jobs::wait_until;
 use super::{Client, Json, json};
 use node::harness::TestCluster;

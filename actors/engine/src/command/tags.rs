@@ -16,62 +16,79 @@ use playbook::base::zones::find_zone;
 use playbook::dictionary::tag_value;
 use playbook::{Derived, Playbook, Tag, TagValue};
 
+/// One tag of a patch or a row, before validation.
+pub(super) struct TagChange<'a> {
+    pub id: &'a str,
+    /// `None`: the playbook does not declare it.
+    pub tag: Option<&'a Tag>,
+    /// `None` removes it.
+    pub value: Option<&'a Value>,
+}
+
 impl Customer {
     pub(super) fn on_patch(&mut self, patch: &TagPatch, turn: Turn<'_>) -> Outcome {
+        let set = patch.set.iter().map(|(id, value)| (id, Some(value)));
+        let changes: Vec<TagChange<'_>> = set
+            .chain(patch.unset.iter().map(|id| (id, None)))
+            .map(|(id, value)| TagChange { id, tag: turn.active.playbook.tag(id), value })
+            .collect();
+        self.change_tags(&changes, &patch.source, patch.as_of, turn)
+    }
+
+    /// Of several errors, reports that of the first tag by id, values before removals, so that the order of columns does not matter.
+    pub(super) fn change_tags(
+        &mut self,
+        changes: &[TagChange<'_>],
+        source: &str,
+        as_of: Option<Timestamp>,
+        turn: Turn<'_>,
+    ) -> Outcome {
         let playbook = &turn.active.playbook;
-        let as_of = patch.as_of.unwrap_or(turn.now);
+        let as_of = as_of.unwrap_or(turn.now);
         if let Err(refusal) = plausible_time("as_of", as_of, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let mut refused_by = None;
-        let on_its_ground = |(tag, value)| self.lawful(tag, turn.now).map(|()| (tag, value));
-        let check = |(id, value): &(String, Value)| {
-            let checked = typed(playbook, id, value).and_then(on_its_ground);
-            checked.inspect_err(|_| refused_by = playbook.tag(id).map(|tag| tag.number))
-        };
-        let checked: Result<Vec<_>, CommandError> = patch.set.iter().map(check).collect();
-        let unset: Result<Vec<_>, CommandError> =
-            patch.unset.iter().map(|id| removable(playbook, id)).collect();
-        let (set, unset) = match (checked, unset) {
-            (Ok(set), Ok(unset)) => (set, unset),
-            (Err(refusal), _) | (_, Err(refusal)) => {
-                return Outcome { refused_by, ..Outcome::unchanged(Reply::Refused(refusal)) };
+        let (mut plain, mut others) = (Vec::with_capacity(changes.len()), Vec::new());
+        let mut failed: Option<(&TagChange<'_>, CommandError)> = None;
+        for change in changes {
+            if let Some((first, _)) = &failed
+                && (first.value.is_none(), first.id) <= (change.value.is_none(), change.id)
+            {
+                continue;
             }
-        };
-        let source: Name = patch.source.as_str().into();
-        let present = self.present(playbook, turn.now);
-        let mut outcome = PatchOutcome::default();
-        let mut matters = false;
-        let mut refreshed = false;
-        let heard = AppliedEvent { playbook, data: &Value::Null, at: as_of, present };
-        let present = &heard.present;
-        for (tag, value) in set {
-            let staged = if is_stage(playbook, tag) { self.set_stage(&value, &heard) } else { None };
-            match staged.unwrap_or_else(|| self.write_tag(tag, value, as_of, &source, present)) {
-                TagWrite::Changed => {
-                    outcome.changed += 1;
-                    matters |= playbook.read_tags.contains(&tag.number);
-                    self.stir(tag.number, playbook);
-                }
-                TagWrite::Refreshed => {
-                    outcome.kept += 1;
-                    refreshed = true;
-                }
-                TagWrite::Kept => outcome.kept += 1,
+            match self.check_change(change, turn) {
+                Ok((tag, Some(value))) if self.is_plain(tag, playbook) => plain.push((tag.number, value)),
+                Ok(other) => others.push(other),
+                Err(refusal) => failed = Some((change, refusal)),
             }
         }
-        for tag in unset {
-            match self.unset(tag, as_of, present) {
-                TagWrite::Changed => {
-                    outcome.changed += 1;
-                    matters |= playbook.read_tags.contains(&tag.number);
-                    self.stir(tag.number, playbook);
+        if let Some((change, refusal)) = failed {
+            let refused_by = change.value.and(change.tag).map(|tag| tag.number);
+            return Outcome { refused_by, ..Outcome::unchanged(Reply::Refused(refusal)) };
+        }
+        let source: Name = source.into();
+        let present = self.present(playbook, turn.now);
+        let heard = AppliedEvent { playbook, data: &Value::Null, at: as_of, present };
+        let mut writes = self.tags.merge(plain, as_of, &source);
+        for (tag, value) in others {
+            let written = match value {
+                None => self.unset(tag, as_of, &heard.present),
+                Some(value) => {
+                    let staged = if is_stage(playbook, tag) { self.set_stage(&value, &heard) } else { None };
+                    staged.unwrap_or_else(|| self.write_tag(tag, value, as_of, &source, &heard.present))
                 }
-                TagWrite::Refreshed => {
-                    outcome.kept += 1;
-                    refreshed = true;
-                }
-                TagWrite::Kept => outcome.kept += 1,
+            };
+            writes.push((tag.number, written));
+        }
+        let (mut outcome, mut matters, mut refreshed) = (PatchOutcome::default(), false, false);
+        for (number, written) in writes {
+            if written == TagWrite::Changed {
+                outcome.changed += 1;
+                matters = matters || playbook.read_tags.contains(&number);
+                self.stir(number, playbook);
+            } else {
+                outcome.kept += 1;
+                refreshed |= written == TagWrite::Refreshed;
             }
         }
         if outcome.changed > 0 {
@@ -85,6 +102,27 @@ impl Customer {
         self.follow_loaded_dates(turn, &mut outcome);
         self.advance_journeys(turn, &mut outcome);
         outcome
+    }
+
+    fn check_change<'a>(
+        &self,
+        change: &TagChange<'a>,
+        turn: Turn<'_>,
+    ) -> Result<(&'a Tag, Option<TagValue>), CommandError> {
+        let playbook = &turn.active.playbook;
+        let tag = change.tag.ok_or_else(|| unknown_tag(change.id))?;
+        let Some(value) = change.value else { return check_removable(playbook, tag).map(|()| (tag, None)) };
+        let value = typed(playbook, tag, value)?;
+        self.lawful(tag, turn.now)?;
+        Ok((tag, Some(value)))
+    }
+
+    /// Whether writing the tag changes nothing but the tag vector.
+    fn is_plain(&self, tag: &Tag, playbook: &Playbook) -> bool {
+        tag.derived.is_none()
+            && !tag.is_accumulated
+            && !is_stage(playbook, tag)
+            && self.derivations.marks.begun_at(tag.number).is_none()
     }
 
     /// Writes a tag unless a newer value exists. A derived tag restarts from the value.
@@ -196,10 +234,14 @@ pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), 
 
 /// A tag that the playbook has.
 pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
-    playbook.tag(id).ok_or_else(|| CommandError {
+    playbook.tag(id).ok_or_else(|| unknown_tag(id))
+}
+
+fn unknown_tag(id: &str) -> CommandError {
+    CommandError {
         code: "unknown_tag",
         detail: format!("tag {id} is not declared in the active playbook; declare it under tags"),
-    })
+    }
 }
 
 /// The stage of the life cycle is moved, never removed.
@@ -207,17 +249,17 @@ fn is_stage(playbook: &Playbook, tag: &Tag) -> bool {
     playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == tag.number)
 }
 
-fn removable<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
-    let tag = declared_tag(playbook, id)?;
+fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
+    let id = &tag.id;
     if is_stage(playbook, tag) {
         let detail = format!("tag {id} is the lifecycle stage and can't be removed; set another stage");
         return Err(CommandError { code: "derived_tag", detail });
     }
-    Ok(tag)
+    Ok(())
 }
 
-fn typed<'a>(playbook: &'a Playbook, id: &str, value: &Value) -> Result<(&'a Tag, TagValue), CommandError> {
-    let tag = declared_tag(playbook, id)?;
+fn typed(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
+    let id = &tag.id;
     if let Some(
         Derived::Distinct { .. } | Derived::Crosses { .. } | Derived::Near { .. } | Derived::Dwell { .. },
     ) = tag.derived
@@ -243,7 +285,7 @@ fn typed<'a>(playbook: &'a Playbook, id: &str, value: &Value) -> Result<(&'a Tag
         let detail = format!("tag {id} takes a time zone such as Europe/Berlin or +01:00, not {zone:?}");
         return Err(CommandError { code: "bad_tag_value", detail });
     }
-    Ok((tag, value))
+    Ok(value)
 }
 
 /// Describes a value for an error message. Short strings are quoted.

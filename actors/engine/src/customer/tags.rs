@@ -67,6 +67,17 @@ pub enum TagWrite {
     Kept,
 }
 
+impl TagWrite {
+    fn over(there: Option<&TagEntry>, value: &TagValue, as_of: Timestamp) -> TagWrite {
+        match there {
+            Some(there) if there.as_of > as_of => TagWrite::Kept,
+            Some(there) if there.value == *value && there.as_of == as_of => TagWrite::Kept,
+            Some(there) if there.value == *value => TagWrite::Refreshed,
+            _ => TagWrite::Changed,
+        }
+    }
+}
+
 impl TagVector {
     pub fn get(&self, number: TagNumber) -> Option<&TagEntry> {
         if let Ok(ix) = self.moving_place(number) {
@@ -120,16 +131,44 @@ impl TagVector {
 
     /// Writes the value unless the stored one is newer. On a tie the new value wins.
     pub fn write(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp, source: &Name) -> TagWrite {
-        let Some(there) = self.kept(number) else {
+        let written = TagWrite::over(self.kept(number), &value, as_of);
+        if written != TagWrite::Kept {
             self.put(number, value, as_of, source);
-            return TagWrite::Changed;
-        };
-        let same = there.value == value;
-        if there.as_of > as_of || (same && there.as_of == as_of) {
-            return TagWrite::Kept;
         }
-        self.put(number, value, as_of, source);
-        if same { TagWrite::Refreshed } else { TagWrite::Changed }
+        written
+    }
+
+    /// Like [`TagVector::write`] for each value, in one pass over the vector.
+    pub fn merge(
+        &mut self,
+        mut values: Vec<(TagNumber, TagValue)>,
+        as_of: Timestamp,
+        source: &Name,
+    ) -> Vec<(TagNumber, TagWrite)> {
+        values.sort_by_key(|(number, _)| *number);
+        let (mut results, mut block, mut ix) = (Vec::with_capacity(values.len()), 0, 0);
+        for (number, value) in values {
+            while self.blocks.get(block + 1).is_some_and(|next| next.first() <= number) {
+                (block, ix) = (block + 1, 0);
+            }
+            let entries = self.blocks.get(block).map_or(&[][..], Block::entries);
+            while entries.get(ix).is_some_and(|entry| entry.number < number) {
+                ix += 1;
+            }
+            let there = entries.get(ix).filter(|entry| entry.number == number);
+            let written = TagWrite::over(there, &value, as_of);
+            match there.map(|there| delta::is_identical(&there.value, &value)) {
+                _ if written == TagWrite::Kept => {}
+                None => self.put(number, value, as_of, source),
+                Some(is_same) => {
+                    self.writes.push((number, is_same));
+                    let entry = TagEntry { number, value, as_of, source: self.sources.acquire(source) };
+                    self.sources.release(self.blocks[block].replace(ix, entry).source);
+                }
+            }
+            results.push((number, written));
+        }
+        results
     }
 
     /// Writes the value regardless of its timestamp.

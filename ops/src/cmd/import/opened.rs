@@ -3,6 +3,7 @@
 use super::input_file::{Input, InputFile};
 use super::json_row::{ReadLine, original};
 use super::rejects::RejectsForm;
+use super::transfer::core_count;
 use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
@@ -90,7 +91,9 @@ impl OpenedFile {
             let form = TableForm::find(lines, Some(','), &|name| name == ROW).map_err(failure)?;
             Contents::LinesInCells(text, form)
         } else {
-            Contents::Table(Box::new(Table::find(&reopen, text, mapping, &subject()?).map_err(failure)?))
+            Contents::Table(Box::new(
+                Table::find_on_threads(core_count(), &reopen, text, mapping, &subject()?).map_err(failure)?,
+            ))
         };
         Ok(OpenedFile { path, source: Source::Kept(file), contents, read_line })
     }
@@ -107,7 +110,9 @@ impl OpenedFile {
         let (mut fitting, mut unfit) = (Vec::new(), Vec::new());
         let is_choice = files.len() > 1;
         for file in files {
-            match (Table::find(&|| file.read(), TextForm::plain(), &mapping, subject), &file.sheet) {
+            let table =
+                Table::find_on_threads(core_count(), &|| file.read(), TextForm::plain(), &mapping, subject);
+            match (table, &file.sheet) {
                 (Ok(table), Some(sheet)) if is_choice && has_only_remarks(&file, &table) => {
                     unfit.push(format!("sheet {sheet} is not read: it has remarks and no rows"));
                 }
@@ -136,6 +141,14 @@ impl OpenedFile {
     /// Whether a table has times without an offset, and no zone for them.
     pub fn assumes_utc(&self) -> bool {
         matches!(&self.contents, Contents::Table(table) if table.assumes_utc)
+    }
+
+    /// Makes a table of tags yield its values by column position, and returns the line that has to precede them.
+    pub fn write_by_position(&mut self) -> Option<String> {
+        /// Half of a node's default `line_bytes_max`. Wider tables are sparse, and their rows name their tags.
+        const HEADER_BYTES_MAX: usize = 128 << 10;
+        let Contents::Table(table) = &mut self.contents else { return None };
+        table.write_by_position(HEADER_BYTES_MAX)
     }
 
     /// Its rows from the first, and a bar that moves as they are read.

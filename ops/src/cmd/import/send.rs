@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How a table is read.
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct TableArgs {
     /// Mapping file (YAML) that describes the table's format and columns; anything omitted is detected
     #[arg(long, value_name = "FILE")]
@@ -44,7 +44,7 @@ impl TableArgs {
 }
 
 /// How a file is read, how its rows travel and where rejected ones go.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct TransferArgs {
     #[command(flatten)]
     pub table: TableArgs,
@@ -102,6 +102,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     watch: impl FnOnce(Rows) -> R,
 ) -> (RowCounts, Result<(), Failure>) {
     let ImportRoute { path, outcomes } = to;
+    let header = file.write_by_position().map(|header| header + "\n");
     let begun = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_form());
     let ((rows, bar), mut rejects) = match begun.and_then(|rejects| Ok((file.rows()?, rejects))) {
         Ok(begun) => begun,
@@ -110,9 +111,10 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let (client, shape) = args.call.open();
     let understood = Mutex::new(UnderstoodWords::default());
     let (unmatched, created) = (AtomicU64::new(0), AtomicU64::new(0));
-    let deliver = |lines: &[u8]| {
+    let deliver = |rows: &[u8]| {
+        let lines = &[header.as_deref().unwrap_or_default().as_bytes(), rows].concat();
         let row = |index: u64, code, detail, retryable| RejectedRow {
-            index: index as usize,
+            index: (index as usize).wrapping_sub(usize::from(header.is_some())),
             code,
             detail,
             retryable,

@@ -24,7 +24,8 @@ use std::path::{Path, PathBuf};
 pub const TAGS_HELP: &str = "\
 Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
 rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous. Repeating an import is \
-harmless: an older value never replaces a newer one.
+harmless: an older value never replaces a newer one. Several files are imported in the order given, each with its own \
+summary and its own rejects: --rejects r.csv writes r.1.csv, r.2.csv and so on.
 
 A mapping says how columns become tags, and how the table is written where the file leaves that open. If it \
 lists columns, one that it does not list is an error:
@@ -53,8 +54,9 @@ Lines of JSON look like {\"customer\": \"c-1\", \"source\": \"crm\", \"as_of\": 
 /// `rapport import tags`.
 #[derive(Debug, Args)]
 pub struct TagsArgs {
-    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
-    pub file: PathBuf,
+    /// Tables (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    #[arg(required = true, value_name = "FILE")]
+    pub files: Vec<PathBuf>,
     /// Name of the system that the values come from [default: the mapping's source, or import]
     #[arg(long, value_name = "NAME")]
     pub source: Option<String>,
@@ -65,26 +67,49 @@ pub struct TagsArgs {
     pub transfer: TransferArgs,
 }
 
-/// Sends the file.
+/// Sends the files one after the other, so that a customer's rows keep their order. Stops at the first that fails.
 pub fn run(args: &TagsArgs) -> Result<(), Failure> {
+    if let [file] = &args.files[..] {
+        return import(file, args, &args.transfer);
+    }
+    let resolve = |file: &PathBuf| file.canonicalize().map_err(|error| open_failure(file, &error));
+    let inputs: Vec<PathBuf> = args.files.iter().map(resolve).collect::<Result<_, _>>()?;
+    let rejects = |number: usize| args.transfer.rejects.as_deref().map(|path| numbered(path, number));
+    let is_input = |path: &PathBuf| path.canonicalize().is_ok_and(|path| inputs.contains(&path));
+    if let Some(path) = (1..=inputs.len()).filter_map(rejects).find(is_input) {
+        let what = format!("--rejects would overwrite {}, which is imported; name another", path.display());
+        return Err(Failure::Usage(what));
+    }
+    for (file, number) in args.files.iter().zip(1..) {
+        import(file, args, &TransferArgs { rejects: rejects(number), ..args.transfer.clone() })?;
+    }
+    Ok(())
+}
+
+/// `r.2.csv` for `r.csv`.
+fn numbered(path: &Path, number: usize) -> PathBuf {
+    path.with_extension(number.to_string()).with_added_extension(path.extension().unwrap_or_default())
+}
+
+fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), Failure> {
     let as_of = match &args.as_of {
         Some(text) => parse_time("--as-of", text)?,
-        None => changed_at(&args.file)?,
+        None => changed_at(path)?,
     };
-    let mapping = args.transfer.read_mapping()?;
+    let mapping = transfer.read_mapping()?;
     let source = args.source.clone().or_else(|| mapping.source.clone());
     let defaults =
         vec![("source", source.unwrap_or_else(|| "import".to_owned())), ("as_of", as_of.to_string())];
     let of_lines = defaults.clone();
     let subject = || {
-        let free_fields = declared::tags(&args.transfer.call.open().0)?;
+        let free_fields = declared::tags(&transfer.call.open().0)?;
         Ok(TableSubject { kind: RowKind::Tags, free_fields, defaults })
     };
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
-    let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
+    let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
     say(&file);
-    if args.transfer.dry_run {
-        return show_first(&mut file, Shape::of(args.transfer.call.json));
+    if transfer.dry_run {
+        return show_first(&mut file, Shape::of(transfer.call.json));
     }
     let mut refused: BTreeMap<String, u64> = BTreeMap::new();
     let mut count = |row: &Row| {
@@ -93,13 +118,11 @@ pub fn run(args: &TagsArgs) -> Result<(), Failure> {
         }
     };
     let to = ImportRoute::import("/v1/imports/tags");
-    let (_, ended) = send_and_count(&mut file, to, &args.transfer, |rows| {
-        rows.inspect(|row| row.iter().for_each(&mut count))
-    });
+    let (_, ended) =
+        send_and_count(&mut file, to, transfer, |rows| rows.inspect(|row| row.iter().for_each(&mut count)));
     if !refused.is_empty() {
         // A node of an older version does not count them.
-        let _ = args
-            .transfer
+        let _ = transfer
             .call
             .open()
             .0

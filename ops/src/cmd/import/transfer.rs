@@ -14,8 +14,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-/// Connections at once. More than the cores of a small node only make its queues longer.
-const QUEUES: usize = 4;
+/// The least and the most connections, of one for each core. A node applies no more relayed chunks at once.
+const QUEUES: (usize, usize) = (4, 16);
 /// Rows in a chunk: enough that the round trip does not count, and fewer than the 1,000 rejected ones a node lists.
 const CHUNK_ROWS_MAX: usize = 500;
 /// Bytes in a chunk: well below the largest body a node takes.
@@ -95,9 +95,10 @@ pub fn run(
     rejects: &mut Rejects,
 ) -> (RowCounts, Result<(), Failure>) {
     let mut counts = RowCounts::default();
+    let queue_count = core_count().clamp(QUEUES.0, QUEUES.1);
     let ended = thread::scope(|scope| {
-        let (answers, heard) = sync_channel::<ChunkResult>(QUEUES * (WAITING_MAX + 2));
-        let queues: Vec<SyncSender<Chunk>> = (0..QUEUES)
+        let (answers, heard) = sync_channel::<ChunkResult>(queue_count * (WAITING_MAX + 2));
+        let queues: Vec<SyncSender<Chunk>> = (0..queue_count)
             .map(|_| {
                 let (queue, chunks) = sync_channel(WAITING_MAX);
                 let answers = answers.clone();
@@ -114,6 +115,10 @@ pub fn run(
         read.and(rest)
     });
     (counts, ended)
+}
+
+pub fn core_count() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Reads rows into the lanes' chunks, noting answers as they come.

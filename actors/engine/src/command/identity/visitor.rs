@@ -112,6 +112,7 @@ fn names_a_person(command: &Command) -> bool {
     match command {
         Command::Events(events) => events.iter().any(|event| event.source != SEGMENT_SOURCE),
         Command::PatchTags(patch) => patch.source != SEGMENT_SOURCE,
+        Command::ImportRow(row) => row.columns.source != SEGMENT_SOURCE,
         Command::PutConsents(records) => !records.iter().all(is_from_segment),
         Command::Decide(request) => request.direction == Direction::Inbound,
         Command::ReceiveText(_) | Command::PutOverride(_) | Command::NoteContact(_) => true,

@@ -25,7 +25,10 @@ impl<'a> BitWriter<'a> {
         self.pending |= value << self.pending_width;
         self.pending_width += width;
         let whole = self.pending_width / 8;
-        self.out.extend_from_slice(&self.pending.to_le_bytes()[..whole as usize]);
+        // A copy of fixed length is one store; any other is a call.
+        let length = self.out.len() + whole as usize;
+        self.out.extend_from_slice(&self.pending.to_le_bytes());
+        self.out.truncate(length);
         self.pending >>= whole * 8;
         self.pending_width %= 8;
     }

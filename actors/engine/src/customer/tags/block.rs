@@ -77,6 +77,11 @@ impl Block {
         })
     }
 
+    /// Replaces the entry at this index with one of the same tag.
+    pub(super) fn replace(&mut self, ix: usize, entry: TagEntry) -> TagEntry {
+        self.change(|entries| std::mem::replace(&mut entries[ix], entry))
+    }
+
     pub(super) fn remove(&mut self, number: TagNumber) -> Option<TagEntry> {
         self.change(|entries| place(entries, number).ok().map(|ix| entries.remove(ix)))
     }

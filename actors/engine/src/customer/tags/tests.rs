@@ -289,3 +289,28 @@ fn time_dependent_values_shadow_stored_ones_and_are_not_written() {
     assert!(tags.remove(TagNumber(5), at(2)), "neither of them is left");
     assert_eq!(tags.get(TagNumber(5)), None);
 }
+
+#[test]
+fn a_merge_equals_one_write_after_the_other() {
+    let (mut merged, mut written) = (TagVector::default(), TagVector::default());
+    for round in 0..60_u32 {
+        let random = |salt: u32| xxhash_rust::xxh3::xxh3_64_with_seed(&salt.to_le_bytes(), round.into());
+        let as_of = Timestamp::from_ms(i64::from(round / 4) + (random(1_000) % 3) as i64);
+        let source: Name = format!("s{}", round % 3).into();
+        let numbers = (0..400).filter(|number| random(*number) % 60 <= u64::from(round));
+        let values: Vec<_> = numbers
+            .map(|number| (TagNumber(number), TagValue::Int((random(number + 500) % 2) as i64)))
+            .collect();
+        let expected: Vec<_> = values
+            .iter()
+            .map(|(number, value)| (*number, written.write(*number, value.clone(), as_of, &source)))
+            .collect();
+        assert_eq!(
+            merged.merge(values.into_iter().rev().collect(), as_of, &source),
+            expected,
+            "round {round}"
+        );
+        assert_eq!((&merged, &merged.writes), (&written, &written.writes), "round {round}");
+        assert_eq!(merged.sources.places(), written.sources.places(), "round {round}");
+    }
+}
