@@ -7,6 +7,7 @@ pub mod call;
 pub mod error;
 pub mod address_book;
 pub mod options;
+pub mod backlog;
 pub mod metrics;
 pub mod identity;
 pub mod region;

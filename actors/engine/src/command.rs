@@ -310,6 +310,11 @@ pub enum Reply {
         /// The parts that were charged for its message, or for the one that it deferred.
         parts: u32,
     },
+    /// To [`Command::Relay`]: the message is queued.
+    Relayed {
+        /// For how long the channel has enough to send; 0: it has room.
+        busy_ms: u64,
+    },
     /// To [`Command::EnterJourney`].
     JourneyEntered {
         /// The code of what kept the customer out; `None`: it has entered.

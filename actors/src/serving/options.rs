@@ -1,6 +1,7 @@
 //! Configuration of a node's region.
 
 use crate::serving::address_book::AddressBook;
+use crate::serving::backlog::Backlog;
 use engine::command::send_and_retry::OutboundMessage;
 use playbook::base::timestamp::Timestamp;
 use std::fmt;
@@ -66,15 +67,19 @@ impl fmt::Debug for Uptime {
 
 /// Receives outbound messages with the sending owner's epoch. Must not block. It may drop a message, which is then retried.
 #[derive(Clone)]
-pub struct MessageSink(Arc<dyn Fn(OutboundMessage, u64) + Send + Sync>);
+pub struct MessageSink {
+    take: Arc<dyn Fn(OutboundMessage, u64) + Send + Sync>,
+    /// Empty unless the receiver enters its messages.
+    pub backlog: Arc<Backlog>,
+}
 
 impl MessageSink {
     pub fn new(take: impl Fn(OutboundMessage, u64) + Send + Sync + 'static) -> Self {
-        MessageSink(Arc::new(take))
+        MessageSink { take: Arc::new(take), backlog: Arc::default() }
     }
 
     pub fn hand_out(&self, dispatch: OutboundMessage, epoch: u64) {
-        (self.0)(dispatch, epoch);
+        (self.take)(dispatch, epoch);
     }
 }
 

@@ -10,7 +10,7 @@ use super::rejects::{self, RejectedCustomer};
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
 use actors::serving::rate_limiter::RateLimiter;
-use engine::command::campaign::OVER_BUDGET;
+use engine::command::campaign::{CHANNEL_BUSY, OVER_BUDGET};
 use engine::decision::holds;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::Active;
@@ -222,6 +222,8 @@ impl<'a> Worker<'a> {
                         self.end_by_budget(&run).await?;
                     }
                     OVER_BUDGET | holds::CODE => {}
+                    // Without backoff, or the channel would run dry.
+                    CHANNEL_BUSY => pause = RETRY_AFTER.0,
                     "outbox_full" if began.elapsed() < OUTBOX_PATIENCE => {}
                     "no_adapter" | "unknown_channel" | "unknown_journey" => {
                         return Err(refusal.detail.into());

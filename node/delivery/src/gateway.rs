@@ -21,6 +21,7 @@ pub(crate) mod trial;
 
 use crate::metrics;
 use crate::vouchers::VoucherPools;
+use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{Clock, MessageSink};
 use channel_queue::ChannelQueue;
 use engine::command::send_and_retry::OutboundMessage;
@@ -69,6 +70,8 @@ pub struct QueuedMessage {
     pub trial: Option<Trial>,
     /// Keeps [`Gateway::is_idle`] false while the message exists.
     _pending: Arc<()>,
+    /// Until its attempt begins.
+    waiting: Option<Arc<BacklogEntry>>,
 }
 
 /// Counts the attempts of all lanes, and ends them at the stop.
@@ -133,14 +136,23 @@ impl Gateway {
         let (trials, without_room) = (TestSender(entrance.clone()), unsent.clone());
         let pending = Arc::new(());
         let weak = Arc::downgrade(&pending);
-        let sink = MessageSink::new(move |message, epoch| {
-            let queued =
-                QueuedMessage { message, epoch, trial: None, _pending: weak.upgrade().unwrap_or_default() };
+        let backlog = Arc::<Backlog>::default();
+        let entered = Arc::clone(&backlog);
+        let mut sink = MessageSink::new(move |message, epoch| {
+            let waiting = Some(Arc::new(entered.enter(&message.channel)));
+            let queued = QueuedMessage {
+                message,
+                epoch,
+                trial: None,
+                _pending: weak.upgrade().unwrap_or_default(),
+                waiting,
+            };
             if let Err(refused) = entrance.push(queued) {
                 metrics::count_message("dropped");
                 without_room.push(&refused.message);
             }
         });
+        sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
         Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox, pending }

@@ -3,6 +3,7 @@
 //! Everything else is the same for all kinds, and belongs to the [gateway](crate::gateway): holds, clearance, priority, rate limits,
 //! at-most-once delivery, the circuit breaker and health. Kinds run on the thread of the jobs, and must not block it.
 
+mod file;
 mod http;
 
 use crate::gateway::QueuedMessage;
@@ -11,7 +12,6 @@ use engine::command::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_api::order::OrderBody;
 use node_api::outbound::{InstructionBody, MessageBody};
-use node_outbound::file;
 use node_outbound::kafka::Topic;
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
 use node_outbound::transport::Transport;
@@ -63,7 +63,7 @@ pub struct Kinds(Mutex<Vec<OpenKind>>);
 
 impl Kinds {
     pub(crate) fn built_in() -> Self {
-        Kinds(Mutex::new(vec![http::open as OpenKind, Records::open]))
+        Kinds(Mutex::new(vec![http::open as OpenKind, file::open, KafkaTopic::open]))
     }
 
     /// Adds a kind of another crate.
@@ -187,31 +187,28 @@ impl Attempt {
     }
 }
 
-/// The kinds `file` and `kafka`: one record of JSON for each message.
-struct Records(Destination);
+/// The kind `kafka`: one record of JSON for each message.
+struct KafkaTopic(Destination);
 
-impl Records {
+impl KafkaTopic {
     fn open(_: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
-        let is_ours = matches!(to, Destination::File { .. } | Destination::Kafka { .. });
-        is_ours.then(|| Rc::new(Records(to.clone())) as Rc<dyn ChannelKind>)
+        matches!(to, Destination::Kafka { .. })
+            .then(|| Rc::new(KafkaTopic(to.clone())) as Rc<dyn ChannelKind>)
     }
 
     async fn write(&self, outgoing: &Outgoing<'_>) -> Result<DispatchResult, Attempt> {
-        let (body, transport) = (outgoing.json()?, outgoing.transport);
-        match &self.0 {
-            Destination::Kafka { brokers, topic } => {
-                let secret = outgoing.secret().await.map_err(Attempt::not_sent)?;
-                let topic = Topic { brokers, name: topic, timeout: outgoing.timeout() };
-                let attempt = outgoing.with_headers(&body, secret.as_deref());
-                Ok(transport.publish(&topic, outgoing.message.customer.as_str(), &attempt).await)
-            }
-            Destination::File { path } => Ok(transport.append(path, body, file::append_line).await),
-            _ => unreachable!("it was opened for a file or a topic"),
-        }
+        let Destination::Kafka { brokers, topic } = &self.0 else {
+            unreachable!("it was opened for a topic")
+        };
+        let body = outgoing.json()?;
+        let secret = outgoing.secret().await.map_err(Attempt::not_sent)?;
+        let topic = Topic { brokers, name: topic, timeout: outgoing.timeout() };
+        let attempt = outgoing.with_headers(&body, secret.as_deref());
+        Ok(outgoing.transport.publish(&topic, outgoing.message.customer.as_str(), &attempt).await)
     }
 }
 
-impl ChannelKind for Records {
+impl ChannelKind for KafkaTopic {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
         Box::pin(async move { self.write(outgoing).await.map_or_else(|failed| failed, Attempt::from) })
     }

@@ -16,7 +16,7 @@ static WRITING: Mutex<()> = Mutex::new(());
 /// What stands where an erased customer's line was, filled up with blanks.
 const ERASED: &str = "{\"erased\":true";
 
-/// Adds a line, after all that were added before.
+/// Adds one or more lines and the end of the last, after all that were added before.
 pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
     let _alone = WRITING.lock();
     let why = |error: io::Error| format!("{}: {error}", path.display());
@@ -148,7 +148,7 @@ fn ends_within_a_line(file: &File) -> io::Result<bool> {
     Ok(last != *b"\n")
 }
 
-/// Without this a power cut may take a new file's name, and all its lines with it. Done for each line: whether
+/// Without this a power cut may take a new file's name, and all its lines with it. Done for each write: whether
 /// the name is on the disk already can't be seen.
 pub fn sync_folder(folder: &File) -> io::Result<()> {
     match folder.sync_all() {

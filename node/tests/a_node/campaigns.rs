@@ -1,6 +1,7 @@
 //! Campaign runs: holds, ends, schedules, edits, budgets and journeys on one node, and a run on nodes that come and go.
 
 mod tenant;
+mod backpressure;
 mod dependencies;
 mod origins;
 mod deliveries;

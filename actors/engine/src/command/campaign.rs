@@ -24,6 +24,8 @@ use playbook::contact_rules::OnQuiet;
 
 /// The run's budget can't pay for the message.
 pub const OVER_BUDGET: Word = "budget";
+/// The message would only wait in its channel's queue, so the turn was discarded. The run repeats it.
+pub const CHANNEL_BUSY: Word = "channel_busy";
 /// A message was cancelled because its run has ended.
 pub const RUN_ENDED: Word = "run_ended";
 /// The human-readable detail for that code.

@@ -7,6 +7,7 @@ use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
 use engine::command::addresses::AddressLookups;
+use engine::command::campaign::CHANNEL_BUSY;
 use engine::command::entry::{EntryAfter, StoredEntry};
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::send_and_retry::OutboundMessage;
@@ -116,7 +117,8 @@ impl Shard {
     ) -> Result<Answer, TurnError> {
         self.still_owner().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
         self.shared.options.way_out.hand_out(message.clone(), epoch);
-        Ok(self.answer(call, Reply::Dispatched { noted: true }, 0))
+        let busy_ms = self.shared.options.way_out.backlog.busy_for(&message.channel).as_millis() as u64;
+        Ok(self.answer(call, Reply::Relayed { busy_ms }, 0))
     }
 
     /// Gets the customer from the cache or the store. State written by a former owner is cached only after its takeover.
@@ -212,8 +214,21 @@ impl Shard {
             EntryAfter::Kept(snapshot) if snapshot.len() > bytes_max(&call.command) => {
                 Ok((Outcome::refused("customer_too_large", too_large(snapshot.len())), EntryAfter::Same))
             }
+            _ if self.overruns_channel(&call.command, &outcome) => {
+                Ok((Outcome::refused(CHANNEL_BUSY, "the channel has enough to send"), EntryAfter::Same))
+            }
             after => Ok((outcome, after)),
         }
+    }
+
+    /// Whether a campaign run would add a message to a busy channel. Only the outcome names the channel of a journey or a preference.
+    fn overruns_channel(&self, command: &Command, outcome: &Outcome) -> bool {
+        let is_of_run = match command {
+            Command::Decide(request) => request.run.is_some(),
+            command => matches!(command, Command::EnterJourney(_)),
+        };
+        let backlog = &self.shared.options.way_out.backlog;
+        is_of_run && outcome.dispatches.iter().any(|message| !backlog.busy_for(&message.channel).is_zero())
     }
 
     /// Stores the timer, saves, and settles units of totals. A save with an unknown outcome consumes its units.

@@ -6,7 +6,7 @@ use super::bounce_surge::BounceCounts;
 use super::node_share::{NodeShare, sender_keys};
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, line};
-use super::{CountedAttempt, GatewayContext, QueuedMessage};
+use super::{CountedAttempt, Gateway, GatewayContext, QueuedMessage};
 use crate::addresses::{Addresses, Cause};
 use crate::gateway::breaker::Breaker;
 use crate::gateway::holds::of_recovery;
@@ -120,7 +120,8 @@ impl QueueWorker {
             slots = slots.resize(self.route().map_or(1, |route| route.share.slots));
             let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
             self.pacer.wait().await;
-            let Some(queued) = messages.next().await else { return };
+            let Some(mut queued) = messages.next().await else { return };
+            drop(queued.waiting.take());
             let Some(counted) = self.context.attempts.begin_attempt() else { continue };
             // Without an adapter the customer hands the message out again, and then gives it up.
             let Some(route) = self.route() else { continue };
@@ -265,10 +266,13 @@ impl QueueWorker {
         let (message, router) = (&queued.message, &self.context.router);
         let place = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(place % sessions.len() as u64) as usize]) else { return };
-        match router
-            .call(&key, Command::Relay(Box::new(message.clone()), queued.epoch), Priority::Event)
-            .await
-        {
+        let relay = Command::Relay(Box::new(message.clone()), queued.epoch);
+        let reply = router.call(&key, relay, Priority::Event).await.map(|answer| answer.reply);
+        if let Ok(Reply::Relayed { busy_ms }) = &reply {
+            let backlog = &self.context.core.state::<Gateway>().sink.backlog;
+            backlog.pause(&self.channel, Duration::from_millis(*busy_ms));
+        }
+        match reply {
             // If it did not arrive, the customer's timer hands it out again.
             Ok(_) | Err(CallError::Turn(TurnError::MaybeApplied(_))) => {
                 metrics::count_message("relayed");

@@ -88,7 +88,7 @@ mod tests {
             begin_by: at,
             expires_at: at,
         };
-        QueuedMessage { message, epoch: 1, trial: None, _pending: Default::default() }
+        QueuedMessage { message, epoch: 1, trial: None, _pending: Default::default(), waiting: None }
     }
 
     #[tokio::test]

@@ -75,6 +75,7 @@ impl TestSender {
             epoch,
             trial: Some(Trial { filled_for, patience, heard }),
             _pending: Default::default(),
+            waiting: None,
         };
         self.0.push(queued).ok()?;
         match timeout(patience, result.recv()).await {

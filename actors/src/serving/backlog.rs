@@ -1,0 +1,97 @@
+//! Backpressure from channels to campaign runs: how many messages wait on this node, against how fast they leave.
+//!
+//! A run may queue what its channel sends in half a second. More would only have to be cleared again, or overflow the queue.
+
+use parking_lot::Mutex;
+use playbook::Name;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The period over which departures are counted.
+const WINDOW: Duration = Duration::from_millis(500);
+/// The least and the most messages that a run may keep waiting. The rest of a queue is for turns in flight and other senders.
+const WAITING: (u32, u32) = (16, 512);
+/// The longest that a channel is expected to stay busy: a stalled gateway may recover at any time.
+const BUSY_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub struct Backlog(Mutex<BTreeMap<Name, ChannelBacklog>>);
+
+/// Counts a message as waiting, until it is dropped.
+#[derive(Debug)]
+pub struct BacklogEntry {
+    backlog: Arc<Backlog>,
+    channel: Name,
+}
+
+#[derive(Debug)]
+struct ChannelBacklog {
+    waiting: u32,
+    /// Departures in the current window and in the one before.
+    departed: (u32, u32),
+    window_at: Instant,
+    paused_until: Instant,
+}
+
+impl Backlog {
+    pub fn enter(self: &Arc<Self>, channel: &Name) -> BacklogEntry {
+        self.update(channel, |backlog, _| backlog.waiting += 1);
+        BacklogEntry { backlog: Arc::clone(self), channel: Name::clone(channel) }
+    }
+
+    /// The estimated time until the channel has room for a run's message; zero if it has.
+    pub fn busy_for(&self, channel: &Name) -> Duration {
+        self.update(channel, |backlog, now| {
+            let per_window = backlog.departed.0.max(backlog.departed.1).max(1);
+            let excess = (backlog.waiting + 1).saturating_sub(per_window.clamp(WAITING.0, WAITING.1));
+            (WINDOW * excess / per_window).min(BUSY_MAX).max(backlog.paused_until.duration_since(now))
+        })
+    }
+
+    /// Adopts the [`Backlog::busy_for`] of the node to which this one relays the channel's messages.
+    pub fn pause(&self, channel: &Name, busy_for: Duration) {
+        self.update(channel, |backlog, now| backlog.paused_until = backlog.paused_until.max(now + busy_for));
+    }
+
+    fn update<T>(&self, channel: &Name, change: impl FnOnce(&mut ChannelBacklog, Instant) -> T) -> T {
+        let mut channels = self.0.lock();
+        let now = Instant::now();
+        let empty = ChannelBacklog { waiting: 0, departed: (0, 0), window_at: now, paused_until: now };
+        let backlog = channels.entry(Name::clone(channel)).or_insert(empty);
+        let age = now.duration_since(backlog.window_at);
+        if age >= WINDOW {
+            backlog.departed = (0, if age < 2 * WINDOW { backlog.departed.0 } else { 0 });
+            backlog.window_at = now;
+        }
+        change(backlog, now)
+    }
+}
+
+impl Drop for BacklogEntry {
+    fn drop(&mut self) {
+        self.backlog.update(&self.channel, |backlog, _| {
+            backlog.waiting -= 1;
+            backlog.departed.0 += 1;
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_run_may_queue_what_its_channel_has_lately_sent() {
+        let (backlog, sms) = (Arc::new(Backlog::default()), Name::from("sms"));
+        let fill = || -> Vec<BacklogEntry> {
+            (0..2_000).map_while(|_| backlog.busy_for(&sms).is_zero().then(|| backlog.enter(&sms))).collect()
+        };
+        assert_eq!([(); 8].map(|()| fill().len()), [16, 16, 32, 64, 128, 256, 512, 512]);
+        backlog.pause(&sms, 2 * WINDOW);
+        assert!(fill().is_empty() && backlog.busy_for(&"mail".into()).is_zero());
+        tokio::time::sleep(2 * WINDOW).await;
+        assert_eq!(fill().len(), 16);
+    }
+}

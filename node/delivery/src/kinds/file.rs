@@ -1,0 +1,79 @@
+//! The kind `file`: one line of JSON for each message, with group commit. The attempts in flight share a write and its flushes.
+
+use super::{Attempt, ChannelKind, Outgoing};
+use engine::command::dispatch_report::DispatchResult;
+use futures_util::future::LocalBoxFuture;
+use node_outbound::file::append_line;
+use node_web::Core;
+use playbook::{Destination, Name};
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+use tokio::sync::{Mutex, oneshot};
+
+#[derive(Default)]
+struct FileChannel {
+    path: String,
+    /// The lines of the next write, at most one for each attempt in flight.
+    waiting: RefCell<Vec<(Vec<u8>, oneshot::Sender<DispatchResult>)>>,
+    writer: Mutex<()>,
+}
+
+pub(super) fn open(_: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
+    let Destination::File { path } = to else { return None };
+    Some(Rc::new(FileChannel { path: String::from(&**path), ..FileChannel::default() }))
+}
+
+impl ChannelKind for FileChannel {
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
+        Box::pin(async move {
+            let write = |lines: Vec<u8>| outgoing.transport.append(&self.path, lines, append_line);
+            match outgoing.json() {
+                Ok(line) => self.append(line, write).await.into(),
+                Err(failed) => failed,
+            }
+        })
+    }
+}
+
+impl FileChannel {
+    /// Whoever gets the lock writes for all that wait.
+    async fn append(
+        &self,
+        line: Vec<u8>,
+        write: impl AsyncFnOnce(Vec<u8>) -> DispatchResult,
+    ) -> DispatchResult {
+        let (sender, mut written) = oneshot::channel();
+        self.waiting.borrow_mut().push((line, sender));
+        let _writer = self.writer.lock().await;
+        if let Ok(result) = written.try_recv() {
+            return result;
+        }
+        // Lets the attempts that began with this one add their lines.
+        tokio::task::yield_now().await;
+        let (lines, senders): (Vec<_>, Vec<_>) = self.waiting.take().into_iter().unzip();
+        let result = write(lines.join(&b'\n')).await;
+        senders.into_iter().for_each(|sender| drop(sender.send(result.clone())));
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::future::join_all;
+
+    #[tokio::test]
+    async fn lines_in_flight_share_one_write_and_its_result() {
+        let (channel, writes) = (FileChannel::default(), RefCell::new(Vec::new()));
+        for result in [DispatchResult::Doubtful { why: "the disk is full".into() }, DispatchResult::Sent] {
+            let write = |lines: Vec<u8>| {
+                writes.borrow_mut().push(String::from_utf8(lines).unwrap());
+                std::future::ready(result.clone())
+            };
+            let results = join_all(["1", "2", "3"].map(|line| channel.append(line.into(), write))).await;
+            assert_eq!(results, vec![result; 3]);
+            assert_eq!(writes.take(), ["1\n2\n3"]);
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! A channel that does not keep up slows its runs down.
+
+use super::{DAY, Duration, Tenant, json, totals, until};
+
+#[test]
+fn a_run_waits_for_a_stalled_gateway_and_then_reaches_everybody_once() {
+    const CUSTOMERS: usize = 200;
+    let tenant = Tenant::start(1, DAY, "");
+    tenant.populate([5.0; CUSTOMERS]);
+    let stalled = tenant.gateway.lock().unwrap();
+    tenant.begin("slow", &json!({"budget": CUSTOMERS}));
+    let waiting = || tenant.show("slow")["waiting"].as_u64().unwrap();
+    until("the channel is busy", || (waiting() >= 24).then_some(()));
+    std::thread::sleep(Duration::from_millis(700));
+    let (count, run) = (waiting(), tenant.show("slow"));
+    drop(stalled);
+    assert!(count < 100 && run["state"] == "running", "{run}");
+    let run = tenant.ended("slow");
+    assert_eq!(totals(&run), json!(["done", CUSTOMERS, 0, CUSTOMERS]), "{run}");
+    until("all have arrived", || (tenant.received().len() == CUSTOMERS).then_some(()));
+    assert_eq!(tenant.message_count(), CUSTOMERS);
+    tenant.stop();
+}
