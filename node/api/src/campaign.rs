@@ -1,5 +1,6 @@
 //! Campaign runs: parameters, schedule, progress and reach.
 
+use crate::job::ScanAnswer;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::origin::MessageTotals;
@@ -7,10 +8,9 @@ use crate::scan::{ScanPage, read_page};
 use crate::strict;
 use crate::time::Time;
 use crate::words::{RunEndWord, RunStateWord, Word};
-use engine::decision::reach::Reach;
 use playbook::Name;
 use playbook::arms::BUCKETS;
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
 use playbook::channels::PREFERRED;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -104,6 +104,12 @@ pub struct ReachBody {
     /// The use case whose offers it is for, instead of `offers`.
     #[schemars(length(min = 1, max = 128))]
     pub use_case: Option<Name>,
+    /// The name of the run, which selects its control group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run: Option<String>,
+    /// The share that the run withholds as its own control group, at most 0.5; default: 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub control_share: Option<f64>,
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
     #[serde(default, deserialize_with = "strict::whole")]
@@ -260,8 +266,14 @@ impl ReachBody {
     /// Whom it asks for what, and the page of customers to look at.
     pub fn read(self) -> Result<(CampaignAsk, ScanPage), FieldError> {
         let page = read_page(self.limit, self.cursor.as_ref())?;
-        let ReachBody { segment, audience, channel, purpose, offers, use_case, .. } = self;
-        Ok((AskFields { segment, audience, channel, purpose, offers, use_case }.read()?, page))
+        // Without a name, the control group has the right size but other members.
+        let (run, control_share) =
+            (self.run.clone().unwrap_or_else(|| "unnamed".to_owned()), self.control_share);
+        let campaign = CampaignBody { control_share, ..self.into_campaign(run) };
+        let (mut ask, control_buckets) = (campaign.ask()?, campaign.control_buckets()?.unwrap_or(0));
+        let terms = RunTerms { run: campaign.run.into(), control_buckets, ..RunTerms::default() };
+        ask.question.run = Some(Box::new(terms));
+        Ok((ask, page))
     }
 }
 
@@ -474,6 +486,15 @@ pub struct ReachPage {
     pub next_cursor: Option<String>,
 }
 
+/// The reach of a campaign among all customers. It is exact once its job is complete.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ReachCountAnswer {
+    /// The job, whose id is also that of the count.
+    pub job: ScanAnswer,
+    /// The counts so far, without examples. Null for rounded counts that are not complete.
+    pub reach: Option<ReachPage>,
+}
+
 /// A pseudonymised sample customer of a segment.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SegmentExample {
@@ -499,29 +520,5 @@ impl ReachPage {
         }
         self.examples.extend(page.examples.iter().cloned());
         self.examples.truncate(examples_max);
-    }
-
-    /// As JSON.
-    pub fn of(
-        reach: Reach,
-        not_looked_at: u64,
-        examples: Vec<SegmentExample>,
-        walked: usize,
-        next_cursor: Option<String>,
-    ) -> Self {
-        let Reach { customers, could_get, would_get, gets_now, out, parts } = reach;
-        ReachPage {
-            walked,
-            not_looked_at,
-            customers,
-            could_get,
-            would_get,
-            gets_now,
-            out,
-            parts,
-            examples,
-            rounded: false,
-            next_cursor,
-        }
     }
 }

@@ -94,4 +94,5 @@ pub mod export_text;
 pub mod problem;
 pub mod job;
 pub mod count;
+pub mod estimate;
 pub mod remedies;

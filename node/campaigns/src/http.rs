@@ -1,4 +1,4 @@
-//! Routes that start, show, pause, resume and end campaign runs, and compute their reach.
+//! Routes that start, show, pause, resume and end campaign runs.
 
 use crate::registry::RunError;
 use crate::rejects::RejectedCustomer;
@@ -10,24 +10,19 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use compiler::compile::{DAYS, span_minutes};
 use compiler::text::or_nearest;
-use engine::customer::Customer;
 use engine::customer::contact_history::Unit;
 use engine::decision::protection::is_service;
-use engine::decision::reach::{Reach, has_control_group};
-use engine::decision::script::outside_value;
-use engine::decision::segment::{is_hidden, is_in};
+use engine::decision::reach::has_control_group;
 use futures_util::future::try_join_all;
 use jiff::tz::TimeZone;
 use learning::active::Active;
 use node_api::campaign::{
     CampaignAnswer, CampaignAsk, CampaignBody, CampaignCounts, CampaignQuery, CampaignReject,
-    CampaignRejects, CampaignTrouble, CampaignWarning, CampaignsAnswer, ReachBody, ReachPage, SegmentExample,
-    audience_rule,
+    CampaignRejects, CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule,
 };
 use node_api::cursor::read_place;
 use node_api::limits::FieldError;
 use node_api::time::Time;
-use node_api::value::to_json;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
@@ -36,19 +31,16 @@ use node_web::masks::TagMask;
 use node_web::masks::runs::private_tags;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Scan, compile_segment, read_segment, scan_page};
+use node_web::scan::{self, Scan, compile_segment, read_segment};
 use node_web::{Core, origin_totals, path_parameter};
 use playbook::arms::BUCKETS;
-use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, OfferChoice, RunTerms};
+use playbook::base::decision_request::OfferChoice;
 use playbook::base::hold::Hold;
 use playbook::base::origin::campaign_key;
 use playbook::base::timestamp::DAY_MS;
 use playbook::channels::PREFERRED;
 use playbook::offer::Offer;
-use playbook::{Playbook, Rule, Timestamp};
-use std::cell::Cell;
-use std::sync::Arc;
+use playbook::{Playbook, Timestamp};
 use storage::ScanCursor;
 
 path_parameter!(RunPath, "run", "run");
@@ -56,8 +48,6 @@ path_parameter!(VerbPath, "verb");
 
 /// More than any node decides.
 const RATE_MAX: u32 = 100_000;
-/// Customers of a segment that are shown as examples.
-const EXAMPLES_MAX: usize = 10;
 
 /// `POST /v1/campaigns`: starts a run, or resumes the one with the same name.
 ///
@@ -206,83 +196,6 @@ pub async fn change(
     Ok(reply::json(&answer(&core, &active, &mask, changed).await?))
 }
 
-/// `POST /v1/reach`: whom a campaign would reach, page by page, and why the others are out.
-pub async fn reach(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    body: Body<ReachBody>,
-) -> ApiResult<ReachPage> {
-    let body = body.read(&core).await?;
-    let (ask, page) = body.read()?;
-    let active = core.node.require_playbook()?;
-    let CampaignAsk { segment, question, .. } = check_ask(ask, &active)?;
-    let segment = segment.map(|text| read_segment(&text, &active)).transpose()?;
-    let now = (core.clock)();
-    let (mask, cursor) = (TagMask::of_request(&request, &core), page.after.as_ref().map(ScanCursor::as_str));
-    let of_segment = mask.count(&request, segment.as_ref(), cursor)?;
-    let is_asked_for = |offer: &&Offer| match &question.about {
-        Some(OfferChoice::Offers(ids)) => ids.contains(&offer.id),
-        Some(OfferChoice::UseCase(id)) => offer.use_case().is_some_and(|own| own.id == *id),
-        None => true,
-    };
-    let offers = active.playbook.offers.iter().filter(is_asked_for);
-    let of_offers = match of_segment.is_rounded() {
-        true => of_segment,
-        false => mask.count_offers(&request, segment.as_ref(), offers, cursor),
-    };
-    let links = Arc::clone(&core.state::<Gateway>().links);
-    // A pseudonym, or the number of examples, would undo the rounding.
-    let examples_left = Cell::new(if of_segment.is_rounded() { 0 } else { EXAMPLES_MAX });
-    let found = scan_page(&core, of_offers.page(page), move |mut customer: Customer| {
-        customer.refresh(&active.playbook, now);
-        let (channel, playbook) = (&question.channel, &active.playbook);
-        let belongs = segment.as_ref().is_none_or(|rule| is_in(rule, &customer, playbook, channel, now));
-        let is_hidden =
-            || segment.as_ref().is_some_and(|rule| is_hidden(rule, &customer, playbook, channel, now));
-        let mut reach = Reach::default();
-        let mut example = None;
-        if belongs {
-            let terms =
-                RunTerms { link_chars: links.link_chars(customer.customer_id()), ..RunTerms::default() };
-            let question = DecisionRequest { run: Some(Box::new(terms)), ..question.clone() };
-            reach.count(&customer, &question, &active, now);
-            if examples_left.get() > 0 {
-                examples_left.set(examples_left.get() - 1);
-                example = Some(show_example(&customer, segment.as_ref(), playbook, &mask, now));
-            }
-        }
-        (belongs || is_hidden()).then_some((reach, example))
-    });
-    let (found, walked, next_cursor) = found.await?;
-    let not_looked_at = found.iter().filter(|(reach, _)| reach.customers == 0).count() as u64;
-    let mut all = Reach::default();
-    found.iter().for_each(|(reach, _)| all.add(reach));
-    let examples = found.into_iter().filter_map(|(_, example)| example).collect();
-    all.customers = of_segment.apply(all.customers);
-    let counts = [&mut all.could_get, &mut all.would_get, &mut all.gets_now, &mut all.parts];
-    counts.into_iter().chain(all.out.values_mut()).for_each(|count| *count = of_offers.apply(*count));
-    all.out.retain(|_, count| *count > 0);
-    let page = ReachPage::of(all, not_looked_at, examples, walked, next_cursor);
-    Ok(reply::json(&ReachPage { rounded: of_offers.is_rounded(), ..page }))
-}
-
-/// What the rule reads of a customer of whom nobody is to know who it is.
-fn show_example(
-    customer: &Customer,
-    segment: Option<&Rule>,
-    playbook: &Playbook,
-    mask: &TagMask,
-    now: Timestamp,
-) -> SegmentExample {
-    let read = segment.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
-    let told = read.filter(|tag| mask.shows_in_example(tag)).filter_map(|tag| {
-        let value = customer.fresh_tag(tag.number, playbook, now)?;
-        Some((tag.id.clone(), to_json(&outside_value(playbook, tag.number, value))))
-    });
-    let pseudonym = CustomerId::new(customer.id()).map_or_else(String::new, |id| id.pseudonym());
-    SegmentExample { pseudonym, tags: told.collect() }
-}
-
 /// The parts that a run has spent, or that nodes have leased for it; 0 if there is no such run.
 async fn spent(core: &Core, name: &str) -> Result<u64, RunError> {
     let mut run = match registry(core).peek(name).await {
@@ -302,7 +215,7 @@ async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, 
 }
 
 /// The question in the playbook's words. What the playbook does not have is refused: nobody would get anything, and nobody would notice.
-fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk, Problem> {
+pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk, Problem> {
     let playbook = &active.playbook;
     let question = playbook.vocabulary.question(&ask.question)?.into_owned();
     if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {

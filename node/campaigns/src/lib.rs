@@ -18,6 +18,7 @@ mod rounds;
 mod rounding;
 mod pass;
 mod http;
+mod reach;
 mod explain;
 mod routes;
 
@@ -32,7 +33,7 @@ pub const FEATURE: Feature = Feature {
         Ok(())
     },
     start_jobs: rounds::start_job,
-    scans: &[pass::KIND],
+    scans: &[pass::KIND, reach::KIND],
     dependents: Some(|core| Box::pin(dependencies::open_runs(core))),
     erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),
     export: Some(("campaign_rejects", |core, ids| Box::pin(rejects::export(core, ids)))),

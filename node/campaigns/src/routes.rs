@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::{explain, http};
+use crate::{explain, http, reach};
 use node_web::route;
 use node_web::routes::Route;
 
@@ -26,10 +26,18 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/customers/{id}/campaigns/{run}", "explainCampaign", SeeCustomer, explain::explain)
         .summary("Explain what a campaign run did with a customer, or why it left the customer out.")
         .errors(&[400, 404, 422, 429, 503]),
-    route!(Post, "/v1/reach", "countReach", Count, http::reach)
+    route!(Post, "/v1/reach", "countReach", Count, reach::page)
         .summary(
             "Preview a campaign's reach: who is eligible, who would be contacted, and why the others are \
              excluded. Paginated.",
         )
         .errors(&[400, 413, 422, 503]),
+    route!(Post, "/v1/reach/counts", "beginReachCount", Count, reach::begin)
+        .summary(
+            "Start counting a campaign's reach, as a job on all nodes. Joins an identical running count.",
+        )
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(Get, "/v1/reach/counts/{id}", "showReachCount", Count, reach::show)
+        .summary("Get a count of a campaign's reach and its progress, from any node.")
+        .errors(&[400, 404, 422, 503]),
 ];

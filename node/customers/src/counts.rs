@@ -1,18 +1,15 @@
 //! Exact counts of a segment, as partitioned scans.
 
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use engine::decision::segment::{is_hidden, is_in};
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
 use node_runtime::jobs::JobResult;
-use node_runtime::random::random;
-use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums, read_segment};
+use node_web::scan::{self, Part, Scan, ScanKind, Sums, read_segment};
 use node_web::{Core, path_parameter};
 use playbook::{Name, Playbook, Rule, Timestamp};
 use serde::Deserialize;
@@ -30,8 +27,6 @@ pub(crate) const KIND: ScanKind = ScanKind {
 
 /// Customers of a page: a few milliseconds of a processor, so that no decision waits long for it.
 const PAGE_ROWS: usize = 200;
-/// Counts that run at once in a cluster. They share one pace, so more would only be slower.
-const RUNNING_MAX: usize = 8;
 const MEMBERS: &str = "members";
 const HIDDEN: &str = "hidden";
 
@@ -48,20 +43,7 @@ pub async fn begin(
     TagMask::of_request(&request, &core).count(&request, rule.as_ref(), None)?;
     body.channel = body.channel.map(|channel| active.playbook.vocabulary.channel(&channel)).transpose()?;
 
-    let (params, mut running) = (json!(body), scan::running(&core).await?);
-    running.retain(|scan| scan.kind == KIND.name);
-    let id = match running.iter().find(|scan| scan.params == params) {
-        Some(equal) => equal.id.clone(),
-        None if running.len() >= RUNNING_MAX => {
-            let detail = format!("{RUNNING_MAX} counts are running; wait for one, or cancel one");
-            return Err(Problem::new(StatusCode::CONFLICT, "too_many_counts", detail));
-        }
-        None => {
-            let bytes = random().map_err(|why| Problem::ours("internal", why))?;
-            format!("count-{:016x}", u64::from_be_bytes(bytes))
-        }
-    };
-    let scan = scan::start(&core, NewScan { id: &id, kind: KIND.name, params, after: None }).await?;
+    let scan = scan::start_count(&core, KIND.name, json!(body)).await?;
     answer(&request, &core, &scan)
 }
 

@@ -2,6 +2,7 @@
 
 mod tenant;
 mod backpressure;
+mod dry_runs;
 mod dependencies;
 mod origins;
 mod deliveries;

@@ -93,6 +93,22 @@ fn draft(changes: &[(&str, &str)]) -> Json {
 }
 
 #[test]
+fn a_rounded_dry_run_has_counts_only_when_it_is_complete() {
+    let setup = start();
+    let marketer = setup.token("marketer", None);
+    let body = json!({"segment": "t.income > 4580", "channel": "sms", "purpose": "service"});
+    let begun = setup.post(&marketer, "/v1/reach/counts", &body).json();
+    assert!(begun["job"]["state"] == "running" && begun["reach"].is_null(), "{begun}");
+    let path = format!("/v1/reach/counts/{}", begun["job"]["id"].as_str().unwrap());
+    crate::jobs::wait_until("it is complete", || {
+        setup.get(ADMIN, &path).json()["job"]["state"] == "complete"
+    });
+    assert_eq!(setup.get(ADMIN, &path).json()["reach"]["customers"], 3);
+    let masked = setup.get(&marketer, &path).json()["reach"].take();
+    assert!(masked["customers"] == 0 && masked["rounded"] == true, "{masked}");
+}
+
+#[test]
 fn an_exact_count_is_masked_per_reader() {
     let setup = start();
     let marketer = setup.token("marketer", None);

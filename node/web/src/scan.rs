@@ -9,7 +9,9 @@ mod runner;
 
 pub(crate) use pace::Pace;
 pub use part::{PageEnd, Part, PartPage};
-pub use registry::{NewScan, Scan, Sums, add, cancel, get, list, notify_parts, running, start, unknown};
+pub use registry::{
+    NewScan, Scan, Sums, add, cancel, get, list, notify_parts, running, start, start_count, unknown,
+};
 pub use runner::ScanKind;
 pub(crate) use runner::start_job;
 

@@ -142,6 +142,8 @@ impl CampaignRunArgs {
             purpose: Some(self.purpose.as_str().into()),
             offers: given(&self.offer),
             use_case: self.use_case.clone(),
+            run: Some(self.run.clone()),
+            control_share: self.control,
             ..ReachBody::default()
         }
     }

@@ -1,13 +1,42 @@
-//! Progress and reject files that survive a kill, shared by campaign runs and exports.
+//! Shared by counts, campaign runs and exports: following a scan, and progress and reject files that survive a kill.
 
+use crate::client::{Answer, Client};
 use crate::error::{Failure, file_failure};
 use crate::output::say;
 use indicatif::{ProgressBar, ProgressStyle};
+use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The first and the longest pause before a count is read again.
+const PAUSE_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+
+/// Starts or joins a count, and waits until it is complete.
+pub fn run_count<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    body: &impl Serialize,
+    job: fn(&T) -> &ScanAnswer,
+) -> Result<Answer<T>, Failure> {
+    let mut answer = client.post::<T>(path, body)?;
+    let id = job(&answer).id.clone();
+    let (bar, mut pause) = (spinner(&id), PAUSE_RANGE.0);
+    while job(&answer).state == ScanState::Running {
+        bar.set_message(format!("{:.0} %", job(&answer).progress * 100.0));
+        std::thread::sleep(pause);
+        pause = (pause * 2).min(PAUSE_RANGE.1);
+        answer = client.get(&format!("{path}/{id}"))?;
+    }
+    bar.finish_and_clear();
+    if job(&answer).state != ScanState::Complete {
+        return Err(Failure::Failed(format!("{id} was cancelled; repeat the command to count again")));
+    }
+    Ok(answer)
+}
 
 /// A line on a terminal that says how far a run has come.
 pub fn spinner(run: &str) -> ProgressBar {

@@ -9,12 +9,12 @@ use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::audience::AudienceSizeAnswer;
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
+use node_api::estimate::{about, bounds};
 use node_api::plain_words::reason;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
 use node_web::page_session::PAGES;
 use playbook::channels::PREFERRED;
-use playbook::statistics::Z_95;
 use playbook::statistics::shares::Share;
 use std::time::Duration;
 
@@ -73,28 +73,16 @@ impl Sample {
     fn count(&self, seen: u64) -> String {
         match self.share() {
             _ if self.is_all() => grouped(seen),
-            Some(_) => format!("about {}", two_digits(self.scaled(seen) as f64, f64::round)),
+            Some(share) => format!("about {}", grouped(about(seen, share))),
             None => format!("{} of all", percent(Share { count: seen, all: self.looked.walked }.rate())),
         }
     }
 
-    /// The 95 % confidence interval, rounded outwards so that it loses no coverage.
     fn bounds(&self, seen: u64) -> Option<String> {
-        // The size of the base is unknown too. Each of N customers is sampled with this probability: the score interval of N.
         let share = self.looked.share.filter(|share| *share > 0.0 && !self.is_all())?;
-        let (seen, spread) = (seen as f64, Z_95 * Z_95 * (1.0 - share) / 2.0);
-        let margin = (2.0 * seen * spread + spread * spread).sqrt();
-        let most = self.list_size.map_or(f64::INFINITY, |size| size as f64);
-        let [low, high] =
-            [-margin, margin].map(|margin| ((seen + spread + margin) / share).min(most).max(seen));
-        Some(format!("{} to {}", two_digits(low, f64::floor), two_digits(high, f64::ceil)))
+        let (low, high) = bounds(seen, share, self.list_size);
+        Some(format!("{} to {}", grouped(low), grouped(high)))
     }
-}
-
-/// Two significant digits: more would claim a precision that a sample lacks.
-fn two_digits(number: f64, round: fn(f64) -> f64) -> String {
-    let step = 10_u64.pow((number as u64).checked_ilog10().unwrap_or_default().saturating_sub(1));
-    grouped(round(number / step as f64) as u64 * step)
 }
 
 /// The reach of the best offer among all customers, by the preferred channel if there is one.

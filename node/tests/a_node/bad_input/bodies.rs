@@ -512,9 +512,39 @@ pub fn all(client: &Client) -> Vec<Body> {
             "/v1/reach".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": 3, "cursor": "42", "audience": null
+                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null
             }),
-            &["segment", "purpose", "offers", "use_case", "limit", "cursor", "audience"],
+            &[
+                "segment",
+                "purpose",
+                "offers",
+                "use_case",
+                "limit",
+                "cursor",
+                "audience",
+                "run",
+                "control_share",
+            ],
+        ),
+        object(
+            "beginReachCount",
+            "POST",
+            "/v1/reach/counts".into(),
+            json!({
+                "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
+                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null
+            }),
+            &[
+                "segment",
+                "purpose",
+                "offers",
+                "use_case",
+                "limit",
+                "cursor",
+                "audience",
+                "run",
+                "control_share",
+            ],
         ),
         object(
             "beginCount",

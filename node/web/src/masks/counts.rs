@@ -90,21 +90,22 @@ impl TagMask {
         self.check_together(&read).map(|()| rounding)
     }
 
-    /// How to report how many of a segment may get these offers: rounded if the segment can name a person and their rules read a
-    /// hidden tag.
+    /// How to report how many of a segment may get these offers: rounded if their rules read a hidden tag and the request can single
+    /// out a person, by its segment or by a `control_group`, whose members follow from its name and size.
     pub fn count_offers<'a>(
         &self,
         request: &HttpRequest,
         segment: Option<&Rule>,
         offers: impl Iterator<Item = &'a Offer>,
+        control_group: Option<(&str, u16)>,
         cursor: Option<&str>,
     ) -> Rounding {
-        match segment.filter(|rule| self.declared(rule.reads_tags()).any(super::is_identifying)) {
-            Some(rule) => {
-                self.audited(request, self.declared(offers.flat_map(reads_tags)), (rule.text(), cursor))
-            }
-            None => Rounding::default(),
+        let read: Vec<&Tag> = self.declared(segment.into_iter().flat_map(Rule::reads_tags)).collect();
+        if control_group.is_none() && !read.iter().copied().any(super::is_identifying) {
+            return Rounding::default();
         }
+        let read = read.into_iter().chain(self.declared(offers.flat_map(reads_tags)));
+        self.audited(request, read, (segment.map(Rule::text), control_group, cursor))
     }
 
     /// How to report the counts of one offer in a preflight of a draft.

@@ -4,10 +4,12 @@ use super::part::Checkpoint;
 use super::runner::kind_of;
 use crate::Core;
 use crate::error::Problem;
+use actix_web::http::StatusCode;
 use cluster::{Epoch, NodeId, ShardId};
 use futures_util::future::try_join_all;
 use node_api::job::{ScanAnswer, ScanState};
 use node_api::time::Time;
+use node_runtime::random::random;
 use node_runtime::store::kv::Document;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
@@ -26,6 +28,9 @@ const ENDED_LISTED_MAX: usize = 20;
 const PARTS_MAX: usize = 1_024;
 /// The least and the most parts of a node. It needs several, so that those of a lost node are shared out.
 const PARTS_PER_NODE: (usize, usize) = (4, 16);
+
+/// Counts of one kind that run at once in a cluster. They share one pace, so more would only be slower.
+const COUNTS_MAX: usize = 8;
 
 /// A result that adds up: counters, or the buckets of a histogram, by name.
 pub type Sums = BTreeMap<String, u64>;
@@ -115,6 +120,27 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
         list_record(core).update(open).await?;
     }
     Ok(scan)
+}
+
+/// Starts a scan that a caller asks for, or joins the running one with the same parameters.
+///
+/// # Errors
+/// 409 `too_many_counts`, and those of the store.
+pub async fn start_count(core: &Core, kind: &'static str, params: Json) -> Result<Scan, Problem> {
+    let mut running = running(core).await?;
+    running.retain(|scan| scan.kind == kind);
+    let id = match running.iter().find(|scan| scan.params == params) {
+        Some(equal) => equal.id.clone(),
+        None if running.len() >= COUNTS_MAX => {
+            let detail = format!("{COUNTS_MAX} counts are running; wait for one, or cancel one");
+            return Err(Problem::new(StatusCode::CONFLICT, "too_many_counts", detail));
+        }
+        None => {
+            let bytes = random().map_err(|why| Problem::ours("internal", why))?;
+            format!("{kind}-{:016x}", u64::from_be_bytes(bytes))
+        }
+    };
+    Ok(start(core, NewScan { id: &id, kind, params, after: None }).await?)
 }
 
 /// A scan with its current sums and progress.

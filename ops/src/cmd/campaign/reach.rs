@@ -1,16 +1,22 @@
-//! `rapport campaign run --dry-run`: whom it would reach, counted by the node page by page.
+//! `rapport campaign run --dry-run`: whom it would reach, estimated from a sample and then counted by all nodes.
 
 use super::CampaignRunArgs;
 use super::run_text::{hidden, reasons};
 use crate::client::{Client, pages};
-use crate::cmd::segment_scan;
+use crate::clock::Stopwatch;
+use crate::cmd::segment_scan::run_count;
 use crate::error::Failure;
-use crate::output::{Shape, format_count, print, print_json};
-use node_api::campaign::{ReachBody, ReachPage};
+use crate::output::{Shape, format_count, print, print_json, say};
+use node_api::campaign::{ReachBody, ReachCountAnswer, ReachPage};
+use node_api::cursor::read_place;
+use node_api::estimate::{about, bounds};
 use serde_json::json;
+use std::time::Duration;
 
 /// Customers looked at in one call.
-const PAGE_ROWS: i64 = 500;
+const PAGE_ROWS: i64 = 100;
+/// How long the sample may take.
+const SAMPLE_TIME: Duration = Duration::from_millis(600);
 /// Example customers in the JSON output.
 const EXAMPLES_MAX: usize = 10;
 
@@ -28,25 +34,53 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             reach.as_object_mut().into_iter().for_each(|sums| sums.retain(|_, sum| !sum.is_null()));
             print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
         }
-        Shape::Text if args.control > Some(0.0) => {
-            print(&format!("{}\nthese counts include those whom --control will withhold", describe(&reach)));
-        }
         Shape::Text => print(&describe(&reach)),
     }
     Ok(())
 }
 
 fn count(client: &Client, args: &CampaignRunArgs) -> Result<ReachPage, Failure> {
-    let bar = segment_scan::spinner(&args.run);
-    let mut sums = ReachPage::default();
+    let (sample, share) = sample(client, args)?;
+    if let Some(estimate) = share.and_then(|share| describe_estimate(&sample, share)) {
+        say(&estimate);
+    }
+    let answer =
+        run_count(client, "/v1/reach/counts", &args.question(), |answer: &ReachCountAnswer| &answer.job)?;
+    let reach =
+        answer.into_inner().reach.ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
+    Ok(ReachPage { examples: sample.examples, ..reach })
+}
+
+/// The sums of the first pages, and their share of all customers.
+fn sample(client: &Client, args: &CampaignRunArgs) -> Result<(ReachPage, Option<f64>), Failure> {
+    let (mut sums, stopwatch) = (ReachPage::default(), Stopwatch::start());
     let question = |cursor| ReachBody { limit: Some(PAGE_ROWS), cursor, ..args.question() };
     for page in pages(|cursor| client.post::<ReachPage>("/v1/reach", &question(cursor))) {
-        sums.add(&*page?, EXAMPLES_MAX);
-        bar.set_message(format!("{} customers scanned", format_count(sums.walked as u64)));
-        bar.tick();
+        let page = page?;
+        sums.add(&page, EXAMPLES_MAX);
+        if let Some(cursor) = page.next_cursor.as_ref().filter(|_| stopwatch.elapsed() >= SAMPLE_TIME) {
+            return Ok((sums, read_place(cursor).ok().and_then(|place| place.share())));
+        }
     }
-    bar.finish_and_clear();
-    Ok(sums)
+    Ok((sums, Some(1.0)))
+}
+
+/// `None` for rounded counts, which appear only when they are complete.
+fn describe_estimate(sample: &ReachPage, share: f64) -> Option<String> {
+    let figure = |seen: u64| {
+        let (low, high) = bounds(seen, share, None);
+        format!(
+            "about {} ({} to {})",
+            format_count(about(seen, share)),
+            format_count(low),
+            format_count(high)
+        )
+    };
+    (!sample.rounded && share > 0.0).then(|| {
+        let (size, members, reached) =
+            (format_count(sample.walked as u64), figure(sample.customers), figure(sample.gets_now));
+        format!("estimate from {size} customers: {members} in the segment, {reached} get it now")
+    })
 }
 
 fn describe(reach: &ReachPage) -> String {
@@ -75,6 +109,14 @@ fn describe(reach: &ReachPage) -> String {
 mod tests {
     use super::*;
     use crate::fixture::fixture;
+
+    #[test]
+    fn an_estimate_has_bounds_and_rounded_counts_have_none() {
+        let sample = ReachPage { walked: 1_000, customers: 100, ..ReachPage::default() };
+        let expected = "estimate from 1,000 customers: about 1,000 (830 to 1,300) in the segment, about 0 (0 to 35) get it now";
+        assert_eq!(describe_estimate(&sample, 0.1).as_deref(), Some(expected));
+        assert_eq!(describe_estimate(&ReachPage { rounded: true, ..sample }, 0.1), None);
+    }
 
     #[test]
     fn pages_add_up() {

@@ -1,18 +1,12 @@
 //! `rapport customer count`: starts an exact count, and follows its job.
 
 use crate::cmd::flags::CallArgs;
-use crate::cmd::segment_scan::spinner;
+use crate::cmd::segment_scan::run_count;
 use crate::error::Failure;
 use crate::output::format_count;
 use clap::Args;
 use node_api::count::{CountAnswer, CountBody};
-use node_api::job::ScanState;
 use playbook::Name;
-use std::thread::sleep;
-use std::time::Duration;
-
-/// The first and the longest pause before the count is read again.
-const PAUSE_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// Whom to count.
 #[derive(Debug, Args)]
@@ -32,21 +26,8 @@ pub fn run(args: &CountArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     let client = client.surviving_restarts()?;
     let body = CountBody { segment: args.segment.clone(), channel: args.channel.clone() };
-    let mut answer = client.post::<CountAnswer>("/v1/counts", &body)?;
-    let (bar, mut pause) = (spinner(&answer.job.id), PAUSE_RANGE.0);
-    while answer.job.state == ScanState::Running {
-        bar.set_message(format!("{:.0} %", answer.job.progress * 100.0));
-        sleep(pause);
-        pause = (pause * 2).min(PAUSE_RANGE.1);
-        answer = client.get(&format!("/v1/counts/{}", answer.job.id))?;
-    }
-    bar.finish_and_clear();
-    let (ScanState::Complete, Some(count)) = (answer.job.state, answer.count) else {
-        return Err(Failure::Failed(format!(
-            "{} was cancelled; repeat the command to count again",
-            answer.job.id
-        )));
-    };
+    let answer = run_count(&client, "/v1/counts", &body, |answer: &CountAnswer| &answer.job)?;
+    let count = answer.count.ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
     let mut text = format!("{} of {} customers", format_count(count), format_count(answer.job.walked));
     if answer.rounded {
         text += ", rounded because the rule reads a private tag";

@@ -1,0 +1,28 @@
+//! A dry run as a partitioned scan.
+
+use super::{DAY, Tenant, json, until};
+
+#[test]
+fn all_nodes_count_what_the_paged_route_and_the_run_find_with_its_control_group() {
+    let tenant = Tenant::start(3, DAY, "");
+    tenant.populate((0..150).map(f64::from));
+    let body = json!({"run": "spring", "channel": "sms", "offers": ["sale"], "segment": "t.score < 60", "control_share": 0.3});
+    let id = tenant.post("/v1/reach/counts", &body)["job"]["id"].take();
+    let path = format!("/v1/reach/counts/{}", id.as_str().unwrap());
+    let count = until("the count is complete", || {
+        Some(tenant.nodes[2].client.get(&path).json()).filter(|count| count["job"]["state"] == "complete")
+    });
+    let (reach, by_node) = (&count["reach"], count["job"]["walked_by_node"].as_object().unwrap());
+    assert!(by_node.values().all(|walked| walked.as_u64() <= Some(150 * 45 / 100)), "{count}");
+    assert!(reach["customers"] == 60 && reach["out"]["holdout"].as_u64() > Some(5), "{count}");
+    let mut page = tenant.post("/v1/reach", &body);
+    page["examples"] = json!([]);
+    assert_eq!(&page, reach);
+    tenant.begin("spring", &body);
+    let counts = tenant.ended("spring")["counts"].take();
+    assert_eq!(
+        ["delivered", "parts", "reasons"].map(|name| &counts[name]),
+        ["gets_now", "parts", "out"].map(|name| &reach[name])
+    );
+    tenant.stop();
+}
