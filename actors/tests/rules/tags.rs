@@ -1,13 +1,14 @@
 //! The dictionary of tags while the playbook changes, and what of a customer's history stays in its snapshot.
 
-use crate::fixture::{PLAYBOOK, Subject, playbook, playbook_with};
+use crate::fixture::{PLAYBOOK, Subject, playbook, playbook_after, playbook_of, playbook_with};
 use ::playbook::base::decision_request::Direction;
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;
 use ::playbook::dictionary::Declaration;
-use ::playbook::{Dictionary, Playbook, TagKind};
+use ::playbook::{Dictionary, Playbook, TagKind, TagValue};
 use compiler::compile::compile;
 use engine::command::event::EventOutcome;
+use engine::command::tag_row::{TagColumns, TagRow};
 use engine::command::tags::{PatchOutcome, TagPatch};
 use engine::command::{Command, Reply};
 use engine::customer::tag_quality::TagQuality;
@@ -191,4 +192,24 @@ fn a_snapshot_does_not_grow_with_the_customers_history() {
     ann.wait(96 * DAY_MS);
     ann.event("usage", &[("mb", Value::Int(3))]);
     assert_eq!(ann.customer().contacts.iter().count(), 0);
+}
+
+#[test]
+fn a_row_follows_the_playbook_that_was_published_after_its_columns_were_resolved() {
+    let text = |tags: &str| format!("tags: [{tags}]\noffers: [{{id: a, value: {{clv: 1}}}}]");
+    let before = playbook_of(&text("{id: retyped, type: int}, {id: removed, type: int}"));
+    let after =
+        playbook_after(&before.dictionary, &text("{id: added, type: int}, {id: retyped, type: number}"));
+    let ids = ["added", "removed", "retyped"].map(str::to_owned).to_vec();
+    let columns = Arc::new(TagColumns::resolve("dwh".into(), ids, Some(&*before)));
+    let mut ann = Subject::new(Arc::clone(&after));
+    let mut import = |removed: Value| {
+        let values = vec![Value::Int(1), removed, Value::Int(3)];
+        ann.apply(&Command::ImportRow(TagRow { columns: Arc::clone(&columns), as_of: None, values })).reply
+    };
+    assert!(matches!(import(Value::Int(2)), Reply::Refused(refusal) if refusal.code == "unknown_tag"));
+    assert_eq!(import(Value::List(Vec::new())), Reply::Tags(PatchOutcome { changed: 2, kept: 0 }));
+    let customer = ann.customer();
+    let value = |id: &str| Some(customer.tags.get(after.tag(id)?.number)?.value.clone());
+    assert_eq!(["added", "retyped"].map(value), [Some(TagValue::Int(1)), Some(TagValue::Number(3.0))]);
 }
