@@ -74,7 +74,7 @@ class Cluster:
     """Has no nodes at first. The caller writes a playbook into `playbook`, then lets it grow."""
 
     def __init__(self, args: argparse.Namespace) -> None:
-        self.args, self.keyspace, self.directory = args, f"bench_{os.getpid()}", tempfile.TemporaryDirectory(prefix="cluster.")
+        self.args, self.keyspace, self.directory = args, f"bench_{time.time_ns()}", tempfile.TemporaryDirectory(prefix="cluster.")
         self.work = Path(self.directory.name)
         self.playbook = self.work / "playbook"
         self.nodes: list[Member] = []
