@@ -1,12 +1,13 @@
 //! The incremental objective in decisions: whom it leaves alone, what it leaves untouched, and that logged probabilities are true.
 
 use crate::fixture::{ExplainExactly, Subject, playbook_of, request};
+use engine::command::Command;
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
 use learning::active::Active;
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use playbook::base::consent::ConsentState;
-use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction, OfferChoice, RunTerms};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
 use playbook::{TagNumber, TagValue, Timestamp};
@@ -129,27 +130,88 @@ fn without_a_model_acceptance_decides_and_the_log_says_so() {
     assert_eq!(check(&knowing(world("", 0.0)), None).encode(), check(&world("", 0.0), None).encode());
 }
 
+fn about(offer: &str) -> DecisionRequest {
+    DecisionRequest {
+        about: Some(OfferChoice::Offers(vec![offer.into()])),
+        ..request("sms", Direction::Outbound)
+    }
+}
+
+#[track_caller]
+fn assert_share(count: usize, of: usize, expected: f64) {
+    assert!((count as f64 / of as f64 - expected).abs() < 0.1, "{count} of {of} for {expected}");
+}
+
 #[test]
 fn trials_are_treated_as_often_as_their_logged_probability_says() {
-    let check = |more: &str, is_dormant, expected: f64| {
-        let active = knowing(world(&format!("{INCREMENTAL}\n{more}"), 0.6));
-        let is_treated = |n: &usize| {
-            let mut subject = somebody(*n, &active, is_dormant);
-            let decision = subject.decide("sms", Direction::Outbound);
+    // The share of customers who have a trial, and its probability of treatment.
+    let check = |active: &Active, request: &DecisionRequest, is_dormant, [with_trial, expected]: [f64; 2]| {
+        let is_treated = |n: usize| {
+            let mut subject = somebody(n, active, is_dormant);
+            let _ = subject.apply(&Command::Decide(Box::new(request.clone())));
             let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
-            let trial = logged.trial.expect("a trial");
-            assert!((trial.probability - expected).abs() < 1e-9, "{trial:?}");
-            assert_eq!(trial.is_treated, !decision.items.is_empty());
-            trial.is_treated
+            assert_eq!(
+                logged.replay(&subject.id, &active.playbook, &active.priors).expect("readable"),
+                *logged.decision
+            );
+            let trial = logged.trial?;
+            assert!((trial.probability - expected).abs() < 1e-9, "{trial:?} for {expected}");
+            assert_eq!(
+                trial.is_treated.then_some(&trial.offer),
+                logged.decision.items.first().map(|item| &item.offer)
+            );
+            Some(trial.is_treated)
         };
-        let share = (0..300).filter(is_treated).count() as f64 / 300.0;
-        assert!((share - expected).abs() < 0.08, "{share} for {expected}");
+        let trials: Vec<bool> = (0..300).filter_map(is_treated).collect();
+        assert_share(trials.len(), 300, with_trial);
+        assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
     };
-    let control = "holdouts: [{id: control, share: 0.4, salt: s}]";
-    check("", false, 0.7);
-    check("", true, 0.3);
-    check(control, false, 0.6);
-    check(control, true, 0.18);
+    let (plain, any) = (knowing(world(INCREMENTAL, 0.6)), request("sms", Direction::Outbound));
+    check(&plain, &any, false, [1.0, 0.7]);
+    check(&plain, &any, true, [1.0, 0.3]);
+
+    // A control group counts only if it lacks just one offer.
+    let control = format!("{INCREMENTAL}\nholdouts: [{{id: control, share: 0.4, salt: s}}]");
+    check(&knowing(world(&control, 0.6)), &any, false, [0.6, 0.7]);
+    let one_offer = PLAYBOOK.replace("family: more", "purpose: service, channels: [app]");
+    check(
+        &Active::new(playbook_of(&format!("{one_offer}{control}")), Timestamp::MIN),
+        &any,
+        false,
+        [1.0, 0.57],
+    );
+    let in_run = |request: &DecisionRequest, is_recurring| {
+        let terms = RunTerms { run: "r".into(), control_buckets: 4_000, is_recurring, ..RunTerms::default() };
+        DecisionRequest { run: Some(Box::new(terms)), ..request.clone() }
+    };
+    check(&knowing(world(&control, 0.6)), &in_run(&about("bundle"), true), false, [0.6, 0.42]);
+    check(&plain, &in_run(&any, false), false, [1.0, 0.42]);
+    check(&plain, &in_run(&any, true), false, [0.6, 0.7]);
+
+    // Exploration continues under `nothing`, which is one of three candidates.
+    let nothing = format!("  - {{id: rest, kind: nothing, value: {{clv: 1}}}}\n{INCREMENTAL}");
+    check(&knowing(world(&nothing, 0.6)), &any, true, [0.67, 0.3]);
+}
+
+#[test]
+fn offers_are_withheld_independently_and_nothing_takes_their_place() {
+    let (active, mut counts) = (knowing(world(INCREMENTAL, 1.0)), [0; 4]);
+    for n in 0..200 {
+        let mut subject = somebody(n, &active, false);
+        let [discount, bundle] = ["discount", "bundle"].map(|offer| subject.ask(about(offer)).items.len());
+        assert!(subject.logged.iter().all(|logged| logged.trial.is_some()));
+        counts[2 * discount + bundle] += 1;
+
+        let mut subject = somebody(n, &active, false);
+        let shown = subject.ask(DecisionRequest { limit: 2, ..request("app", Direction::Inbound) }).items;
+        if let Some(trial) = subject.logged[0].trial.as_ref().filter(|trial| !trial.is_treated) {
+            assert!(
+                shown.len() == 1 && shown[0].offer != trial.offer && shown[0].effect.is_some(),
+                "{shown:?}"
+            );
+        }
+    }
+    counts.into_iter().for_each(|count| assert_share(count, 200, 0.25));
 }
 
 #[test]
@@ -159,7 +221,7 @@ fn asking_again_is_no_new_draw_and_no_new_trial_until_the_period_ends() {
         let mut subject = somebody(n, &active, true);
         let mut is_contacted = false;
         for step in 0..40 {
-            let decision = subject.decide("sms", Direction::Outbound);
+            let decision = subject.ask(about("bundle"));
             is_contacted = subject.logged[step].trial.as_ref().map_or(is_contacted, |trial| trial.is_treated);
             assert_eq!(decision.items.is_empty(), !is_contacted, "customer {n}, step {step}");
             subject.wait(DAY_MS / 2 + HOUR_MS);
@@ -179,4 +241,23 @@ fn the_central_policy_is_rewarded_with_the_net_worth() {
         occasion.expect("readable").expect("an occasion").reward
     };
     assert_eq!([reward("acceptance"), reward("incremental")], [80.0, -300.5]);
+}
+
+/// The file has six customers' chains of two decisions as an earlier release stored them, each after its length.
+#[test]
+fn decisions_from_before_withholding_per_offer_replay_by_their_own_rules() {
+    let (active, mut changed) = (world(INCREMENTAL, 1.0), 0);
+    let mut rest = &include_bytes!("../golden/decisions-revision-0.bin")[..];
+    for n in 0..6 {
+        let chain;
+        (chain, rest) = rest[2..].split_at(usize::from(u16::from_le_bytes([rest[0], rest[1]])));
+        let (logged, id) =
+            (LoggedDecision::decode(chain).expect("readable"), crate::fixture::id(&format!("c{n}")));
+        let matches = |logged: &LoggedDecision| {
+            logged.explain(&id, &active.playbook, &active.priors).expect("readable").replay_matches
+        };
+        assert!(matches(&logged), "{logged:?}");
+        changed += usize::from(!matches(&LoggedDecision { revision: 1, ..logged }));
+    }
+    assert!(changed > 0);
 }
