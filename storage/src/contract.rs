@@ -71,6 +71,7 @@ pub fn common() -> Vec<Check> {
         history::a_ledger_is_read_newest_first_in_pages,
         history::what_is_past_is_found_no_more_and_the_rest_is_as_it_was,
         history::what_was_let_go_never_comes_back,
+        history::the_inputs_of_a_decision_expire_before_its_result,
         history::a_decision_keeps_its_chain_when_earlier_ones_expire,
         scans::a_scan_visits_every_customer_once,
         scans::the_parts_of_a_scan_share_out_all_customers,

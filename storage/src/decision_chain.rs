@@ -3,9 +3,11 @@
 //! A chain is a few rows of one customer, close in time. The stored body of each is a [`ChainLink`] and a frame, which is opaque
 //! here. Reads return a row with the frames of its chain up to it, so that callers see rows that stand alone. Any other
 //! body is returned as it is.
+//!
+//! A frame ends with the decision's inputs, which may expire before the rest. Reads then return a zero byte in their place.
 
 use crate::delta::{put, take};
-use crate::{CustomerKey, DecisionLog, DecisionRow, Page, StoreError};
+use crate::{CustomerKey, DecisionLog, DecisionRow, Page, RowsBefore, StoreError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -14,7 +16,11 @@ use std::sync::Arc;
 pub const CHAIN_GRACE_MS: i64 = 15 * 86_400_000;
 
 /// No MessagePack value begins with 0xc1, so no row of the first releases does.
-const MARKER: [u8; 2] = [0xc1, 1];
+const MARKER: u8 = 0xc1;
+/// The byte after it: whether the frame has inputs, whose position then follows the link.
+const UNDIVIDED: u8 = 1;
+const WITH_INPUTS: u8 = 2;
+const EXPIRED_INPUTS: &[u8] = &[0];
 /// Rows asked for at once when a chain is completed.
 const ROWS_AT_ONCE: usize = 100;
 
@@ -30,11 +36,12 @@ pub struct ChainLink {
 }
 
 impl ChainLink {
-    /// The body to store for a row at `at_ms`.
-    pub fn body(self, at_ms: i64, frame: &[u8]) -> Arc<[u8]> {
-        let mut body = Vec::with_capacity(frame.len() + 16);
-        body.extend(MARKER);
-        for number in [at_ms.abs_diff(self.chain_ms), self.serial, self.index.into()] {
+    /// The body to store for a row at `at_ms`. The inputs are `frame[inputs_at..]`.
+    pub fn body(self, at_ms: i64, frame: &[u8], inputs_at: usize) -> Arc<[u8]> {
+        let (mut body, has_inputs) = (Vec::with_capacity(frame.len() + 20), inputs_at < frame.len());
+        body.extend([MARKER, if has_inputs { WITH_INPUTS } else { UNDIVIDED }]);
+        let link = [at_ms.abs_diff(self.chain_ms), self.serial, self.index.into()];
+        for number in link.into_iter().chain(has_inputs.then_some(inputs_at as u64)) {
             put(&mut body, number);
         }
         body.extend_from_slice(frame);
@@ -42,22 +49,52 @@ impl ChainLink {
     }
 
     /// The link and the frame of a stored row; `None` for one that stands alone.
-    pub(crate) fn of(row: &DecisionRow) -> Option<(ChainLink, &[u8])> {
-        let mut rest = row.body.strip_prefix(&MARKER)?;
+    pub(crate) fn of(row: &DecisionRow) -> Option<(ChainLink, Frame<'_>)> {
+        let (&[MARKER, layout @ (UNDIVIDED | WITH_INPUTS)], mut rest) = row.body.split_first_chunk::<2>()?
+        else {
+            return None;
+        };
         let chain_ms = row.at_ms.checked_sub_unsigned(take(&mut rest)?)?;
         let (serial, index) = (take(&mut rest)?, u8::try_from(take(&mut rest)?).ok()?);
-        Some((ChainLink { chain_ms, serial, index }, rest))
+        let inputs_at =
+            if layout == WITH_INPUTS { usize::try_from(take(&mut rest)?).ok()? } else { rest.len() };
+        let (result, inputs) = rest.split_at_checked(inputs_at)?;
+        Some((
+            ChainLink { chain_ms, serial, index },
+            Frame { result, inputs: (layout == WITH_INPUTS).then_some(inputs) },
+        ))
     }
 }
 
-/// A page of decisions that stand alone. `page` must begin no earlier than the store's retention allows.
+pub(crate) struct Frame<'a> {
+    result: &'a [u8],
+    /// `None`: the frame is undivided.
+    inputs: Option<&'a [u8]>,
+}
+
+impl Frame<'_> {
+    pub fn lacks_inputs(&self) -> bool {
+        self.inputs.is_some_and(<[u8]>::is_empty)
+    }
+}
+
+impl DecisionRow {
+    /// A stored body up to its inputs, and those. A store that keeps them apart concatenates the two when it reads.
+    pub fn split_inputs(&self) -> (&[u8], &[u8]) {
+        let inputs = ChainLink::of(self).and_then(|(_, frame)| frame.inputs);
+        self.body.split_at(self.body.len() - inputs.map_or(0, <[u8]>::len))
+    }
+}
+
+/// A page of decisions that stand alone.
 pub(crate) async fn read_page(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
     page: Page,
+    expired: RowsBefore,
 ) -> Result<Vec<DecisionRow>, StoreError> {
-    let rows = log.stored_decisions(customer, page).await?;
-    complete(log, customer, rows).await
+    let rows = log.stored_decisions(customer, page.since(expired.decisions_ms)).await?;
+    complete(log, customer, rows, expired).await
 }
 
 /// Gives each of some stored rows the frames that it builds on.
@@ -67,8 +104,9 @@ pub(crate) async fn complete(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
     rows: Vec<DecisionRow>,
+    expired: RowsBefore,
 ) -> Result<Vec<DecisionRow>, StoreError> {
-    let frame = |row: &DecisionRow| ChainLink::of(row).map(|(link, frame)| (link, frame.to_vec()));
+    let frame = |row: &DecisionRow| ChainLink::of(row).map(|(link, _)| (link, row.clone()));
     let mut frames: BTreeMap<_, _> = rows.iter().filter_map(frame).collect();
     let mut ranges = Vec::new();
     for (link, at_ms) in rows.iter().filter_map(|row| Some((ChainLink::of(row)?.0, row.at_ms))) {
@@ -90,15 +128,19 @@ pub(crate) async fn complete(
         let last = found.last().filter(|_| found.len() >= ROWS_AT_ONCE);
         page = last.map(|last| Page { after: Some((last.at_ms, last.decision_id.clone())), ..asked });
     }
-    rows.into_iter().filter_map(|row| join(row, &frames).transpose()).collect()
+    rows.into_iter().filter_map(|row| join(row, &frames, expired).transpose()).collect()
 }
 
-fn join(row: DecisionRow, frames: &BTreeMap<ChainLink, Vec<u8>>) -> Result<Option<DecisionRow>, StoreError> {
+fn join(
+    row: DecisionRow,
+    frames: &BTreeMap<ChainLink, DecisionRow>,
+    expired: RowsBefore,
+) -> Result<Option<DecisionRow>, StoreError> {
     let Some((link, _)) = ChainLink::of(&row) else { return Ok(Some(row)) };
-    let mut body = Vec::new();
+    let mut chain = Vec::new();
     for index in 0..=link.index {
-        match frames.get(&ChainLink { index, ..link }) {
-            Some(frame) => body.extend_from_slice(frame),
+        match frames.get(&ChainLink { index, ..link }).and_then(ChainLink::of) {
+            Some((_, frame)) => chain.push(frame),
             None if index == 0 => return Ok(None),
             None => {
                 let id = &row.decision_id;
@@ -107,6 +149,14 @@ fn join(row: DecisionRow, frames: &BTreeMap<ChainLink, Vec<u8>>) -> Result<Optio
                 )));
             }
         }
+    }
+    let is_expired = row.at_ms < expired.inputs_ms || chain.iter().any(Frame::lacks_inputs);
+    let mut body = Vec::new();
+    for Frame { result, inputs } in chain {
+        body.extend_from_slice(result);
+        body.extend_from_slice(
+            inputs.map(|inputs| if is_expired { EXPIRED_INPUTS } else { inputs }).unwrap_or_default(),
+        );
     }
     Ok(Some(DecisionRow { body: body.into(), ..row }))
 }

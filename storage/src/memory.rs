@@ -271,7 +271,7 @@ impl DecisionLog for Memory {
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)).await
+        decision_chain::read_page(self, customer, page, self.horizon.now()).await
     }
 
     async fn stored_decisions(
@@ -296,7 +296,7 @@ impl DecisionLog for Memory {
             let found = rows.rev().find(|((at_ms, id), _)| id == decision_id && *at_ms >= before_ms);
             found.map(|((at_ms, id), body)| decision_row(*at_ms, id, body))
         });
-        Ok(decision_chain::complete(self, customer, Vec::from_iter(found)).await?.pop())
+        Ok(decision_chain::complete(self, customer, Vec::from_iter(found), self.horizon.now()).await?.pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {

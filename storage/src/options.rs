@@ -115,6 +115,8 @@ pub struct ScyllaOptions {
     pub contact_row_ttl_s: i32,
     /// How long a decision's row is kept, seconds. Default 34,560,000 (400 days): the same day last year can be explained.
     pub decision_row_ttl_s: i32,
+    /// How long its inputs are kept, if that is shorter, seconds. Default: as long as the row.
+    pub decision_inputs_ttl_s: i32,
     /// How long an entry in the ledger of issued plans is kept, seconds. Default 315,360,000 (ten years): as long as what was
     /// billed may be asked about.
     pub plan_row_ttl_s: i32,
@@ -149,6 +151,7 @@ impl Default for ScyllaOptions {
             write_bytes_max: 8 << 20,
             contact_row_ttl_s: 63_072_000,
             decision_row_ttl_s: 34_560_000,
+            decision_inputs_ttl_s: i32::MAX,
             plan_row_ttl_s: 315_360_000,
             fact_row_ttl_s: 34_560_000,
         }

@@ -11,6 +11,8 @@ pub struct RowsBefore {
     /// Of contacts, by the time of their reservation.
     pub contacts_ms: i64,
     pub decisions_ms: i64,
+    /// Of the inputs of decisions.
+    pub inputs_ms: i64,
     /// Of entries in the ledger of plans.
     pub plans_ms: i64,
     pub facts_ms: i64,
@@ -22,6 +24,11 @@ impl RowsBefore {
     /// Decisions before this are removed. Those between it and `decisions_ms` are only read for the sake of later ones.
     pub(crate) fn stored_decisions_ms(self) -> i64 {
         self.decisions_ms.saturating_sub(crate::decision_chain::CHAIN_GRACE_MS)
+    }
+
+    /// The same for their inputs.
+    pub(crate) fn stored_inputs_ms(self) -> i64 {
+        self.inputs_ms.saturating_sub(crate::decision_chain::CHAIN_GRACE_MS)
     }
 }
 
@@ -43,6 +50,7 @@ pub struct Forgotten {
 pub(crate) struct Horizon {
     contacts_ms: AtomicI64,
     decisions_ms: AtomicI64,
+    inputs_ms: AtomicI64,
     plans_ms: AtomicI64,
     facts_ms: AtomicI64,
 }
@@ -50,7 +58,13 @@ pub(crate) struct Horizon {
 impl Default for Horizon {
     fn default() -> Self {
         let never = || AtomicI64::new(i64::MIN);
-        Horizon { contacts_ms: never(), decisions_ms: never(), plans_ms: never(), facts_ms: never() }
+        Horizon {
+            contacts_ms: never(),
+            decisions_ms: never(),
+            inputs_ms: never(),
+            plans_ms: never(),
+            facts_ms: never(),
+        }
     }
 }
 
@@ -61,6 +75,7 @@ impl Horizon {
         RowsBefore {
             contacts_ms: raise(&self.contacts_ms, before.contacts_ms),
             decisions_ms: raise(&self.decisions_ms, before.decisions_ms),
+            inputs_ms: raise(&self.inputs_ms, before.inputs_ms),
             plans_ms: raise(&self.plans_ms, before.plans_ms),
             facts_ms: raise(&self.facts_ms, before.facts_ms),
             records_ms: before.records_ms,
@@ -71,6 +86,7 @@ impl Horizon {
         RowsBefore {
             contacts_ms: self.contacts_ms.load(Ordering::Acquire),
             decisions_ms: self.decisions_ms.load(Ordering::Acquire),
+            inputs_ms: self.inputs_ms.load(Ordering::Acquire),
             plans_ms: self.plans_ms.load(Ordering::Acquire),
             facts_ms: self.facts_ms.load(Ordering::Acquire),
             records_ms: i64::MIN,

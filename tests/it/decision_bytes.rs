@@ -11,6 +11,7 @@ const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_m
 
 /// Between two decisions: how many tags are imported, how many of them with a new value, and the bytes allowed for a decision.
 const CASES: [(usize, usize, usize); 4] = [(0, 0, 700), (30, 30, 1_000), (600, 30, 1_000), (600, 600, 3_200)];
+const RESULT_BYTES_MAX: usize = 1_000;
 const FACT_BYTES_MAX: usize = 400;
 
 #[test]
@@ -43,17 +44,20 @@ fn check(offers: usize, customers_per_case: usize) {
     let store = Embedded::open(&home.path().join("data"), EmbeddedOptions::default()).unwrap();
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         for (group, (imported, changed, bytes_max)) in customers.chunks(customers_per_case).zip(CASES) {
-            let (mut bytes, mut state_bytes) = (0, 0);
+            let (mut bytes, mut inputs, mut state_bytes) = (0, 0, 0);
             for customer in group {
                 let id = CustomerId::new(customer).unwrap();
                 let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
                 let rows = store.stored_decisions(&key, ALL).await.unwrap();
                 assert_eq!(rows.len(), DECISIONS);
                 bytes += rows.iter().map(|row| row.body.len()).sum::<usize>();
+                inputs += rows.iter().map(|row| row.split_inputs().1.len()).sum::<usize>();
                 state_bytes += store.load(&key).await.unwrap().unwrap().snapshot.len();
             }
             let (bytes, state_bytes) = (bytes / (DECISIONS * group.len()), state_bytes / group.len());
-            println!("{imported} tags imported, {changed} changed: {bytes} B a decision, {state_bytes} B a customer");
+            let inputs = inputs / (DECISIONS * group.len());
+            println!("{imported} tags imported, {changed} changed: {bytes} B a decision, {inputs} B of them inputs, {state_bytes} B a customer");
+            assert!(bytes - inputs <= RESULT_BYTES_MAX, "{inputs} of {bytes} B are inputs");
             assert!(bytes <= bytes_max, "{bytes} B with {changed} of {imported} imported tags changed");
         }
         let turns = store.facts(None, 10_000).await.unwrap().turns;

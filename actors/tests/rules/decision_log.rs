@@ -50,7 +50,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
     let (mut dice, mut continued) = (Dice(0x5eed_c4a1), 0);
     for _ in 0..12 {
         let mut ann = Subject::consenting(playbook(&mut dice));
-        let mut chain = Vec::new();
+        let (mut chain, mut results) = (Vec::new(), Vec::new());
         for step in 0..100 {
             // The clock also stands still and steps back.
             ann.wait((dice.below(12) as i64 - 1) * HOUR_MS);
@@ -71,9 +71,17 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
             for (frame, taken) in customer.log_decisions(&outcome.decisions).iter().zip(&outcome.decisions) {
                 if frame.index == 0 {
                     chain.clear();
+                    results.clear();
                 }
                 continued += usize::from(frame.index > 0);
                 chain.extend_from_slice(&frame.bytes);
+                results.extend(frame.bytes[..frame.inputs_at].iter().copied().chain([0]));
+                let expired = LoggedDecision::decode(&results).expect("readable");
+                assert_eq!(
+                    expired,
+                    LoggedDecision { snapshot: Vec::new(), inputs_expired: true, ..taken.clone() }
+                );
+                assert!(expired.features(&ann.id, &ann.active.playbook).is_err());
                 let read = LoggedDecision::decode(&chain).expect("readable");
                 let state =
                     |logged: &LoggedDecision| Customer::decode(&ann.id, &logged.snapshot).expect("readable");
@@ -127,7 +135,8 @@ async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     }
     // In the middle of a chain.
     let decisions_ms = answered[37].0;
-    let before = RowsBefore { contacts_ms: 0, decisions_ms, plans_ms: 0, facts_ms: 0, records_ms: 0 };
+    let before =
+        RowsBefore { contacts_ms: 0, decisions_ms, inputs_ms: 0, plans_ms: 0, facts_ms: 0, records_ms: 0 };
     assert!(stored.forget(before).await.expect("purged").decisions > 0);
     let copy: Arc<dyn Store> = Arc::new(Memory::default());
     storage::transfer::copy(&*stored, &*copy, &NobodyDue, 0, |_| {}).await.expect("copied");

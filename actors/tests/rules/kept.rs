@@ -70,6 +70,7 @@ async fn what_rules_need_outlives_the_rows() {
     let all = RowsBefore {
         contacts_ms: i64::MAX,
         decisions_ms: i64::MAX,
+        inputs_ms: 0,
         plans_ms: i64::MAX,
         facts_ms: i64::MAX,
         records_ms: 0,

@@ -6,6 +6,7 @@ use metrics::{counter, describe_counter, describe_gauge, gauge};
 use playbook::ModelChoice;
 
 const COUNTED_TURNS: &str = "node_counted_turns_total";
+const EXPIRED_INPUTS: &str = "node_learning_expired_inputs_total";
 const DRIFTED_RATES: &str = "node_drifted_rates";
 const LEARNED_MODEL: &str = "node_learned_model_decides";
 const LEARNING_TIER: &str = "node_learning_rung_decides";
@@ -16,6 +17,10 @@ pub(crate) fn describe() {
     describe_counter!(
         COUNTED_TURNS,
         "turns of the fact log that this node aggregated for reports and outcome counts"
+    );
+    describe_counter!(
+        EXPIRED_INPUTS,
+        "reads of training examples that were skipped because their inputs had expired"
     );
     describe_gauge!(
         DRIFTED_RATES,
@@ -39,6 +44,10 @@ pub(crate) fn describe() {
 /// Counts turns that this node has added up.
 pub(crate) fn count_turns(count: usize) {
     counter!(COUNTED_TURNS).increment(count as u64);
+}
+
+pub(crate) fn count_expired_inputs() {
+    counter!(EXPIRED_INPUTS).increment(1);
 }
 
 /// Whether the learned model decides on this node.

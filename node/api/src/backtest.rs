@@ -75,6 +75,9 @@ pub struct BacktestReport {
     pub unreadable: u64,
     /// Those whose top recommendation differs from that of the active playbook, under the same model.
     pub changed: u64,
+    /// Sampled decisions that were skipped because they are older than `decision_inputs_days`.
+    #[serde(default)]
+    pub inputs_expired: u64,
     /// How often each offer led, the largest change first.
     pub offers: Vec<OfferShift>,
     /// Which offer led instead of which, the most frequent change first, 20 at most.

@@ -7,6 +7,7 @@ use crate::value;
 use crate::words::{StageWord, Word};
 use engine::decision::CapUse;
 use engine::decision::explanation::{DecisionStage, Explanation, Fate, Score, TagGround};
+use engine::decision::log::LoggedDecision;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
@@ -32,7 +33,11 @@ pub struct ExplanationAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Name>,
     /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. False is an alarm.
-    pub replay_matches: bool,
+    /// Null if the inputs have expired.
+    pub replay_matches: Option<bool>,
+    /// The decision is older than `decision_inputs_days`, so it was not replayed and has no `candidates`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inputs_expired: bool,
     /// The version of the time zone database that was used; null if not recorded. A replay with another
     /// version may differ.
     pub time_zones: Option<Name>,
@@ -167,13 +172,32 @@ impl ExplanationAnswer {
             context: value::to_json(&request.context),
             models: explanation.models.clone(),
             fallback: explanation.fallback.clone(),
-            replay_matches: explanation.replay_matches,
+            replay_matches: Some(explanation.replay_matches),
+            inputs_expired: false,
             time_zones: None,
             grounds: explanation.grounds.iter().map(GroundAnswer::of).collect(),
             ghost: explanation.decision.ghost.clone(),
             speaks_for: speaking.map(|fate| (fate.offer.clone(), fate.why.clone())).collect(),
             candidates,
         })
+    }
+
+    /// What is known of a decision whose inputs have expired.
+    pub fn without_replay(customer: &CustomerId, logged: &LoggedDecision) -> Self {
+        ExplanationAnswer {
+            decision: DecisionAnswer::of(customer, &logged.decision),
+            placement: logged.request.placement.clone(),
+            context: value::to_json(&logged.request.context),
+            models: Vec::new(),
+            fallback: logged.fallback.clone(),
+            replay_matches: None,
+            inputs_expired: true,
+            time_zones: logged.time_zones.clone(),
+            grounds: Vec::new(),
+            ghost: logged.decision.ghost.clone(),
+            speaks_for: BTreeMap::new(),
+            candidates: Vec::new(),
+        }
     }
 }
 

@@ -89,6 +89,10 @@ pub(super) async fn explain_logged(
     offer: Option<String>,
 ) -> Result<ExplanationAnswer, Problem> {
     let playbook = core.state::<Playbooks>().by_id(&logged.decision.playbook).await?;
+    if logged.inputs_expired {
+        let answer = mask.explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
+        return Ok(ExplanationAnswer { decision: with_titles(core, answer.decision), ..answer });
+    }
     let priors = load_priors(core, &playbook, &logged).await?;
     // Explaining every offer of a large catalogue takes a while: not on the thread that serves others.
     let explained = web::block(move || {

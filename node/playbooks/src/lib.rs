@@ -30,6 +30,7 @@ pub mod patch;
 mod lineage;
 mod uses;
 mod breaks;
+mod learning_windows;
 pub mod named_drafts;
 mod yaml_edit;
 mod merge;
@@ -67,9 +68,12 @@ pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     init: |setup| {
         let policy = Some(Arc::new(DestinationPolicy::of(setup.options)));
-        setup
-            .states
-            .insert(Playbooks { policy, ..Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock)) });
+        let inputs_days = setup.options.decision_inputs_days;
+        setup.states.insert(Playbooks {
+            policy,
+            inputs_days,
+            ..Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock))
+        });
         Ok(())
     },
     start_jobs: jobs::start,
@@ -189,6 +193,8 @@ pub struct Playbooks {
     catalogue: Catalogue,
     /// `None`: any destination is allowed.
     policy: Option<Arc<DestinationPolicy>>,
+    /// The option `decision_inputs_days`.
+    inputs_days: u32,
     /// One change at a time.
     changing: tokio::sync::Mutex<()>,
     /// The most recently used first.
@@ -202,6 +208,7 @@ impl Playbooks {
         Playbooks {
             catalogue: Catalogue::new(Arc::clone(&store), Arc::clone(&clock)),
             policy: None,
+            inputs_days: u32::MAX,
             store,
             clock,
             changing: tokio::sync::Mutex::default(),
@@ -248,6 +255,7 @@ impl Playbooks {
     ) -> Result<AcceptedPlaybook, PlaybookError> {
         let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
         self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
+        accepted.warnings.extend(learning_windows::check(&accepted.playbook, self.inputs_days, &files));
         accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
         Ok(accepted)
     }

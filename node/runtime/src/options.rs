@@ -203,6 +203,9 @@ pub struct NodeOptions {
     /// How long a decision's row is kept, in days, 35 to 7300: until then it can be explained and responses may name it.
     /// Default 400: the same day last year.
     pub decision_rows_days: u32,
+    /// How long the customer state that a decision read is kept, in days, 1 to 7300: until then the decision can be replayed and
+    /// learned from. Default 7300: as long as its row.
+    pub decision_inputs_days: u32,
     /// How long an entry in the ledger of issued plans is kept, in days, 366 to 7300: as long as what was billed may be asked
     /// about. Default 3650 (ten years).
     pub plan_rows_days: u32,
@@ -331,6 +334,7 @@ impl Default for NodeOptions {
             retry_after_s: 1,
             contact_rows_days: 730,
             decision_rows_days: 400,
+            decision_inputs_days: 7_300,
             plan_rows_days: 3650,
             facts_days: 400,
             reports_days: 1_830,
@@ -438,6 +442,7 @@ impl NodeOptions {
             request_timeout_ms: self.scylla_timeout_ms,
             contact_row_ttl_s: seconds(self.contact_rows_days),
             decision_row_ttl_s: seconds(self.decision_rows_days),
+            decision_inputs_ttl_s: seconds(self.decision_inputs_days),
             plan_row_ttl_s: seconds(self.plan_rows_days),
             fact_row_ttl_s: seconds(self.facts_days),
             ..ScyllaOptions::default()

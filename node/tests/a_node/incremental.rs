@@ -25,6 +25,40 @@ learning: {objective: incremental}
 const CUSTOMERS: usize = 480;
 const DAY: Duration = Duration::from_secs(86_400);
 
+struct Site {
+    dir: tempfile::TempDir,
+    clock: TestClock,
+    store: Arc<dyn Store>,
+    options: NodeOptions,
+}
+
+impl Site {
+    fn new(text: &str, decision_inputs_days: u32) -> Site {
+        let dir = tempfile::tempdir().unwrap();
+        let playbook = dir.path().join("playbook");
+        std::fs::create_dir(&playbook).unwrap();
+        std::fs::write(playbook.join("all.yaml"), text).unwrap();
+        let options = NodeOptions {
+            playbook_dir: Some(playbook),
+            shard_count: 16,
+            log: "warn".into(),
+            deadline_ms: 30_000,
+            decision_inputs_days,
+            ..NodeOptions::default()
+        };
+        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
+        Site { dir, clock, store: Arc::new(Memory::default()), options }
+    }
+
+    fn start(&self) -> (TestCluster, Client) {
+        let cluster =
+            TestCluster::start(1, self.dir.path(), &self.options, &self.store, &self.clock).unwrap();
+        let client = Client(cluster.nodes[0].address());
+        wait_until("the node is ready", || client.get("/readyz").status == 200);
+        (cluster, client)
+    }
+}
+
 fn call(client: &Client, method: &str, path: &str, body: &Json) -> Json {
     let reply = client.json(method, path, body);
     assert_eq!(reply.status, 200, "{path}: {}", reply.json());
@@ -65,25 +99,8 @@ fn report(client: &Client, kind: &str, numbers: impl Iterator<Item = usize>) {
 
 #[test]
 fn customers_whom_a_message_makes_leave_are_left_alone_once_the_outcomes_have_matured() {
-    let dir = tempfile::tempdir().unwrap();
-    let playbook = dir.path().join("playbook");
-    std::fs::create_dir(&playbook).unwrap();
-    std::fs::write(playbook.join("all.yaml"), PLAYBOOK).unwrap();
-    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-    let store: Arc<dyn Store> = Arc::new(Memory::default());
-    let options = NodeOptions {
-        playbook_dir: Some(playbook),
-        shard_count: 16,
-        log: "warn".into(),
-        deadline_ms: 30_000,
-        ..NodeOptions::default()
-    };
-    let start = || {
-        let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).unwrap();
-        let client = Client(cluster.nodes[0].address());
-        wait_until("the node is ready", || client.get("/readyz").status == 200);
-        (cluster, client)
-    };
+    let site = Site::new(PLAYBOOK, 400);
+    let (clock, start) = (&site.clock, || site.start());
     let card = |client: &Client| client.get("/v1/learning/models/incremental").json();
     let (cluster, client) = start();
 
@@ -115,7 +132,7 @@ fn customers_whom_a_message_makes_leave_are_left_alone_once_the_outcomes_have_ma
     let late: Vec<Json> = (CUSTOMERS..CUSTOMERS + 60).map(|number| visit(&client, number)).collect();
     let of_kind =
         |kind: usize| late.iter().skip(kind).step_by(2).filter(|decision| decision["arm"] != "control");
-    for decision in of_kind(1) {
+    for decision in of_kind(1).filter(|decision| decision["withheld"][0]["code"] != "silence_tried") {
         let item = &decision["items"][0];
         assert!(
             (25.0..55.0).contains(&item["effect"].as_f64().unwrap()) && item["priority"] == item["effect"],
@@ -138,7 +155,7 @@ fn customers_whom_a_message_makes_leave_are_left_alone_once_the_outcomes_have_ma
     for (row, decision) in showings("?with_control=true")[..50].iter().zip(&early) {
         assert_eq!(
             (&row["control"], &row["treatment_probability"]),
-            (&json!(decision["arm"] == "control"), &json!(0.5))
+            (&json!(decision["items"][0].is_null()), &json!(0.475))
         );
     }
 
@@ -151,5 +168,69 @@ fn customers_whom_a_message_makes_leave_are_left_alone_once_the_outcomes_have_ma
     for decision in [&early[1], silent[0], of_kind(1).next().unwrap()] {
         explain(&client, decision);
     }
+    cluster.stop().unwrap();
+}
+
+/// `benches/withholding` does this with weekly campaigns and realistic effects.
+#[test]
+fn a_harmful_offer_is_not_credited_with_the_gain_of_another_in_its_family() {
+    let offers = "offers: [{id: good, family: f, value: {clv: 9}}, {id: bad, family: f, value: {clv: 9}}, ";
+    let playbook =
+        PLAYBOOK.replace("offers: [", offers).replace("share: 0.5", "share: 0.1").replace("-300", "-50");
+    let site = Site::new(&format!("{playbook}explore: {{start: 1, steady: 1, ramp: 1d}}"), 400);
+    let (cluster, client) = site.start();
+    for number in 0..280 {
+        let consent = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
+        call(&client, "PUT", &format!("/v1/customers/c{number}/consents"), &consent);
+    }
+    let send = |number: &usize, offer: &str| {
+        let request = json!({"channel": "sms", "direction": "outbound", "offers": [offer]});
+        call(&client, "POST", &format!("/v1/customers/c{number}/decisions"), &request)["items"][0].take()
+    };
+    let [good, bad] = ["good", "bad"]
+        .map(|offer| (0..280).filter(|number| send(number, offer).is_object()).collect::<Vec<_>>());
+    site.clock.advance(DAY);
+    report(&client, "bought", good.into_iter());
+    report(&client, "left", bad.into_iter());
+    site.clock.advance(2 * DAY);
+    wait_until("the model decides", || {
+        cluster.catch_up().is_ok() && client.get("/v1/learning/models/incremental").json()["decides"] == true
+    });
+    for (offer, expected) in [("good", 80.0), ("bad", -50.0)] {
+        let effect = (0..280).find_map(|number| send(&number, offer)["effect"].as_f64()).unwrap();
+        assert!((effect - expected).abs() < 15.0, "{offer}: {effect}");
+    }
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn a_decision_whose_inputs_have_expired_is_shown_but_neither_replayed_nor_learned_from() {
+    let playbook = PLAYBOOK.replace("within: 2d", "within: 40d");
+    let site = Site::new(&playbook, 35);
+    let (cluster, client) = site.start();
+    let files = json!([{"name": "all.yaml", "text": format!("{playbook}explore: {{start: 0, steady: 0, ramp: 1d}}")}]);
+    let checked = client.json("POST", "/v1/playbooks", &json!({"files": files})).json();
+    assert!(checked["warnings"].to_string().contains("decision_inputs_days to 44"), "{checked}");
+    let decisions: Vec<Json> = (0..10).map(|number| visit(&client, number)).collect();
+    let before = explain(&client, decisions.iter().find(|one| one["items"][0].is_object()).unwrap());
+    cluster.stop().unwrap();
+
+    site.clock.advance(41 * DAY);
+    let (cluster, client) = site.start();
+    let [customer, id] = ["customer", "decision_id"].map(|field| before[field].as_str().unwrap());
+    let after = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).json();
+    let found = ["items", "inputs_expired", "replay_matches", "candidates"].map(|field| &after[field]);
+    assert_eq!(json!(found), json!([before["items"], true, null, []]));
+    cluster.catch_up().unwrap();
+    assert_eq!(client.get("/v1/learning/models/incremental").json()["learned_from"], 0);
+    explain(&client, &visit(&client, 0));
+    site.clock.advance(DAY);
+    let begun =
+        client.json("POST", "/v1/backtests", &json!({"files": files, "from": "2031-03-01T00:00:00Z"})).json();
+    let report = || {
+        client.get(&format!("/v1/backtests/{}", begun["backtest"].as_str().unwrap())).json()["report"].take()
+    };
+    wait_until("the backtest ends", || report().is_object());
+    assert_eq!(json!([report()["decisions"], report()["inputs_expired"]]), json!([1, 10]));
     cluster.stop().unwrap();
 }

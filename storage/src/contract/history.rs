@@ -168,7 +168,14 @@ async fn found(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
 
 pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(store: SharedStore) {
     three_with_rows(&store).await;
-    let before = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, facts_ms: 0, records_ms: 0 };
+    let before = RowsBefore {
+        contacts_ms: 20,
+        decisions_ms: 21,
+        inputs_ms: 0,
+        plans_ms: 10,
+        facts_ms: 0,
+        records_ms: 0,
+    };
     let_go(&store, before).await;
     for n in 1..=3 {
         assert_eq!(found(&store, n).await, [vec![30, 20], vec![30], vec![30, 20, 10]], "customer {n}");
@@ -183,8 +190,14 @@ pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(stor
 
 pub(super) async fn what_was_let_go_never_comes_back(store: SharedStore) {
     three_with_rows(&store).await;
-    let all =
-        |ms: i64| RowsBefore { contacts_ms: ms, decisions_ms: ms, plans_ms: ms, facts_ms: ms, records_ms: 0 };
+    let all = |ms: i64| RowsBefore {
+        contacts_ms: ms,
+        decisions_ms: ms,
+        inputs_ms: 0,
+        plans_ms: ms,
+        facts_ms: ms,
+        records_ms: 0,
+    };
     let_go(&store, all(25)).await;
     let_go(&store, all(5)).await;
     let mut late = save(&customer(1), 1, 2);
@@ -199,13 +212,23 @@ pub(super) async fn what_was_let_go_never_comes_back(store: SharedStore) {
 pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: SharedStore) {
     // Ids fall, and two decisions share a millisecond, so that the order of rows is not that of the chain.
     for (index, (id, at_ms)) in (0..).zip([("z", 10), ("y", 20), ("x", 20), ("w", 30)]) {
-        let body = ChainLink { chain_ms: 10, serial: 0, index }.body(at_ms, id.as_bytes());
+        let body = ChainLink { chain_ms: 10, serial: 0, index }.body(at_ms, id.as_bytes(), id.len());
         let mut turn = save(&customer(1), 1, u64::from(index) + 1);
         turn.decisions = vec![DecisionRow { decision_id: id.into(), at_ms, body }];
         assert_eq!(store.save(turn).await, Ok(()));
     }
-    let_go(&store, RowsBefore { contacts_ms: 0, decisions_ms: 15, plans_ms: 0, facts_ms: 0, records_ms: 0 })
-        .await;
+    let_go(
+        &store,
+        RowsBefore {
+            contacts_ms: 0,
+            decisions_ms: 15,
+            inputs_ms: 0,
+            plans_ms: 0,
+            facts_ms: 0,
+            records_ms: 0,
+        },
+    )
+    .await;
     let bodies = |rows: Vec<DecisionRow>| rows.iter().map(|row| row.body.to_vec()).collect::<Vec<_>>();
     let expected = [b"zyxw".to_vec(), b"zy".to_vec(), b"zyx".to_vec()];
     for rows_max in 1..=4 {
@@ -217,4 +240,34 @@ pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: S
         Ok(vec![b"zyx".to_vec()])
     );
     assert_eq!(store.decision(&customer(1), "z").await, Ok(None));
+}
+
+pub(super) async fn the_inputs_of_a_decision_expire_before_its_result(store: SharedStore) {
+    // Capitals are inputs. The chain begins with a frame of an earlier release.
+    for (index, frame) in (0..).zip(["a", "bB", "cC"]) {
+        let at_ms = 10 + i64::from(index);
+        let body = ChainLink { chain_ms: 10, serial: 0, index }.body(at_ms, frame.as_bytes(), 1);
+        let mut turn = save(&customer(1), 1, u64::from(index) + 1);
+        turn.decisions = vec![DecisionRow { decision_id: frame.into(), at_ms, body }];
+        assert_eq!(store.save(turn).await, Ok(()));
+    }
+    for (inputs_ms, expected) in
+        [(0, ["abBcC", "abB", "a"]), (12, ["abBcC", "ab\0", "a"]), (1 << 40, ["ab\0c\0", "ab\0", "a"])]
+    {
+        let_go(
+            &store,
+            RowsBefore {
+                contacts_ms: 0,
+                decisions_ms: 0,
+                inputs_ms,
+                plans_ms: 0,
+                facts_ms: 0,
+                records_ms: 0,
+            },
+        )
+        .await;
+        let rows = store.decisions(&customer(1), ALL).await.expect("readable");
+        assert_eq!(rows.iter().map(|row| &row.body[..]).collect::<Vec<_>>(), expected.map(str::as_bytes));
+        assert_eq!(store.decision(&customer(1), "cC").await, Ok(rows.first().cloned()));
+    }
 }

@@ -111,7 +111,7 @@ impl DecisionLog for Embedded {
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)).await
+        decision_chain::read_page(self, customer, page, self.horizon.now()).await
     }
 
     async fn stored_decisions(
@@ -131,7 +131,7 @@ impl DecisionLog for Embedded {
         let (key, decision_id) = (customer.clone(), decision_id.to_owned());
         let found = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
         let found = found.filter(|row| row.at_ms >= self.horizon.now().decisions_ms);
-        Ok(decision_chain::complete(self, customer, Vec::from_iter(found)).await?.pop())
+        Ok(decision_chain::complete(self, customer, Vec::from_iter(found), self.horizon.now()).await?.pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {

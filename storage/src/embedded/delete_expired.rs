@@ -19,6 +19,7 @@ pub(super) struct Purge<'c> {
     older_decisions: TablePurge<'c>,
     plans: TablePurge<'c>,
     facts: FactPurge<'c>,
+    inputs: Statement<'c>,
     records: Statement<'c>,
     plain_rows: Statement<'c>,
     totals: TotalPurge<'c>,
@@ -40,6 +41,10 @@ impl<'c> Purge<'c> {
             plans: TablePurge::prepare(conn, "plans")?,
             facts: FactPurge::prepare(conn)?,
             totals: TotalPurge::prepare(conn)?,
+            inputs: conn.prepare(&format!(
+                "delete from decision_inputs where rowid in (
+                     select rowid from decision_inputs where at_ms < ?1 limit {ROWS_MAX})"
+            ))?,
             records: conn.prepare(&format!(
                 "delete from records where key in (select key from records where expires_at_ms <= ?1 limit {ROWS_MAX})"
             ))?,
@@ -65,10 +70,12 @@ impl<'c> Purge<'c> {
         let (plans, plans_left) = self.plans.step(before.plans_ms)?;
         let (facts, facts_left) = self.facts.step(before.facts_ms)?;
         let totals_left = self.totals.step(before.records_ms)?;
+        let inputs_left = self.inputs.execute([before.stored_inputs_ms()])? == ROWS_MAX;
         let records_left = self.records.execute([before.records_ms])? == ROWS_MAX;
         let rows_left = self.plain_rows.execute([before.records_ms])? == ROWS_MAX;
         let has_more = contacts_left
             || decisions_left
+            || inputs_left
             || older_left
             || plans_left
             || facts_left

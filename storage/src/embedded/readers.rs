@@ -43,6 +43,7 @@ pub(super) struct Reader<'c> {
     contacts: Statement<'c>,
     decisions: Statement<'c>,
     decision: Statement<'c>,
+    inputs: Statement<'c>,
     plans: Statement<'c>,
     playbook: Statement<'c>,
     playbooks: Statement<'c>,
@@ -68,6 +69,9 @@ pub(super) const DECISION: &str = "select at_ms, id, body from all_decisions
     where customer = (select key from customers where key between ?1 and ?2 and id = ?3) and id = ?4
     order by at_ms desc limit 1";
 
+const INPUTS: &str = "select body from decision_inputs
+    where customer = (select key from customers where key between ?1 and ?2 and id = ?3) and at_ms = ?4 and id = ?5";
+
 /// A page of `contacts`, `all_decisions` or `plans`; the row value after `<` lets the key do the paging.
 pub(super) fn page_sql(table: &str) -> String {
     format!(
@@ -91,6 +95,7 @@ impl<'c> Reader<'c> {
             decisions: conn.prepare(&page_sql("all_decisions"))?,
             plans: conn.prepare(&page_sql("plans"))?,
             decision: conn.prepare(DECISION)?,
+            inputs: conn.prepare(INPUTS)?,
             playbook: conn.prepare("select id, stored_at_ms, body from playbooks where id = ?1")?,
             playbooks: conn.prepare("select id, stored_at_ms from playbooks order by stored_at_ms, id")?,
             activations: conn.prepare("select playbook_id, at_ms from activations order by number")?,
@@ -166,11 +171,12 @@ impl<'c> Reader<'c> {
     }
 
     pub(super) fn decisions(&mut self, customer: &CustomerKey, page: &Page) -> Result<Vec<DecisionRow>> {
-        rows_of(&mut self.decisions, customer, page, |at_ms, decision_id, body| DecisionRow {
+        let rows = rows_of(&mut self.decisions, customer, page, |at_ms, decision_id, body| DecisionRow {
             decision_id,
             at_ms,
             body,
-        })
+        })?;
+        rows.into_iter().map(|row| self.with_inputs(customer, row)).collect()
     }
 
     pub(super) fn decision(
@@ -182,7 +188,17 @@ impl<'c> Reader<'c> {
         let row = |row: &Row<'_>| {
             Ok(DecisionRow { at_ms: row.get(0)?, decision_id: row.get(1)?, body: bytes(row, 2)? })
         };
-        self.decision.query_row(params![first, last, &*customer.id, decision_id], row).optional()
+        let found =
+            self.decision.query_row(params![first, last, &*customer.id, decision_id], row).optional()?;
+        found.map(|row| self.with_inputs(customer, row)).transpose()
+    }
+
+    fn with_inputs(&mut self, customer: &CustomerKey, row: DecisionRow) -> Result<DecisionRow> {
+        let (first, last) = slots(customer.hash);
+        let key = params![first, last, &*customer.id, row.at_ms, row.decision_id];
+        let inputs: Vec<u8> =
+            self.inputs.query_row(key, |found| found.get(0)).optional()?.unwrap_or_default();
+        Ok(DecisionRow { body: [&row.body[..], &inputs[..]].concat().into(), ..row })
     }
 
     pub(super) fn plans(&mut self, customer: &CustomerKey, page: &Page) -> Result<Vec<PlanRow>> {

@@ -29,7 +29,7 @@ pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const READER_PATIENCE: Duration = Duration::from_millis(20);
 
 /// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 9] = [
+const STEPS: [&str; 10] = [
     CUSTOMERS_AND_PLAYBOOKS,
     EVIDENCE_TOTALS_AND_TIMERS,
     PLANS,
@@ -39,6 +39,7 @@ const STEPS: [&str; 9] = [
     RECORDS,
     PLAIN_ROWS,
     LOGS_OF_FACTS,
+    DECISION_INPUTS,
 ];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
@@ -102,6 +103,16 @@ create view all_decisions as
         select 1 from decisions where customer = older.customer and at_ms = older.at_ms and id = older.id);
 ";
 
+/// Inputs are appended and indexed in time order, so their expiry frees whole pages. They never outlive their decision.
+const DECISION_INPUTS: &str = "
+create table decision_inputs(
+    customer integer not null, at_ms integer not null, id text not null, body blob not null) strict;
+create unique index decision_inputs_by_time on decision_inputs(at_ms, customer, id);
+create trigger delete_decision_inputs after delete on decisions begin
+    delete from decision_inputs where at_ms = old.at_ms and customer = old.customer and id = old.id;
+end;
+";
+
 /// Notes become key-value records; an empty one stood for a deleted one, and recent events are a copy of a running node's memory.
 /// The holds, whose table older programs created outside any step, become a record: hexadecimal is version 1 of their document.
 const RECORDS: &str = "
@@ -130,7 +141,7 @@ create index facts_by_log on facts(log, place) where log > 0;
 ";
 
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
-pub(super) const PROBE: &str = "pragma user_version = 9";
+pub(super) const PROBE: &str = "pragma user_version = 10";
 
 /// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
 const SLOTS: i64 = 8;

@@ -30,6 +30,7 @@ pub(super) struct WriterStatements<'c> {
     pub commit: Statement<'c>,
     put_contact: Statement<'c>,
     put_decision: Statement<'c>,
+    put_inputs: Statement<'c>,
     put_plan: Statement<'c>,
     facts: FactStatements<'c>,
     record: Statement<'c>,
@@ -99,6 +100,7 @@ impl<'c> WriterStatements<'c> {
             commit: conn.prepare("commit")?,
             put_contact: conn
                 .prepare("insert or replace into contacts(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
+            put_inputs: conn.prepare("insert or replace into decision_inputs values(?1,?2,?3,?4)")?,
             put_decision: conn
                 .prepare("insert or replace into decisions(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
             put_plan: conn
@@ -245,7 +247,11 @@ impl<'c> WriterStatements<'c> {
             self.put_contact.execute(params![key, row.at_ms, row.contact_id, &row.body[..]])?;
         }
         for row in &save.decisions {
-            self.put_decision.execute(params![key, row.at_ms, row.decision_id, &row.body[..]])?;
+            let (result, inputs) = row.split_inputs();
+            self.put_decision.execute(params![key, row.at_ms, row.decision_id, result])?;
+            if !inputs.is_empty() {
+                self.put_inputs.execute(params![key, row.at_ms, row.decision_id, inputs])?;
+            }
         }
         for row in &save.plans {
             self.put_plan.execute(params![key, row.at_ms, row.entry_id, &row.body[..]])?;

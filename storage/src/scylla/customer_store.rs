@@ -30,6 +30,8 @@ pub(super) enum RowKind {
     Plan = 4,
     /// Where facts of a turn stand: the place as time, the log as key, the segment as body.
     Facts = 5,
+    /// The inputs of a decision, if they expire before it.
+    DecisionInputs = 6,
 }
 
 impl RowKind {
@@ -182,24 +184,26 @@ impl Scylla {
             // The rows of a chain expire together.
             let grace_ms =
                 ChainLink::of(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
-            let ttl_s = self.decision_ttl_s(grace_ms);
+            let ttl_s = self.chain_ttl_s(self.options.decision_row_ttl_s, grace_ms);
             let (key, place) = (&*row.decision_id, row.at_ms.to_le_bytes().to_vec());
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionPlace, 0, key), place);
-            writes.push_row(
-                table,
-                (timestamp, ttl_s),
-                (id, RowKind::Decision, row.at_ms, key),
-                &row.body[..],
-            );
+            let inputs_ttl_s = self.chain_ttl_s(self.options.decision_inputs_ttl_s, grace_ms);
+            let (body, inputs) =
+                if inputs_ttl_s < ttl_s { row.split_inputs() } else { (&row.body[..], &[][..]) };
+            writes.push_row(table, (timestamp, ttl_s), (id, RowKind::Decision, row.at_ms, key), body);
+            if !inputs.is_empty() {
+                let place = (id, RowKind::DecisionInputs, row.at_ms, key);
+                writes.push_row(table, (timestamp, inputs_ttl_s), place, inputs);
+            }
         }
         self.check_size(&writes)?;
         let _permit = self.link.permit().await?;
         self.link.write_all(&writes.statements, &writes.values).await
     }
 
-    fn decision_ttl_s(&self, grace_ms: i64) -> i32 {
+    fn chain_ttl_s(&self, ttl_s: i32, grace_ms: i64) -> i32 {
         let grace_s = i32::try_from(grace_ms.max(0) / 1_000).unwrap_or(i32::MAX);
-        self.clock.ttl_s(self.options.decision_row_ttl_s.saturating_add(grace_s))
+        self.clock.ttl_s(ttl_s.saturating_add(grace_s))
     }
 
     async fn write_turn(
@@ -323,7 +327,11 @@ impl Scylla {
         to: WriteTimestamp,
     ) {
         let options = &self.options;
-        let rows = [options.contact_row_ttl_s, self.decision_ttl_s(CHAIN_GRACE_MS), options.plan_row_ttl_s];
+        let rows = [
+            options.contact_row_ttl_s,
+            self.chain_ttl_s(options.decision_row_ttl_s, CHAIN_GRACE_MS),
+            options.plan_row_ttl_s,
+        ];
         let longest_s = rows.into_iter().fold(options.fact_row_ttl_s, i32::max);
         let ttl_s = self.clock.ttl_s(longest_s);
         let (from, at) = (from.micros(), to.micros());

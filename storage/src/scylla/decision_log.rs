@@ -4,6 +4,7 @@ use super::customer_store::{RowKind, customer_of};
 use super::statements::RowStatements;
 use super::write_timestamp::WriteTimestamp;
 use super::{Scylla, outcome};
+use crate::decision_chain::ChainLink;
 use crate::{
     ContactRow, CustomerKey, DecisionLog, DecisionRow, Forgotten, Page, PlanRow, RowsBefore, StoreError,
     decision_chain,
@@ -54,6 +55,35 @@ impl Scylla {
         rows.extend(older);
         rows.sort_by(|a, b| (b.at_ms, &b.key).cmp(&(a.at_ms, &a.key)));
         rows.truncate(page.rows_max);
+        Ok(rows)
+    }
+
+    /// Appends the inputs that have rows of their own. `rows` are adjacent, newest first.
+    async fn with_inputs(
+        &self,
+        customer: &CustomerKey,
+        mut rows: Vec<DecisionRow>,
+    ) -> Result<Vec<DecisionRow>, StoreError> {
+        let stored_ms = self.horizon.now().stored_inputs_ms();
+        let mut lacking: Vec<&mut DecisionRow> =
+            rows.iter_mut().filter(|row| row.at_ms >= stored_ms).collect();
+        lacking.retain(|row| ChainLink::of(row).is_some_and(|(_, frame)| frame.lacks_inputs()));
+        let (Some(newest), Some(oldest)) = (lacking.first(), lacking.last()) else { return Ok(rows) };
+        let page = Page {
+            from_ms: oldest.at_ms,
+            to_ms: newest.at_ms.saturating_add(1),
+            after: None,
+            rows_max: usize::MAX,
+        };
+        // Inputs are written in one batch with their decision, which is known to count.
+        let (table, dead) = (&self.statements.decisions, DeadSpans(Vec::new()));
+        for inputs in self.live_rows(table, customer, RowKind::DecisionInputs, &page, &dead).await? {
+            if let Some(row) =
+                lacking.iter_mut().find(|row| row.at_ms == inputs.at_ms && row.decision_id == inputs.key)
+            {
+                row.body = [&row.body[..], &inputs.body[..]].concat().into();
+            }
+        }
         Ok(rows)
     }
 
@@ -181,7 +211,8 @@ impl Scylla {
             };
             if at_ms >= self.horizon.now().decisions_ms && !dead.covers(timestamp) {
                 let row = DecisionRow { decision_id: decision_id.to_owned(), at_ms, body: body.into() };
-                return Ok(decision_chain::complete(self, customer, vec![row]).await?.pop());
+                let rows = self.with_inputs(customer, vec![row]).await?;
+                return Ok(decision_chain::complete(self, customer, rows, self.horizon.now()).await?.pop());
             }
         }
         Ok(None)
@@ -198,7 +229,7 @@ impl DecisionLog for Scylla {
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)).await
+        decision_chain::read_page(self, customer, page, self.horizon.now()).await
     }
 
     async fn stored_decisions(
@@ -209,7 +240,7 @@ impl DecisionLog for Scylla {
         let page = page.since(self.horizon.now().stored_decisions_ms());
         let found = self.decision_page(customer, &page).await?;
         let row = |row: StoredRow| DecisionRow { decision_id: row.key, at_ms: row.at_ms, body: row.body };
-        Ok(found.into_iter().map(row).collect())
+        self.with_inputs(customer, found.into_iter().map(row).collect()).await
     }
 
     async fn decision(

@@ -437,6 +437,7 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     let before = RowsBefore {
         contacts_ms: 3,
         decisions_ms: 2 + CHAIN_GRACE_MS,
+        inputs_ms: 0,
         plans_ms: i64::MIN,
         facts_ms: i64::MIN,
         records_ms: 0,
@@ -475,7 +476,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
         pragma secure_delete = on;
         insert into older_decisions select * from decisions;
         drop view all_decisions; drop table decisions; alter table older_decisions rename to decisions;
-        drop index facts_by_log; alter table facts drop column log;
+        drop table decision_inputs; drop index facts_by_log; alter table facts drop column log;
         drop table plain_rows; drop table records; create table notes(name text primary key, text text not null) strict, without rowid;
         pragma user_version = 5;";
     rusqlite::Connection::open(dir.path().join("store.db")).unwrap().execute_batch(layout_5).unwrap();
@@ -499,6 +500,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
     let before = RowsBefore {
         contacts_ms: i64::MIN,
         decisions_ms: 2,
+        inputs_ms: 0,
         plans_ms: i64::MIN,
         facts_ms: i64::MIN,
         records_ms: 0,
@@ -518,7 +520,37 @@ async fn totals_are_purged_two_weeks_after_their_windows() {
         names.iter().map(|name| store.lease_total(TotalLease { name: name.clone(), units: 1, limit: 1 }));
     futures_util::future::try_join_all(leases).await.unwrap();
     let records_ms = 1_000 + TOTAL_KEPT_MS;
-    let before = RowsBefore { contacts_ms: 0, decisions_ms: 0, plans_ms: 0, facts_ms: 0, records_ms };
+    let before =
+        RowsBefore { contacts_ms: 0, decisions_ms: 0, inputs_ms: 0, plans_ms: 0, facts_ms: 0, records_ms };
     while store.forget(before).await.unwrap().has_more {}
     assert_eq!(store.totals().await.unwrap(), [(names[300].clone(), 1), (names[301].clone(), 1)]);
+}
+
+#[tokio::test]
+async fn inputs_leave_the_file_when_they_expire_and_with_their_customer() {
+    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    for (n, at_ms) in [(1, 5), (2, 1 << 40), (3, 1 << 40)] {
+        let link = storage::decision_chain::ChainLink { chain_ms: at_ms, serial: 0, index: 0 };
+        let row = DecisionRow { decision_id: format!("d{n}"), at_ms, body: link.body(at_ms, b"aA", 1) };
+        store.save(Save { decisions: vec![row], ..save(&customer(n), 1, 1) }).await.unwrap();
+    }
+    let before = RowsBefore {
+        contacts_ms: 0,
+        decisions_ms: 0,
+        inputs_ms: 1 << 40,
+        plans_ms: 0,
+        facts_ms: 0,
+        records_ms: 0,
+    };
+    store.forget(before).await.unwrap();
+    assert_eq!(store.erase(&customer(2), Fence(1), 1).await.unwrap().decisions, 1);
+    drop(store);
+    let file = rusqlite::Connection::open(dir.path().join("store.db")).unwrap();
+    let left: String =
+        file.query_row("select group_concat(id) from decision_inputs", [], |row| row.get(0)).unwrap();
+    assert_eq!(left, "d3");
+    drop(file);
+    // A longer retention does not bring them back.
+    let store = Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
+    assert_eq!(&*store.decision(&customer(1), "d1").await.unwrap().unwrap().body, b"a\0");
 }

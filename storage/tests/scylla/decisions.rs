@@ -13,7 +13,7 @@ const DAY_MS: i64 = 86_400_000;
 
 fn turn(revision: u64, id: &str, index: u8) -> Save {
     let at_ms = DAY_MS * (1 + i64::from(index));
-    let body = ChainLink { chain_ms: DAY_MS, serial: 0, index }.body(at_ms, id.as_bytes());
+    let body = ChainLink { chain_ms: DAY_MS, serial: 0, index }.body(at_ms, id.as_bytes(), 1);
     Save {
         decisions: vec![DecisionRow { decision_id: id.into(), at_ms, body }],
         ..save(&customer(1), 3, revision)
@@ -71,4 +71,31 @@ async fn a_chain_expires_as_a_whole_and_is_read_and_erased_with_older_rows() {
     assert_eq!(store.erase(&key, Fence(3), 2).await.unwrap().decisions, 3);
     let left = cql.query_unpaged(format!("SELECT key FROM {ks}.decisions"), ()).await.unwrap();
     assert_eq!(left.into_rows_result().unwrap().rows_num(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
+async fn inputs_have_their_own_ttl_and_are_erased_with_their_decision() {
+    let options = keyspace(&server()).await;
+    let (key, cql, ks) = (customer(1), session(&options).await, &options.keyspace);
+    connect(&options).await.save(turn(1, "aA", 0)).await.unwrap();
+    let store = connect(&ScyllaOptions { decision_inputs_ttl_s: 86_400, ..options.clone() }).await;
+    store.save(turn(2, "bB", 1)).await.unwrap();
+    store.save(turn(3, "cC", 2)).await.unwrap();
+    assert_eq!(bodies(&store).await, ["aAbBcC", "aAbB", "aA"]);
+    assert_eq!(&*store.decision(&key, "cC").await.unwrap().unwrap().body, b"aAbBcC");
+
+    let inputs = format!("id = '{}' AND kind = 6", key.id);
+    let days_left = async || {
+        let text = format!("SELECT TTL(body) FROM {ks}.decisions WHERE {inputs}");
+        let rows = cql.query_unpaged(text, ()).await.unwrap().into_rows_result().unwrap();
+        rows.rows::<(i32,)>().unwrap().map(|row| (row.unwrap().0 + 600) / 86_400).collect::<Vec<_>>()
+    };
+    assert_eq!(days_left().await, [14, 15]);
+    // As if its TTL had ended.
+    let text = format!("DELETE FROM {ks}.decisions WHERE {inputs} AND at = {}", 2 * DAY_MS);
+    cql.query_unpaged(text, ()).await.unwrap();
+    assert_eq!(bodies(&store).await, ["a\0b\0c\0", "a\0b\0", "aA"]);
+    assert_eq!(store.erase(&key, Fence(3), 3).await.unwrap().decisions, 3);
+    assert!(days_left().await.is_empty());
 }

@@ -184,6 +184,7 @@ impl Customer {
             address: moment.address,
             trial,
             revision: REVISION,
+            inputs_expired: false,
         };
         let mut outcome = Outcome {
             facts: told,

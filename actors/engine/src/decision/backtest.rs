@@ -32,6 +32,8 @@ pub struct BacktestResult {
     pub decisions: u64,
     /// Of those, with another top recommendation.
     pub changed: u64,
+    /// Decisions that were skipped.
+    pub inputs_expired: u64,
     /// How often each offer led: under the baseline, and under the candidate. The name is empty where nothing was offered.
     pub offers: BTreeMap<Name, [u64; 2]>,
     /// How often one offer led instead of another.
@@ -75,6 +77,10 @@ impl Backtest {
         logged: &LoggedDecision,
         accepted: bool,
     ) -> Result<(), Unreadable> {
+        if logged.inputs_expired {
+            self.outcome.inputs_expired += 1;
+            return Ok(());
+        }
         let [baseline, candidate] = &self.playbooks;
         let taken = [logged.retake(customer, baseline)?, logged.retake(customer, candidate)?];
         let first = |decision: &Decision| {

@@ -76,6 +76,9 @@ pub struct LoggedDecision {
     /// The [`REVISION`] that took the decision. A trailing field.
     #[serde(skip)]
     pub revision: u8,
+    /// Whether `snapshot` has expired, so that the decision can be neither replayed nor learned from.
+    #[serde(skip)]
+    pub inputs_expired: bool,
 }
 
 impl LoggedDecision {
@@ -196,6 +199,9 @@ impl LoggedDecision {
     }
 
     pub(super) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
+        if self.inputs_expired {
+            return Err(Unreadable::new("logged decision", "its inputs have expired (decision_inputs_days)"));
+        }
         let mut customer = match self.snapshot.is_empty() {
             true => Customer::new(id),
             false => Customer::decode(id, &self.snapshot)?,

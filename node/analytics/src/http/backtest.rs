@@ -132,6 +132,7 @@ pub(crate) fn report(findings: &BacktestFindings) -> BacktestReport {
         decisions: result.decisions,
         unreadable: findings.unreadable,
         changed: result.changed,
+        inputs_expired: result.inputs_expired,
         offers,
         moves,
         kpi: Some(Name::clone(&findings.kpi)),

@@ -145,7 +145,7 @@ pub fn ripe_at(offer: &Offer, channel: &str, direction: Direction, shown_at: Tim
     shown_at.plus_ms(offer.answer_within_ms(channel).unwrap_or(direction.answer_within_ms()))
 }
 
-/// A decision's row; `None`: it has expired, its customer was erased, or nobody can read it, which must not end all learning.
+/// A decision's row; `None`: it or its inputs have expired, its customer was erased, or it is unreadable, which must not end learning.
 pub async fn logged(
     store: &dyn Store,
     customer: &str,
@@ -154,6 +154,10 @@ pub async fn logged(
     let Some(row) = store.decision(&customer_key(customer), decision_id).await? else { return Ok(None) };
     let logged = LoggedDecision::decode(&row.body)
         .inspect_err(|error| warn!(%error, "a decision can't be used as a training example"));
+    if logged.as_ref().is_ok_and(|logged| logged.inputs_expired) {
+        crate::metrics::count_expired_inputs();
+        return Ok(None);
+    }
     Ok(CustomerId::new(customer).zip(logged.ok()))
 }
 

@@ -193,12 +193,13 @@ fn backtest(answer: &WhatIfAnswer) -> Markup {
     };
     let BacktestReport { decisions, changed, acceptance, value, kpi, .. } = report;
     let period = span(i64::from(hours) * 3_600);
-    if *decisions == 0 {
+    if *decisions == 0 && report.inputs_expired == 0 {
         return html! { p.quiet { "No decision was logged in the last " (period) "." } };
     }
     let kpi = label(kpi.as_deref().unwrap_or_default());
     html! {
         p { (many(*decisions, "logged decision")) " of the last " (period) " replayed: " strong { (grouped(*changed)) } " get another top offer." }
+        @if report.inputs_expired > 0 { p.quiet { (many(report.inputs_expired, "decision")) " skipped: too old to replay." } }
         @if let Some(acceptance) = acceptance.as_ref().filter(|it| it.enough) {
             (gain("Acceptance rate", acceptance, &|gain| format!("{}\u{a0}pp", signed(gain * 100.0, 1))))
             @match value {

@@ -39,6 +39,7 @@ impl NodeOptions {
         let kept = [
             ("contact_rows_days", self.contact_rows_days, 35),
             ("decision_rows_days", self.decision_rows_days, 35),
+            ("decision_inputs_days", self.decision_inputs_days, 1),
             ("plan_rows_days", self.plan_rows_days, 366),
             ("facts_days", self.facts_days, 1),
             ("reports_days", self.reports_days, 35),

@@ -27,6 +27,7 @@ pub fn expiry(options: &NodeOptions, now: Timestamp) -> RowsBefore {
     RowsBefore {
         contacts_ms: before(options.contact_rows_days),
         decisions_ms: before(options.decision_rows_days),
+        inputs_ms: before(options.decision_inputs_days),
         plans_ms: before(options.plan_rows_days),
         facts_ms: before(options.facts_days),
         records_ms: now.ms(),

@@ -57,9 +57,13 @@ fn render(report: &BacktestReport) -> String {
         ]);
     }
     let [decisions, logged, changed] = [report.decisions, report.logged, report.changed].map(format_count);
-    let head = format!(
+    let mut head = format!(
         "{decisions} of {logged} decisions replayed, {changed} of them with a different top recommendation"
     );
+    if report.inputs_expired > 0 {
+        head +=
+            &format!("; {} skipped because their inputs have expired", format_count(report.inputs_expired));
+    }
     let acceptance = judged("acceptance", report.acceptance.as_ref());
     let value = match (&report.acceptance, &report.value) {
         (Some(_), None) => "value: not compared, because the two playbooks have different KPIs".to_owned(),

@@ -103,7 +103,7 @@ pub fn render_why(explanation: &ExplanationAnswer, offer: &str) -> String {
             page.push_str(&format!("\n    {tag} moves the log-odds by {contribution:+.3}"));
         }
     }
-    if !explanation.replay_matches {
+    if explanation.replay_matches == Some(false) {
         page.push_str("\n  ALARM: the replay did not give the logged decision");
         if let Some(version) = &explanation.time_zones {
             page.push_str(&format!(

@@ -38,7 +38,11 @@ fn render(answer: &TraceAnswer, offer: Option<&str>) -> String {
         if !words.is_empty() {
             page.push_str(&format!("\n\n{words}"));
         }
-        if let Some(offer) = offer {
+        if explanation.inputs_expired {
+            page.push_str(
+                "\n\nNot replayed: the inputs of this decision have expired (decision_inputs_days).",
+            );
+        } else if let Some(offer) = offer {
             page.push_str(&format!("\n{}", decision_text::render_why(explanation, offer)));
         }
     }

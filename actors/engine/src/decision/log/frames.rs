@@ -1,8 +1,9 @@
 //! A customer's logged decisions as chains of frames. The first frame of a chain is complete; each later one holds what differs
 //! from the frame before. Decoding needs the frames of the chain and nothing else: no playbook, no model, and no rule.
 //!
-//! A frame has the decision's time, id and expiry, then its parts, the customer's tags, and its items (`super::items`). A part
-//! is a byte string, or a reference to the same string in the frame before, which the writer recognises by a 64-bit hash.
+//! A frame has the decision's time, id and expiry, its parts and its items (`super::items`). Its inputs follow, the customer's sections
+//! and tags, which the store may expire earlier. A part is a byte string, or a reference to the same string in the frame before,
+//! which the writer recognises by a 64-bit hash.
 
 use super::LoggedDecision;
 use super::items::{put_items, take_items};
@@ -28,6 +29,11 @@ pub(super) const CHAIN_VERSION: u8 = 1;
 const HASHED_BYTES_MIN: usize = 9;
 const WHAT: &str = "logged decision";
 
+/// Stands where frames of earlier releases, whose inputs precede their items, have the number of sections.
+const INPUTS_LAST: usize = 127;
+/// The first byte of the inputs. The store replaces expired ones with a zero byte.
+const HAS_INPUTS: u8 = 1;
+
 const NO_TAGS: u8 = 0;
 const WHOLE_TAGS: u8 = 1;
 const TAG_DELTA: u8 = 2;
@@ -43,6 +49,8 @@ pub struct Frame {
     pub index: u8,
     /// The encoded frame.
     pub bytes: Vec<u8>,
+    /// Where in `bytes` the inputs begin.
+    pub inputs_at: usize,
 }
 
 impl Customer {
@@ -83,7 +91,7 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_text(&mut out, &decision.decision_id, "d-");
 
     let (seed, known) = (chain.first_ms as u64, std::mem::take(&mut chain.parts));
-    let mut put_part = |out: &mut Vec<u8>, part: &[u8]| {
+    let mut put_part = |out: &mut Vec<u8>, part: &[u8], seed: u64| {
         let hash = (part.len() >= HASHED_BYTES_MIN).then(|| xxh3_64_with_seed(part, seed).to_le_bytes());
         let slot = hash.and_then(|hash| known.as_chunks::<8>().0.iter().position(|known| *known == hash));
         chain.parts.extend(hash.into_iter().flatten());
@@ -92,17 +100,23 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
             put_bytes(out, part, &[]);
         }
     };
-    put_part(&mut out, &stable_part(logged).encode());
-    put_part(&mut out, decision.playbook.as_bytes());
-    put_part(&mut out, logged.evidence.as_deref().unwrap_or("").as_bytes());
-    put_part(&mut out, &msgpack::to_vec(&decision.lineage));
-    put_part(&mut out, &msgpack::to_vec(&(&decision.withheld, &logged.request.request_id)));
+    put_part(&mut out, &stable_part(logged).encode(), seed);
+    put_part(&mut out, decision.playbook.as_bytes(), seed);
+    put_part(&mut out, logged.evidence.as_deref().unwrap_or("").as_bytes(), seed);
+    put_part(&mut out, &msgpack::to_vec(&decision.lineage), seed);
+    put_part(&mut out, &msgpack::to_vec(&(&decision.withheld, &logged.request.request_id)), seed);
+    put_count(&mut out, INPUTS_LAST);
+    chain.items = put_items(&mut out, &decision.items, &chain.items, seed).into();
+
+    let inputs_at = out.len();
+    out.push(HAS_INPUTS);
     let mut sections = split_sections(&logged.snapshot);
     let tags = sections.iter().position(|(number, _)| *number == TAGS).map(|ix| sections.remove(ix).1);
     put_count(&mut out, sections.len());
     for (number, section) in sections {
         out.push(number);
-        put_part(&mut out, section);
+        // With another seed, so that no part of a result refers to inputs.
+        put_part(&mut out, section, !seed);
     }
 
     match tags {
@@ -114,10 +128,15 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
         }
     }
     chain.tags = if tags.is_some() { DirtyTags::default() } else { DirtyTags::all() };
-    chain.items = put_items(&mut out, &decision.items, &chain.items, seed).into();
     chain.last_ms = at_ms;
     chain.frames += 1;
-    Frame { chain_ms: chain.first_ms, chain_serial: chain.serial, index: chain.frames - 1, bytes: out }
+    Frame {
+        chain_ms: chain.first_ms,
+        chain_serial: chain.serial,
+        index: chain.frames - 1,
+        bytes: out,
+        inputs_at,
+    }
 }
 
 /// The decision without what a frame holds separately. This seldom differs between two decisions of a customer.
@@ -166,6 +185,7 @@ struct Decoded {
     tags: Vec<u8>,
     tag_deltas: Vec<Vec<u8>>,
     items: Vec<Item>,
+    inputs_expired: bool,
 }
 
 /// Decodes the last of the frames that follow [`CHAIN_VERSION`].
@@ -189,6 +209,9 @@ pub(super) fn decode(frames: &[u8]) -> Result<LoggedDecision, Unreadable> {
     decision.lineage = msgpack::from_slice(lineage).map_err(unreadable)?;
     (decision.withheld, logged.request.request_id) = msgpack::from_slice(varying).map_err(unreadable)?;
     logged.evidence = logged.evidence.map(|_| name(evidence)).transpose()?;
+    if last.inputs_expired {
+        return Ok(LoggedDecision { inputs_expired: true, ..logged });
+    }
     let tags = apply_deltas(&last.tags, &last.tag_deltas)?;
     let others = last.section_numbers.iter().copied().zip(sections.iter().map(Vec::as_slice));
     logged.snapshot = join_sections(&others.chain([(TAGS, &tags[..])]).collect::<Vec<_>>())?;
@@ -209,8 +232,18 @@ impl Decoded {
         for _ in 0..5 {
             self.parts.push(take_part(input)?);
         }
+        let mut sections = input.index()?;
+        let are_inputs_last = sections == INPUTS_LAST;
+        if are_inputs_last {
+            self.items = take_items(input, &self.items)?;
+            if input.byte()? != HAS_INPUTS {
+                self.inputs_expired = true;
+                return Ok(());
+            }
+            sections = input.count()?;
+        }
         self.section_numbers.clear();
-        for _ in 0..input.count()? {
+        for _ in 0..sections {
             self.section_numbers.push(input.byte()?);
             self.parts.push(take_part(input)?);
         }
@@ -220,7 +253,9 @@ impl Decoded {
             TAG_DELTA => self.tag_deltas.extend(Some(input.bytes(&[])?).filter(|delta| !delta.is_empty())),
             _ => return Err(input.damaged()),
         }
-        self.items = take_items(input, &self.items)?;
+        if !are_inputs_last {
+            self.items = take_items(input, &self.items)?;
+        }
         Ok(())
     }
 }

@@ -1,0 +1,35 @@
+//! Warns of a playbook whose training examples mature after the inputs of their decisions have expired.
+
+use crate::{PlaybookFiles, find_line};
+use engine::customer::results::LATE_OUTCOME_MS;
+use playbook::base::decision_request::Direction;
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Diagnostic, ModelChoice, Playbook, Severity};
+
+/// How far back the central policy reads contact histories.
+const HISTORIES_MS: i64 = 180 * DAY_MS;
+
+/// A warning about the longest window, if it does not fit into `inputs_days`.
+pub(crate) fn check(playbook: &Playbook, inputs_days: u32, files: &PlaybookFiles) -> Option<Diagnostic> {
+    playbook.learning.strength()?;
+    let written = playbook.offers.iter().filter_map(|offer| Some(&offer.extras.as_ref()?.answer_within));
+    let responses =
+        written.flat_map(|times| times.by_channel.iter().map(|(_, ms)| *ms).chain(times.default_ms));
+    let windows = [
+        (responses.chain([Direction::Outbound.answer_within_ms()]).max(), "answer_within"),
+        (playbook.objective.window_ms().map(|ms| ms + LATE_OUTCOME_MS), "objective: incremental"),
+        ((playbook.learning.model() == ModelChoice::Central).then_some(HISTORIES_MS), "model: central"),
+    ];
+    let (window_ms, key) = windows.into_iter().max()?;
+    let days = Some(window_ms? / DAY_MS + 1).filter(|days| *days > i64::from(inputs_days))?;
+    let (file, line) = find_line(files, key);
+    Some(Diagnostic {
+        severity: Severity::Warning,
+        file,
+        line,
+        what: format!(
+            "`{key}` learns from decisions of {days} days, but their inputs expire after {inputs_days}"
+        ),
+        fix: format!("raise the node option decision_inputs_days to {days}, or shorten the window"),
+    })
+}
