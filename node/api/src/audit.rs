@@ -38,6 +38,9 @@ pub struct AuditEntry {
     /// What it was done to: a playbook, a hold, a node, a token; null: nothing with a name.
     #[serde(default)]
     pub about: Option<String>,
+    /// The summary of the playbook version, or the name of the draft or campaign, at that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
     /// The previous value, if it is short; null: not recorded.
     #[serde(default)]
     pub before: Option<String>,

@@ -13,6 +13,7 @@ mod offer_editor;
 mod journeys;
 mod flow;
 mod limits;
+mod setting;
 mod versions;
 mod approvals;
 mod drafts;
@@ -48,9 +49,15 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/offers/withdraw", web::post().to(partner::withdraw))
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
         .route("/settings/versions", web::get().to(versions::list))
+        .route(
+            "/settings/{list:attributes|events|outcomes|partners|channels}",
+            web::get().to(setting::lists::show),
+        )
         .route("/settings/contact-policy", web::get().to(limits::show));
     for path in ["/settings/new/{section}", "/settings/edit/{section}/{id}"] {
-        pages.route(path, web::get().to(edit::show)).route(path, web::post().to(edit::save));
+        pages
+            .route(path, web::get().to(setting::editor::show))
+            .route(path, web::post().to(setting::editor::save));
     }
     for path in ["/approvals/proposals/{partner}", "/approvals/proposals/{partner}/offers/{offer}"] {
         pages.route(path, web::get().to(proposal::show)).route(path, web::post().to(proposal::decide));

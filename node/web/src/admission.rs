@@ -340,6 +340,13 @@ pub fn note_change(request: &HttpRequest, before: Option<String>, after: Option<
     request.extensions_mut().insert(AuditedChange { before, after });
 }
 
+struct AuditedSummary(Option<String>);
+
+/// Adds what people call the change to the request's audit entry.
+pub fn note_summary(request: &HttpRequest, summary: Option<&str>) {
+    request.extensions_mut().insert(AuditedSummary(summary.map(|text| shortened(text.to_owned()))));
+}
+
 /// The customer of a request that names one in its body.
 struct AuditedCustomer(String);
 
@@ -396,6 +403,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
         what: route.operation.into(),
         customer: customer.map(|customer| customer.as_str().to_owned()).or(in_body),
         about: Some(shortened(about.join(" "))).filter(|about| !about.is_empty()),
+        summary: None,
         before: None,
         after: None,
         status: 0,
@@ -414,6 +422,7 @@ fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -
     AuditEntry {
         at,
         about: about.map(shortened),
+        summary: response.request().extensions().get::<AuditedSummary>().and_then(|own| own.0.clone()),
         before: change.before.map(shortened),
         after: change.after.map(shortened),
         status: response.status().as_u16(),

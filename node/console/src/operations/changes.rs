@@ -1,14 +1,24 @@
 //! Recent changes, from the audit log.
 
+use crate::formatting::sentence;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use maud::Markup;
-use node_api::audit::AuditPage;
+use node_api::audit::{AuditEntry, AuditPage};
 
-/// The most frequent operations. Others are described by their route's summary.
-const DONE: [(&str, &str); 11] = [
-    ("postPlaybook", "Saved a playbook version"),
+/// Operations whose name does not say what was done.
+const DONE: &[(&str, &str)] = &[
+    ("postPlaybook", "Uploaded a playbook version"),
+    ("editPlaybook", "Changed the playbook"),
+    ("editDraft", "Saved to a draft"),
+    ("submitDraft", "Submitted a draft for review"),
+    ("publishDraft", "Published or scheduled a draft"),
+    ("discardDraft", "Discarded a draft"),
+    ("rejectPlaybook", "Rejected a playbook version"),
+    ("importTags", "Uploaded attributes"),
+    ("patchTags", "Changed a customer's attributes"),
+    ("putConsents", "Changed a customer's consents"),
     ("approvePlaybook", "Approved a playbook version"),
     ("activatePlaybook", "Published a playbook version"),
     ("beginCampaign", "Launched a campaign"),
@@ -24,9 +34,7 @@ const DONE: [(&str, &str); 11] = [
 pub fn table(visit: &Visit, audit: &AuditPage) -> Markup {
     Table::new("changes", &audit.entries)
         .title("Recent changes")
-        .column("Change", |one| {
-            Cell::text(describe(visit, &one.what)).note(short(one.about.as_deref().unwrap_or_default()))
-        })
+        .column("Change", describe)
         .column("By", |one| Cell::text(&one.who))
         .column("Time", |one| Cell::time(&visit.formatter, one.at))
         .status(
@@ -37,16 +45,18 @@ pub fn table(visit: &Visit, audit: &AuditPage) -> Markup {
         .show(visit)
 }
 
-fn describe(visit: &Visit, operation: &str) -> &'static str {
-    let known = DONE.iter().find(|(own, _)| *own == operation).map(|(_, done)| *done);
-    let route = || visit.core.routes.iter().find(|route| route.operation == operation);
-    known.or_else(|| route()?.summary.split([':', '.', ';']).next()).unwrap_or_default()
-}
-
-/// Ids of playbooks are long, and begin differently.
-fn short(about: &str) -> String {
-    match about.char_indices().nth(40) {
-        Some(_) => about.chars().take(12).chain(['…']).collect(),
-        None => about.to_owned(),
+fn describe(entry: &AuditEntry) -> Cell {
+    let known = DONE.iter().find(|(own, _)| **own == *entry.what).map(|(_, done)| (*done).to_owned());
+    let spaced = |letter: char| letter.is_uppercase().then_some(' ').into_iter().chain(letter.to_lowercase());
+    let done = known.unwrap_or_else(|| sentence(&String::from_iter(entry.what.chars().flat_map(spaced))));
+    if let Some(summary) = &entry.summary {
+        return Cell::text(summary).note(done);
     }
+    let subject = [&entry.after, &entry.before, &entry.about].into_iter().flatten().next();
+    // Ids of playbooks are long, and begin differently.
+    let short = |text: &String| match text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        true => text.chars().take(8).collect(),
+        false => text.clone(),
+    };
+    Cell::text(done).note(subject.map(short).unwrap_or_default())
 }

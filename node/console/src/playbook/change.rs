@@ -102,10 +102,10 @@ fn base(visit: &Visit, form: Option<&Form>) -> String {
 fn version_to_edit(visit: &Visit) -> String {
     let (active, copied) = (active_id(visit), visit.query().text("from").to_owned());
     let id = visit.request.match_info().get("id").and_then(percent_decoded).unwrap_or(copied);
+    let section = visit.request.match_info().get("section").unwrap_or_default();
+    let is_about_item = |edit: &ItemEdit| edit.id == id || edit.id == section;
     match working_draft::get(visit) {
-        Some(draft)
-            if draft.base == active || id.is_empty() || draft.edits.iter().any(|edit| edit.id == id) =>
-        {
+        Some(draft) if draft.base == active || id.is_empty() || draft.edits.iter().any(is_about_item) => {
             draft.version.clone()
         }
         _ => active,

@@ -270,7 +270,7 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
             return format!("{} ({})", label(item, rest), variant_name(member(&item["variants"], place)));
         }
         ["steps", id, rest @ ..] => {
-            return format!("{}: {}", sentence(&plain(id)), label(item, rest).to_lowercase());
+            return format!("{}: {}", sentence(&plain(id)), label(item, rest));
         }
         ["content", by, rest @ ..] => {
             return format!(
@@ -302,6 +302,24 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["entry", "reentry"] => "Re-entry",
         ["match"] => "Rule",
         ["then"] => "Next step",
+        ["on_accept", ..] => "Next step if accepted",
+        ["on_reject", ..] => "Next step if declined",
+        ["on_ignore", "after"] => "Wait for a response",
+        ["on_ignore", "max"] => "Times that it may be ignored",
+        ["on_ignore", ..] => "Next step if ignored",
+        ["on_capped", "after"] => "If capped, continue after",
+        ["on_capped", ..] => "Next step if capped",
+        ["send"] => "Send by",
+        ["wait", "for"] => "Duration",
+        ["wait", "when"] => "Event condition",
+        ["message", "while"] => "Send only while",
+        ["set_tag", tag] => return format!("Set {}", plain(tag)),
+        ["branch", at, key] => {
+            let number = at.parse::<usize>().unwrap_or_default() + 1;
+            return format!("Path {number}{}", if *key == "then" { " leads to" } else { "" });
+        }
+        ["entry", "key"] => "Re-entry key",
+        ["entry", "within"] => "Ignore events older than",
         ["else"] => "Otherwise",
         _ => {
             let word =

@@ -11,7 +11,6 @@ use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::html;
 use node_api::time::Time;
-use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
 use playbook::Rule;
 use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
@@ -20,7 +19,11 @@ use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedC
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let playbook = active(&visit)?;
     let rule = |rule: Option<&Rule>, all: &str| {
-        Cell::text(rule.map_or_else(|| all.to_owned(), |rule| rules::sentence(&visit, rule.public_text())))
+        Cell::text(match rule.map(Rule::public_text) {
+            None => all.to_owned(),
+            Some("true") => "Always".to_owned(),
+            Some(rule) => rules::sentence(&visit, rule),
+        })
     };
     let name = |id: &str| Cell::text(sentence(&plain(id)));
     let caps = Table::new("caps", &playbook.caps)
@@ -30,9 +33,10 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .column("Applies when", |cap| rule(Some(&cap.matches), ""))
         .actions(|cap| edit::link(&visit, "caps", &cap.id))
         .empty(ui::empty("No frequency caps", "Nothing limits how often a customer is contacted.", ""));
-    let quiet = Table::new("quiet-hours", &playbook.quiet_hours)
+    let quiet = Vec::from_iter(playbook.quiet_hours.iter().enumerate());
+    let quiet = Table::new("quiet-hours", &quiet)
         .title("Quiet hours")
-        .column("Customer's local time", |quiet| {
+        .column("Customer's local time", |(_, quiet)| {
             let hours = Vec::from_iter(
                 quiet.local.iter().map(|(from, to)| format!("{} to {}", hour(*from), hour(*to))),
             );
@@ -40,15 +44,17 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             Cell::text(hours.join(", "))
                 .note(holidays.map(|count| format!("and on {}", many(count, "holiday"))).unwrap_or_default())
         })
-        .column("Applies when", |quiet| rule(Some(&quiet.matches), ""))
+        .column("Applies when", |(_, quiet)| rule(Some(&quiet.matches), ""))
+        .actions(|(at, _)| edit::link(&visit, "quiet_hours", &at.to_string()))
         .empty(ui::empty("No quiet hours", "Messages may be sent at any time of day.", ""));
-    let suppression = Table::new("suppression", &playbook.suppress)
+    let suppression = Vec::from_iter(playbook.suppress.iter().enumerate());
+    let suppression = Table::new("suppression", &suppression)
         .title("Suppression")
-        .column("After", |one| {
+        .column("After", |(_, one)| {
             let within = one.within_ms.map(|ms| format!(" within {}", span(ms / 1_000))).unwrap_or_default();
             Cell::text(format!("{} {}{within}", sentence(one.on.word()), many(one.count.into(), "time")))
         })
-        .column("Suppresses", |one| {
+        .column("Suppresses", |(_, one)| {
             let scope = match one.scope {
                 SuppressScope::Offer => "The offer",
                 SuppressScope::Family => "The offer's family",
@@ -58,9 +64,10 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             };
             Cell::text(scope).note(Vec::from_iter(one.channels.iter().map(|name| channel(name))).join(", "))
         })
-        .column("Duration", |one| {
+        .column("Duration", |(_, one)| {
             Cell::text(one.for_ms.map_or_else(|| "Permanently".to_owned(), |ms| span(ms / 1_000)))
         })
+        .actions(|(at, _)| edit::link(&visit, "suppress", &at.to_string()))
         .empty(ui::empty("No suppression rules", "", ""));
     let groups = Table::new("control-groups", &playbook.holdouts)
         .title("Control groups")
@@ -79,10 +86,8 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .column("Customers", |entry| rule(entry.segment.as_ref(), "All"))
         .actions(|entry| edit::link(&visit, "calendar", &entry.id));
     let actions = html! {
-        @if visit.may(Right::Draft) {
-            (ui::link_button(&format!("{PAGES}/settings/new/holdouts"), "New control group", ""))
-            (ui::link_button(&format!("{PAGES}/settings/new/caps"), "New frequency cap", "primary"))
-        }
+        @for section in ["holdouts", "suppress", "quiet_hours"] { (edit::new_link(&visit, section, "")) }
+        (edit::new_link(&visit, "caps", "primary"))
     };
     let header = Header::new("Contact policy").back("Settings", &format!("{PAGES}/settings"));
     let body = html! {
@@ -96,7 +101,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 fn limit(cap: &Cap) -> String {
     let count = match cap.counts {
         CountedContacts::Reserved => many(u64::from(cap.limit), "contact"),
-        CountedContacts::Shown => format!("shown {}", many(u64::from(cap.limit), "time")),
+        CountedContacts::Shown => many(u64::from(cap.limit), "impression"),
         CountedContacts::Accepted => many(u64::from(cap.limit), "acceptance"),
     };
     let span = match cap.window {
@@ -113,7 +118,7 @@ fn limit(cap: &Cap) -> String {
         CapSubject::Shared(_) => "for customers who share an attribute value",
         CapSubject::OfferTotal => "for all customers together",
     };
-    format!("{count}{span}, {whose}")
+    format!("at most {count}{span}, {whose}")
 }
 
 fn hour(minutes: u16) -> String {

@@ -1,7 +1,6 @@
 //! From an empty node to the first decision: a checklist, and a page for each of its steps.
 
 mod starter;
-mod channel;
 mod customers;
 mod decision;
 
@@ -65,8 +64,10 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/setup", web::get().to(show))
         .route("/setup/playbook", web::get().to(starter::show))
         .route("/setup/playbook", web::post().to(starter::publish))
-        .route("/setup/channel", web::get().to(channel::show))
-        .route("/setup/channel", web::post().to(channel::add))
+        .route(
+            "/setup/channel",
+            web::get().to(async || layout::lead_to("/console/settings/new/channels?setup=true")),
+        )
         .route("/setup/customers", web::get().to(customers::show))
         .route("/setup/customers", web::post().to(customers::add))
         .route("/setup/decision", web::get().to(decision::show))
@@ -99,7 +100,8 @@ async fn empty_page(visit: Visit) -> Option<HttpResponse> {
     // The first playbook may be waiting there as a stored version.
     let works = place == Place::Approvals
         || ["/console/settings", "/console/operations", "/console/operations/pause"].contains(&path)
-        || path.starts_with("/console/settings/versions");
+        || path.starts_with("/console/settings/versions")
+        || path.starts_with(super::tokens::PATH);
     if works || !is_empty(&visit).await {
         return None;
     }

@@ -16,7 +16,7 @@ use node_api::playbook_edit::{EDITS_MAX, ItemEdit, Rejection, SUMMARY_BYTES_MAX}
 use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::admission::note_change;
+use node_web::admission::{note_change, note_summary};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -178,6 +178,7 @@ async fn rebuild(
     base: String,
 ) -> ApiResult<DraftAnswer> {
     let playbooks = core.state::<Playbooks>();
+    note_summary(request, Some(&draft.name));
     refuse_scheduled(core, &draft).await?;
     let files = playbooks.draft_files(&draft, &base).await?;
     // Edits that change nothing must not store the base as a draft of itself.
@@ -211,18 +212,25 @@ async fn save(core: &Core, known: Option<String>, mut draft: Draft) -> ApiResult
 }
 
 /// `POST /v1/drafts/{id}/submit`
-pub async fn submit(core: web::Data<Core>, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
+pub async fn submit(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    DraftPath(id): DraftPath,
+) -> ApiResult<DraftAnswer> {
     let draft = core.state::<Playbooks>().draft(&id).await?;
+    note_summary(&request, Some(&draft.name));
     save(&core, Some(draft.version.clone()), Draft { is_submitted: true, ..draft }).await
 }
 
 /// `DELETE /v1/drafts/{id}`
 pub async fn discard(
+    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftsAnswer> {
     let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
+    note_summary(&request, Some(&draft.name));
     refuse_scheduled(&core, &draft).await?;
     if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
         return Err(changed_meanwhile());
@@ -247,6 +255,7 @@ pub async fn publish(
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftAnswer> {
     let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
+    note_summary(&request, Some(&draft.name));
     if query.version.as_ref().is_some_and(|version| *version != draft.version) {
         return Err(changed_meanwhile());
     }

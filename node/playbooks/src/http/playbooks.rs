@@ -25,7 +25,7 @@ use node_api::uses::Breakage;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::access::token::KnownToken;
-use node_web::admission::{note_change, note_subject, require};
+use node_web::admission::{note_change, note_subject, note_summary, require};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
@@ -88,6 +88,7 @@ pub async fn store(
     upload: Upload,
 ) -> Result<PlaybookAnswer, Problem> {
     let playbooks = core.state::<Playbooks>();
+    note_summary(request, upload.summary.as_deref());
     // An invalid time must leave nothing stored. Whether it is valid does not depend on the zone.
     check_time(&TimeZone::UTC, upload.at.as_deref())?;
     if upload.dry_run {
@@ -130,6 +131,12 @@ pub(super) fn note_addresses(request: &HttpRequest, core: &Core, playbook: &Play
     if let Some(addresses) = new_addresses(playbook, active.as_deref()) {
         note_subject(request, addresses);
     }
+}
+
+async fn note_version(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
+    let all = core.state::<Playbooks>().approvals(None, &[]).await?;
+    note_summary(request, all.people(written_id(id)).and_then(|version| version.summary.as_deref()));
+    Ok(())
 }
 
 /// Rejects a draft without a known base, since what it would revert can't be determined.
@@ -175,6 +182,7 @@ pub async fn activate(
     PlaybookPath(id): PlaybookPath,
 ) -> ApiResult<PlaybookSummary> {
     note_addresses(&request, &core, &*core.state::<Playbooks>().by_id(&id).await?);
+    note_version(&request, &core, &id).await?;
     let later = match &query.at {
         None => None,
         Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
@@ -261,6 +269,7 @@ async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookE
 
 /// `POST /v1/playbooks/{id}/approve`
 pub async fn approve(
+    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     PlaybookPath(id): PlaybookPath,
@@ -270,6 +279,7 @@ pub async fn approve(
             create` creates";
         return Err(Problem::new(StatusCode::CONFLICT, "needs_token", detail));
     };
+    note_version(&request, &core, &id).await?;
     core.state::<Playbooks>().approve(&id, &person(token)).await?;
     list(core).await
 }
@@ -279,6 +289,7 @@ pub async fn approve(
 /// # Errors
 /// 400 `bad_request` for the active playbook, 404 `unknown_playbook`, those of the request and the store.
 pub async fn reject(
+    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     PlaybookPath(id): PlaybookPath,
@@ -292,6 +303,7 @@ pub async fn reject(
             "this playbook is active; activate an earlier one to undo it",
         ));
     }
+    note_version(&request, &core, &id).await?;
     core.state::<Playbooks>().reject(&id, &Rejection { who: caller.name().into(), reason }).await?;
     list(core).await
 }

@@ -26,6 +26,7 @@ fn entry(who: &str, at: Timestamp, number: usize) -> AuditEntry {
         what: "showCustomer".into(),
         customer: Some(format!("c{}", number % 2)),
         about: Some(format!("{number} {}", "x".repeat(500))),
+        summary: None,
         before: None,
         after: None,
         status: 200,

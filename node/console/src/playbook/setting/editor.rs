@@ -1,0 +1,328 @@
+//! Creates, changes or removes one setting, and tests a channel's connection.
+
+use super::forms::{CHANNEL_KINDS, MORE, SENDING};
+use super::{Control, Setting, numbered, view};
+use crate::form::{self, Form};
+use crate::formatting::sentence;
+use crate::layout::Place;
+use crate::own_api::ApiRefusal;
+use crate::playbook::change::{self, Change};
+use crate::playbook::edit::{apply_rule, rule_field};
+use crate::playbook::inputs::{self, Input, Kind};
+use crate::playbook::{active, review, working_draft};
+use crate::rules::RuleField;
+use crate::settings::first_run;
+use crate::ui::{self, Header, Tone};
+use crate::visit::Visit;
+use actix_web::{HttpResponse, web};
+use maud::{Markup, html};
+use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
+use node_api::playbook_edit::ItemEdit;
+use node_api::url::encode;
+use node_web::access::rights::Right;
+use node_web::error::Problem;
+use node_web::page_session::PAGES;
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
+
+/// The fields of the query that the form carries on: the item to copy, the kind of channel, and whether the checklist led here.
+const CONTEXT: [(&str, &str); 3] = [("from", "copy_of"), ("kind", "kind"), ("setup", "setup")];
+
+/// Which item; without an id, a new one. Quiet hours and suppression rules have their position as their id.
+#[derive(Deserialize)]
+pub(crate) struct Target {
+    section: String,
+    id: Option<String>,
+}
+
+pub(crate) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiRefusal> {
+    let query = visit.query();
+    let mut form = Form::of(&CONTEXT.map(|(parameter, field)| (field, query.text(parameter))));
+    Ok(Editor::open(&visit, &target, &mut form).await?.page(&form, &html! {}))
+}
+
+pub(crate) async fn save(
+    visit: Visit,
+    target: web::Path<Target>,
+    payload: web::Payload,
+) -> Result<HttpResponse, ApiRefusal> {
+    let mut form = visit.read_form(payload).await?;
+    let editor = Editor::open(&visit, &target, &mut form).await?;
+    let mut result = html! {};
+    if form.text("do") == "test" {
+        result = editor.test_connection(&form).await;
+    } else if (change::is_submitted(&form) || form.has("remove") && !form.has("do"))
+        && let Some(change) = editor.change(&form)
+    {
+        match change::submit(&visit, &form, change).await? {
+            Ok(response) => return Ok(response),
+            Err(rejected) => editor.report(&form, rejected.refusal()),
+        }
+    }
+    Ok(editor.page(&form, &result))
+}
+
+struct Editor<'a> {
+    visit: &'a Visit,
+    setting: &'static Setting,
+    id: Option<&'a str>,
+    /// For a section that the API edits as one item: that item.
+    whole: Json,
+    /// Before the form's changes.
+    item: Json,
+    view: Json,
+    cards: Vec<(String, Vec<Input>)>,
+    customers: Option<RuleField>,
+}
+
+impl<'a> Editor<'a> {
+    async fn open(visit: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiRefusal> {
+        visit.require(Right::Draft)?;
+        let missing = || Problem::missing("not_found", "the playbook has no such setting");
+        let (section, id) = (target.section.as_str(), target.id.as_deref());
+        let setting = Setting::of(section).ok_or_else(missing)?;
+        let whole = match section {
+            "channels" | "quiet_hours" | "suppress" => {
+                match change::item(visit, Some(form), section, section).await {
+                    Err(why) if why.answer.code == "not_found" => json!({}),
+                    found => found?,
+                }
+            }
+            _ => Json::Null,
+        };
+        let item = match id.or(Some(form.text("copy_of")).filter(|id| !id.is_empty())) {
+            Some(id) if whole.is_null() => change::item(visit, Some(form), section, id).await?,
+            Some(id) => inputs::member(whole.get("entries").unwrap_or(&whole), id).clone(),
+            None => serde_json::from_str(setting.template).unwrap_or_default(),
+        };
+        let mut view = Some(view::of(section, &item)).filter(|_| item.is_object()).ok_or_else(missing)?;
+        match (section, form.text("kind")) {
+            ("channels", kind) if !kind.is_empty() && view["kind"] != kind => {
+                let shared = SENDING.1.iter().filter(|_| kind != "inbound");
+                view = shared.filter_map(|field| Some((field.0, view.get(field.0)?.clone()))).collect();
+                view["kind"] = kind.into();
+            }
+            ("events", _) => {
+                view["updates"] = view::entries(&view["updates"]).cloned().chain([json!({})]).collect()
+            }
+            _ if id.is_none() => inputs::set(&mut view, &["salt"], Json::Null),
+            _ => {}
+        }
+        let mut editor = Editor { visit, setting, id, whole, item, view, cards: Vec::new(), customers: None };
+        editor.add_cards(form)?;
+        editor.inputs().for_each(|input| input.prefill(form));
+        Ok(editor)
+    }
+
+    fn add_cards(&mut self, form: &Form) -> Result<(), ApiRefusal> {
+        let (playbook, view) = (active(self.visit)?, &self.view);
+        let input = |path: &[&str], label: String, hint: &str, kind: Kind| {
+            let mut input = Input::new(view, path, kind);
+            (input.label, input.hint) = (label, hint.to_owned());
+            input
+        };
+        let variants = review::leaves(view, "arms").into_iter().filter_map(|path| {
+            let path = Vec::from_iter(path.iter().map(String::as_str));
+            let kind = match (*path.last()?, inputs::at(view, &path)) {
+                ("id" | "language", _) => return None,
+                ("share", _) => Kind::Percent,
+                (_, Json::Number(_)) => Kind::Number,
+                (_, Json::Array(_)) => Kind::List,
+                _ => Kind::Lines,
+            };
+            Some(input(&path, review::field_label(self.visit, view, &path), "", kind))
+        });
+        let variants = Vec::from_iter(variants);
+        self.cards.extend((!variants.is_empty()).then(|| ("Variants".to_owned(), variants)));
+        for &(title, fields) in self.setting.groups(view) {
+            for row in 0..if title.contains('#') { view::entries(&view["updates"]).count() } else { 1 } {
+                let mut card = Vec::new();
+                for &(key, label, control, hint) in fields {
+                    let key = numbered(key, row);
+                    let path = Vec::from_iter(key.split('.'));
+                    let kind = control.kind(playbook, inputs::at(view, &path));
+                    match control {
+                        Control::Customers => {
+                            self.customers = Some(rule_field(self.visit, &path, form, view))
+                        }
+                        _ => card.push(input(&path, numbered(label, row + 1), hint, kind)),
+                    }
+                }
+                self.cards.push((numbered(title, row + 1), card));
+            }
+        }
+        Ok(())
+    }
+
+    fn inputs(&self) -> impl Iterator<Item = &Input> {
+        self.cards.iter().flat_map(|(_, inputs)| inputs)
+    }
+
+    fn is_named(&self) -> bool {
+        !matches!(self.setting.section, "quiet_hours" | "suppress")
+    }
+
+    fn item_id(&self, form: &Form) -> String {
+        // Offers and the sample playbook spell e-mail without a hyphen.
+        let id = form::id_from(form.text("name"), |_| false).replace("e-mail", "email");
+        match (self.id, self.setting.section) {
+            (Some(id), _) => id.to_owned(),
+            (_, "events") => form.text("name").to_owned(),
+            (_, "tags") => id.replace('-', "_"),
+            _ => id,
+        }
+    }
+
+    /// The item that the form describes. Errors are recorded in the form.
+    fn edited(&self, form: &Form) -> Json {
+        let mut view = self.view.clone();
+        if self.id.is_none() && self.is_named() {
+            let name = form.required("name");
+            match self.setting.section {
+                "tags" => view["text"] = name.into(),
+                "holdouts" | "experiments" => view["salt"] = self.item_id(form).into(),
+                _ => {}
+            }
+        }
+        for input in self.inputs() {
+            if self.setting.required.contains(&input.name.as_str()) {
+                form.required(&input.name);
+            }
+            input.apply(form, &mut view);
+        }
+        if let Some(rule) = &self.customers {
+            apply_rule(rule, &["segment"], form, &mut view);
+        }
+        view::to_item(self.setting.section, &view, &self.item)
+    }
+
+    /// `None` if the form has errors.
+    fn change(&self, form: &Form) -> Option<Change> {
+        let (section, id, mut whole) = (self.setting.section, self.item_id(form), self.whole.clone());
+        let item = (!form.has("remove") || self.id.is_none()).then(|| self.edited(form));
+        let both = [self.id.map(|_| &self.item), item.as_ref()].map(|side| side.unwrap_or(&Json::Null));
+        let summary = review::summary(self.visit, section, &id, both);
+        let edit = match item {
+            _ if section == "channels" => {
+                if self.id.is_none() && (whole.get(&id).is_some() || id == "id" || id == "entries") {
+                    form.fail("name", "This name is taken.");
+                }
+                inputs::set(&mut whole, &[id.as_str()], item.into());
+                ItemEdit::replace(section, section, whole)
+            }
+            _ if !self.is_named() => {
+                let mut entries = Vec::from_iter(view::entries(&whole["entries"]).cloned());
+                match self.id.and_then(|id| id.parse::<usize>().ok()) {
+                    Some(at) => drop(entries.splice(at..=at, item)),
+                    None => entries.extend(item),
+                }
+                ItemEdit::replace(section, section, json!({"entries": entries}))
+            }
+            None => ItemEdit::remove(section, &id),
+            Some(item) if self.id.is_none() => ItemEdit::create(section, &id, item),
+            Some(item) => ItemEdit::replace(section, &id, item),
+        };
+        form.is_valid().then(|| Change { summary, edits: vec![edit], done: self.list(form).1 })
+    }
+
+    /// Records each of the compiler's errors at the field that it names.
+    fn report(&self, form: &Form, refusal: &ApiRefusal) {
+        if refusal.answer.code == "item_exists" {
+            return form.fail("name", "This name is taken.");
+        }
+        let named = self.inputs().filter(|input| input.name.len() > 2 && !form.has("remove"));
+        let words = Vec::from_iter(named.map(|input| (format!(" {}", input.name), input.name.as_str())));
+        form.refuse(refusal, &Vec::from_iter(words.iter().map(|(word, field)| (word.as_str(), *field))));
+    }
+
+    async fn test_connection(&self, form: &Form) -> Markup {
+        let Some(change) = self.change(form) else { return html! {} };
+        let edits = working_draft::with_edits(self.visit, &change.edits);
+        let test = ChannelTest { channel: self.item_id(form).into(), edits };
+        let answer = self.visit.api.post::<ChannelTestAnswer>("/v1/channel-tests", &test).await;
+        let Ok(answer) = answer.inspect_err(|why| self.report(form, why)) else { return html! {} };
+        let (tone, verdict) = if answer.ok { (Tone::Good, "works") } else { (Tone::Bad, "failed") };
+        ui::notice(tone, html! { strong { "The connection " (verdict) ". " } bdi { (answer.detail) } "." })
+    }
+
+    /// The title and the path of the page that led here.
+    fn list(&self, form: &Form) -> (&'static str, String) {
+        let (title, path) = self.setting.list;
+        if form.has("setup") {
+            ("Setup", first_run::PATH.to_owned())
+        } else {
+            (title, format!("{PAGES}/{path}"))
+        }
+    }
+
+    fn page(&self, form: &Form, result: &Markup) -> HttpResponse {
+        let (visit, Setting { section, noun, .. }) = (self.visit, self.setting);
+        let title = match self.id {
+            Some(id) => format!("Edit {}", review::subject(section, id, &self.item)),
+            None => format!("New {noun}"),
+        };
+        let (list, list_path) = self.list(form);
+        let review = html! { button.primary name="do" value="review" { "Review" } };
+        let kind = self.view["kind"].as_str().unwrap_or_default();
+        let name_hint = match *section {
+            "channels" => "Such as app, web, SMS, e-mail or push.",
+            "events" => "The type that your systems send, such as `order.placed`.",
+            "tags" => "Files and the API use it as an ID: “First name” is `first_name`.",
+            _ => "It can't be changed later.",
+        };
+        let body = html! {
+            form.narrow method="post" action=(visit.request.path()) {
+                (Header::new(&title).back(list, &list_path).actions(&review))
+                (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors()) (result)
+                @for (_, field) in CONTEXT { input type="hidden" name=(field) value=(form.text(field)); }
+                @if !kind.is_empty() { (kinds(form, kind)) }
+                @if self.id.is_none() && self.is_named() {
+                    (ui::card("", form.field("name", "Name").hint(name_hint).required().text()))
+                }
+                @for (title, inputs) in &self.cards { (card(form, title, inputs)) }
+                @if let Some(rule) = &self.customers { (ui::card("", rule.show(visit, "Customers"))) }
+                @if kind == "inbound" { p.quiet { "It requests offers through the API, and sends no messages." } }
+                @else if !matches!(kind, "" | "file") { (self.secret(form)) }
+                div.actions {
+                    (review)
+                    @if !matches!(kind, "" | "inbound") && visit.may(Right::Publish) {
+                        button name="do" value="test" { "Test connection" }
+                    }
+                    @if self.id.is_some() { button.danger name="remove" value="true" formnovalidate { "Remove" } }
+                }
+            }
+        };
+        let place = if *section == "experiments" { Place::Experiments } else { Place::Settings };
+        visit.form_page(&title, place, &body, form)
+    }
+
+    fn secret(&self, form: &Form) -> Markup {
+        let name = if self.id.is_some() || form.has("name") { self.item_id(form) } else { "NAME".to_owned() };
+        let text = html! {
+            p { "Passwords and keys stay in the configuration of each node, where an operator enters them." }
+            p.quiet.secret { (sentence(&node_outbound::secret::how_to_set(&name))) "." }
+        };
+        ui::card("Password", text)
+    }
+}
+
+fn kinds(form: &Form, current: &str) -> Markup {
+    let link = |kind: &str| format!("?kind={kind}&setup={}", encode(form.text("setup")));
+    let links = Vec::from_iter(CHANNEL_KINDS.iter().map(|kind| (kind.1, link(kind.0))));
+    ui::tabs(
+        &Vec::from_iter(links.iter().map(|(label, link)| (*label, link.as_str()))),
+        super::kind_label(current),
+    )
+}
+
+fn card(form: &Form, title: &str, inputs: &[Input]) -> Markup {
+    let fields = html! { div.fields { @for input in inputs { (input.show(form)) } } };
+    // A condition that narrows the setting must not be overlooked.
+    let matters = |input: &Input| {
+        form.error(&input.name).is_some() || input.path[0] == "match" && form.has(&input.name)
+    };
+    match title {
+        MORE => html! { details.card open[inputs.iter().any(matters)] { summary { (title) } (fields) } },
+        _ => ui::card(title, fields),
+    }
+}

@@ -1,0 +1,283 @@
+//! The form of each kind of setting. Keys are those of an item's [view](super::view); `#` stands for a row of a list.
+
+use super::Control::{
+    Condition, Customers, Date, Duration, Formula, Lines, List, Many, Number, One, Optional, Percent, Text,
+};
+use super::Options::{self, Fixed};
+use super::{Field, Group, Setting};
+
+/// The title of the group that is folded.
+pub(super) const MORE: &str = "More settings";
+pub(super) const POLICY: (&str, &str) = ("Contact policy", "settings/contact-policy");
+
+#[rustfmt::skip]
+pub(super) const SETTINGS: &[Setting] = &[
+    Setting {
+        section: "caps", noun: "frequency cap", list: POLICY, required: &["limit"],
+        template: r#"{"match": "c.purpose == 'marketing'", "limit": 2, "window": {"rolling": "7d"}}"#,
+        groups: &[
+            ("Limit", &[
+                ("limit", "At most", Number, ""),
+                ("counts", "Counting", One(Fixed(&[
+                    ("reserved", "Messages sent"), ("shown", "Messages and impressions"), ("accepted", "Acceptances"),
+                ])), ""),
+                ("window.rolling", "Within", Duration, "Any period of this length, such as 7 days."),
+                ("window.calendar", "Or per calendar", Optional(Fixed(PERIODS)), ""),
+                ("subject", "Counted for", One(Options::Subjects), ""),
+            ]),
+            ("Applies to", &[CHANNELS, PURPOSES]),
+            (MORE, &[OFFER, FAMILY, CONDITION, ("reserve", "Keep the last contact for a priority of", Number, "")]),
+        ],
+    },
+    Setting {
+        section: "quiet_hours", noun: "quiet hours", list: POLICY, required: &[],
+        template: r#"{"match": "c.purpose == 'marketing'", "local": ["21:00-08:00"]}"#,
+        groups: &[
+            ("Send nothing", &[
+                ("from", "From", Text, "In the customer's local time, such as 21:00."),
+                ("until", "Until", Text, ""),
+                ("on_hit", "Messages that are due", One(Fixed(&[
+                    ("defer", "Wait until the end"), ("drop", "Are not sent"), ("switch_channel", "Try the next channel"),
+                ])), ""),
+                ("days", "Starting on", Many(Fixed(&[
+                    ("mon", "Monday"), ("tue", "Tuesday"), ("wed", "Wednesday"), ("thu", "Thursday"),
+                    ("fri", "Friday"), ("sat", "Saturday"), ("sun", "Sunday"),
+                ])), "None ticked: every day."),
+            ]),
+            ("Applies to", &[CHANNELS, PURPOSES]),
+            (MORE, &[
+                ("local", "Further hours", List, "Such as 12:00-14:00."),
+                ("holidays", "Holidays", List, "Quiet all day, such as 2027-12-25, 2027-12-26."),
+                ("expire", "Longest wait", Duration, "Empty: 24 hours."),
+                OFFER, FAMILY, CONDITION,
+            ]),
+        ],
+    },
+    Setting {
+        section: "suppress", noun: "suppression rule", list: POLICY, required: &["then"],
+        template: r#"{"on": "rejected", "count": 1, "scope": "offer", "then": "30d"}"#,
+        groups: &[
+            ("After", &[
+                ("on", "Response", One(Fixed(&[
+                    ("rejected", "Rejected"), ("ignored", "Ignored"), ("clicked", "Clicked"), ("accepted", "Accepted"),
+                ])), ""),
+                ("count", "Number of times", Number, "Empty: once."),
+                ("within", "Within", Duration, "Such as 90 days. Empty: ever."),
+                ("by", "Given by", One(Fixed(&[("", "Anybody"), ("customer", "The customer"), ("agent", "An agent")])), ""),
+            ]),
+            ("Then", &[
+                ("scope", "Suppress", One(Fixed(&[
+                    ("offer", "The offer"), ("family", "The offer's family"), ("group", "The offer's group"),
+                    ("partner", "The partner's offers"), ("all", "All offers"),
+                ])), ""),
+                ("then", "Duration", Duration, "Such as 30 days, or forever."),
+                ("channels", "Channels", Many(Options::Channels), "None ticked: all."),
+            ]),
+        ],
+    },
+    Setting {
+        section: "holdouts", noun: "control group", list: POLICY, required: &["share"], template: r#"{"share": 0.05}"#,
+        groups: &[
+            ("Group", &[("share", "Share of customers", Percent, "They get no marketing, or none of what you choose below.")]),
+            (MORE, &[OFFER, FAMILY, ("use_case", "Only the use case", Text, ""), PURPOSES, CONDITION, SALT]),
+        ],
+    },
+    Setting {
+        section: "calendar", noun: "calendar entry", list: POLICY, required: &["from", "to"], template: "{}",
+        groups: &[("Period", &[
+            ("from", "First day", Date, ""),
+            ("to", "Last day", Date, ""),
+            ("exclusive", "Other marketing waits", One(NO_YES), ""),
+            ("segment", "Customers", Customers, ""),
+        ])],
+    },
+    Setting {
+        section: "experiments", noun: "experiment", list: ("Experiments", "experiments"), required: &[], template: "",
+        groups: &[
+            ("Measurement", &[
+                ("hypothesis", "Hypothesis", Lines, ""),
+                ("kpi", "Success metric", Optional(Options::Metrics), ""),
+                ("measure", "Measured as", One(Fixed(&[("rate", "Share of customers"), ("amount", "Amount per customer")])), ""),
+                ("margin", "Smallest relevant difference", Percent, ""),
+                ("guardrails", "Guardrails", Many(Options::Metrics), "These must not get worse."),
+            ]),
+            ("End", &[
+                ("enabled", "Running", One(YES_NO), ""),
+                ("stop", "Stop automatically", One(Fixed(&[
+                    ("never", "Never"), ("harmful", "If a variant is worse"), ("decided", "When it is decided"),
+                ])), ""),
+                ("until", "Last day", Date, ""),
+                ("contacts_max", "Contacts at most", Number, ""),
+                ("budget", "Budget", Number, "In your currency."),
+            ]),
+            ("Participants", &[("share", "Share of customers", Percent, "Empty: all."), SALT, ("segment", "Customers", Customers, "")]),
+        ],
+    },
+    Setting {
+        section: "tags", noun: "attribute", list: ("Attributes", "settings/attributes"), required: &[],
+        template: r#"{"type": "string"}"#,
+        groups: &[
+            ("Values", &[
+                ("type", "Type", One(Fixed(TYPES)), "It can't be changed later."),
+                ("values", "Choices", List, "For a choice, such as bronze, silver, gold."),
+                ("private", "Private", One(NO_YES), "Rules may use a private attribute, but no text or agent sees it."),
+            ]),
+            (MORE, &[
+                ("text", "Display name", Text, ""),
+                ("min", "Smallest number", Number, ""),
+                ("max", "Largest number", Number, ""),
+                ("money", "Is an amount of money", One(NO_YES), ""),
+                ("max_age", "Outdated after", Duration, "An older value counts as unknown."),
+                ("learn", "Models may use it", One(YES_NO), ""),
+                ("group", "Listed under", Text, ""),
+                ("owner_team", "Owning team", Text, ""),
+                ("reason", "Reason for agents", Text, "Such as `you use {{ value }} MB`."),
+                ("purposes", "Only for the purposes", Many(Options::Purposes), "None ticked: all."),
+            ]),
+        ],
+    },
+    Setting {
+        section: "events", noun: "event", list: ("Events", "settings/events"), required: &[], template: "{}",
+        groups: &[
+            ("Its fields", &[
+                ("fields.number", "Numbers", List, "Such as `amount, discount?`. A question mark makes a field optional."),
+                ("fields.int", "Whole numbers", List, ""),
+                ("fields.string", "Texts", List, ""),
+                ("fields.bool", "Yes or no", List, ""),
+                ("fields.time", "Times", List, ""),
+            ]),
+            ("Attribute change #", &[
+                ("updates.#.tag", "Attribute #", Optional(Options::Attributes), ""),
+                ("updates.#.operation", "Change #", Optional(Fixed(OPERATIONS)), ""),
+                ("updates.#.value", "Value #", Formula, "Such as `data.amount` or `event.time`."),
+                ("updates.#.window", "Period #", Duration, "Such as 30 days, for a sum or a count."),
+                ("updates.#.when", "Condition #", Condition, "Such as `data.amount >= 20`."),
+            ]),
+        ],
+    },
+    Setting {
+        section: "outcomes", noun: "outcome", list: ("Outcomes", "settings/outcomes"), required: &["on"], template: "{}",
+        groups: &[
+            ("What counts", &[
+                ("on", "Event", Optional(Options::Events), ""),
+                ("within", "Within", Duration, "After the contact. Empty: 30 days."),
+                ("better", "Aim", One(Fixed(&[("more", "More of them"), ("less", "Fewer of them")])), ""),
+                ("amount", "Amount", Optional(Options::Amounts), "The event's field with its size."),
+                ("worth", "Worth", Formula, "What one gains or loses in money, such as 25 or `data.amount * 0.3`."),
+            ]),
+            (MORE, &[
+                ("score", "Survey score", Optional(Fixed(&[("nps", "NPS, 0 to 10"), ("csat", "CSAT, 1 to 5")])), ""),
+                ("when", "Condition", Condition, "Such as `data.amount >= 20`."),
+            ]),
+        ],
+    },
+    Setting {
+        section: "partners", noun: "partner", list: ("Partners", "settings/partners"), required: &[], template: "{}",
+        groups: &[("Access", &[
+            ("audience_min", "Smallest audience", Number, "None of its offers may target fewer customers."),
+            ("tags", "Attributes that it may use", Many(Options::Attributes), ""),
+        ])],
+    },
+    Setting {
+        section: "channels", noun: "channel", list: ("Channels", "settings/channels"), template: r#"{"kind": "inbound"}"#,
+        required: &["host", "system_id", "sender", "from", "url", "brokers", "topic", "path"],
+        groups: &[],
+    },
+];
+
+/// The kinds of channel, each with its label and its own groups.
+#[rustfmt::skip]
+pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
+    ("inbound", "App or website", &[]),
+    ("smpp", "SMSC (SMPP)", &[
+        ("Connection", &[
+            ("host", "Host", Text, ""),
+            ("port", "Port", Number, "Empty: 2775, or 3550 with TLS."),
+            ("tls", "TLS", One(NO_YES), ""),
+            ("system_id", "System ID", Text, "The account's name."),
+            ("sender", "Sender", Text, "A name of up to 11 characters, or a number."),
+        ]),
+        SENDING,
+        (MORE, &[
+            ("system_type", "System type", Text, ""),
+            ("bind", "Bind as", One(Fixed(&[("transceiver", "Transceiver"), ("separate", "Transmitter and receiver")])), ""),
+            ("binds", "Number of binds", Number, "Empty: 1."),
+            ("failover_host", "Failover host", Text, ""),
+            ("alphabet", "Alphabet", One(Fixed(&[("gsm", "GSM"), ("latin1", "Latin-1"), ("ascii", "ASCII")])), ""),
+        ]),
+    ]),
+    ("smtp", "Mail relay (SMTP)", &[
+        ("Connection", &[
+            ("host", "Host", Text, ""),
+            ("port", "Port", Number, "Empty: 587, 465 or 25, by the encryption."),
+            ("tls", "Encryption", One(Fixed(&[("starttls", "STARTTLS"), ("implicit", "TLS"), ("none", "None")])), ""),
+            ("from", "Sender", Text, "Such as `Telco <news@telco.example>`."),
+            ("user", "User", Text, "Empty: the sender's address."),
+        ]),
+        SENDING,
+        (MORE, &[("reply_to", "Replies go to", Text, ""), ("return_path", "Bounces go to", Text, "")]),
+    ]),
+    ("webhook", "Webhook", &[("Connection", &[("url", "Webhook URL", Text, "Each message is posted there as JSON.")]), SENDING]),
+    ("http", "HTTP API", &[
+        ("Request", &[
+            ("url", "URL", Text, "It may have placeholders, such as `{{ to }}`."),
+            ("method", "Method", One(Fixed(&[("POST", "POST"), ("GET", "GET"), ("PUT", "PUT"), ("PATCH", "PATCH")])), ""),
+            ("success.body_contains", "A successful response contains", Text, "Empty: any 2xx status is a success."),
+            ("headers", "Headers", Lines, "One on each line, such as `x-api-key: {{ secret }}`."),
+            ("body", "Body", Lines, "Empty: the message as JSON."),
+        ]),
+        ("Authentication", &[
+            ("auth.kind", "Scheme", Optional(Fixed(&[
+                ("basic", "User and password"), ("bearer", "Bearer token"), ("oauth2", "OAuth 2.0"), ("oauth2_jwt", "OAuth 2.0 with a JWT"),
+            ])), ""),
+            ("auth.user", "User", Text, ""),
+            ("auth.token_url", "OAuth token endpoint", Text, ""),
+            ("auth.client_id", "OAuth client ID", Text, ""),
+            ("auth.scope", "OAuth scopes", Text, ""),
+        ]),
+        SENDING,
+    ]),
+    ("kafka", "Kafka", &[
+        ("Connection", &[
+            ("brokers", "Brokers", Text, "Such as `kafka-1:9092, kafka-2:9092`."),
+            ("topic", "Topic", Text, ""),
+            ("tls", "TLS", One(NO_YES), ""),
+            ("user", "User", Text, ""),
+            ("mechanism", "SASL mechanism", Text, "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."),
+        ]),
+        SENDING,
+    ]),
+    ("file", "File", &[("Destination", &[("path", "File name", Text, "In the node's data directory. For trials.")]), SENDING]),
+];
+
+#[rustfmt::skip]
+pub(super) const SENDING: Group = ("Sending", &[
+    ("to", "Recipient's address", One(Options::Addresses), ""),
+    ("cost", "Cost per message", Number, "In your currency; for SMS, per part."),
+    ("rate", "Messages per second", Number, "Empty: no limit."),
+    ("delivery", "If a message may have been sent", One(Fixed(&[("at_least_once", "Send it again"), ("at_most_once", "Never repeat it")])), ""),
+    ("timeout", "Timeout", Duration, "Empty: 10 seconds."),
+]);
+
+#[rustfmt::skip]
+pub(super) const TYPES: &[(&str, &str)] = &[
+    ("string", "Text"), ("number", "Number"), ("int", "Whole number"), ("bool", "Yes or no"), ("enum", "Choice"), ("time", "Date and time"),
+];
+
+#[rustfmt::skip]
+pub(super) const OPERATIONS: &[(&str, &str)] = &[
+    ("set", "Set to the value"), ("add", "Add the value"), ("take", "Subtract the value"), ("count", "Count the events"),
+    ("sum", "Sum of the values"), ("avg", "Average value"), ("max", "Largest value"), ("min", "Smallest value"),
+    ("unset", "Clear"), ("own", "Owns the product"), ("disown", "No longer owns the product"),
+];
+
+const PERIODS: &[(&str, &str)] =
+    &[("day", "Day"), ("week", "Week"), ("month", "Month"), ("quarter", "Quarter")];
+const NO_YES: Options = Fixed(&[("false", "No"), ("true", "Yes")]);
+const YES_NO: Options = Fixed(&[("true", "Yes"), ("false", "No")]);
+const CHANNELS: Field = ("match.channel", "Channels", Many(Options::Channels), "None ticked: all.");
+const PURPOSES: Field = ("match.purpose", "Purposes", Many(Options::Purposes), "None ticked: all.");
+const OFFER: Field = ("match.offer", "Only the offer", Optional(Options::Offers), "");
+const FAMILY: Field = ("match.family", "Only the offer family", Optional(Options::Families), "");
+const CONDITION: Field = ("match.rest", "Further condition", Condition, "In the rule language.");
+const SALT: Field = ("salt", "Random seed", Text, "Another one selects other customers.");

@@ -1,0 +1,116 @@
+//! The lists of attributes, events, outcomes, partners and channels.
+
+use super::forms::{SETTINGS, TYPES};
+use crate::formatting::{channel, many, plain, sentence, span};
+use crate::layout::Place;
+use crate::own_api::ApiRefusal;
+use crate::playbook::{active, edit};
+use crate::settings::tokens;
+use crate::table::{Cell, Table};
+use crate::ui::{self, Header};
+use crate::used_by;
+use crate::visit::Visit;
+use actix_web::{HttpResponse, web};
+use maud::{Markup, html};
+use node_api::url::encode;
+use node_api::uses::{UsedSection, UsesAnswer};
+use node_outbound::allowlist::address;
+use node_web::access::rights::Right;
+use node_web::page_session::PAGES;
+use playbook::Playbook;
+
+/// `GET /console/settings/{attributes|events|outcomes|partners|channels}`
+pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    let playbook = active(&visit)?;
+    let setting =
+        SETTINGS.iter().find(|one| one.list.1.ends_with(list.as_str())).expect("the route names a list");
+    let table = match setting.section {
+        "tags" => attributes(&visit, playbook),
+        "events" => events(&visit, playbook),
+        "outcomes" => outcomes(&visit, playbook),
+        "partners" => partners(&visit, playbook),
+        _ => channels(&visit, playbook, &used_by::load(&visit, UsedSection::Channels, None).await?),
+    };
+    let header = Header::new(setting.list.0).back("Settings", &format!("{PAGES}/settings"));
+    let body = html! { (header.actions(edit::new_link(&visit, setting.section, "primary"))) (table) };
+    Ok(visit.page(setting.list.0, Place::Settings, &body))
+}
+
+fn attributes(visit: &Visit, playbook: &Playbook) -> Markup {
+    let mut tags = Vec::from_iter(playbook.tags.values());
+    tags.sort_by_cached_key(|tag| tag.text.to_lowercase());
+    Table::new("attributes", &tags)
+        .column("Attribute", |tag| {
+            Cell::text(sentence(&tag.text)).note(if tag.private { "Private" } else { "" })
+        })
+        .column("ID in files and the API", |tag| Cell::text(&tag.id))
+        .column("Type", |tag| {
+            Cell::text(TYPES.iter().find(|own| own.0 == tag.kind.word()).map_or("", |own| own.1))
+        })
+        .actions(|tag| edit::link(visit, "tags", &tag.id))
+        .search("Search attributes")
+        .show(visit)
+}
+
+fn events(visit: &Visit, playbook: &Playbook) -> Markup {
+    let mut events = Vec::from_iter(&playbook.events);
+    events.sort_by_key(|(id, _)| *id);
+    Table::new("events", &events)
+        .column("Event", |(id, _)| Cell::text(id))
+        .column("Fields", |(_, one)| Cell::text(Vec::from_iter(one.data.keys().map(|id| &**id)).join(", ")))
+        .column("Attribute changes", |(_, one)| Cell::count(one.updates.len() as u64))
+        .actions(|(id, _)| edit::link(visit, "events", id))
+        .search("Search events")
+        .empty(ui::empty("No events", "Events update attributes, start journeys and count as outcomes.", ""))
+        .show(visit)
+}
+
+fn outcomes(visit: &Visit, playbook: &Playbook) -> Markup {
+    Table::new("outcomes", &playbook.results.outcomes)
+        .column("Outcome", |one| Cell::text(sentence(&plain(&one.id))))
+        .column("Event", |one| Cell::text(&one.on))
+        .column("Within", |one| Cell::text(span(one.within_ms / 1_000)))
+        .actions(|one| edit::link(visit, "outcomes", &one.id))
+        .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))
+        .show(visit)
+}
+
+fn partners(visit: &Visit, playbook: &Playbook) -> Markup {
+    Table::new("partners", &playbook.partners)
+        .column("Partner", |one| Cell::text(sentence(&plain(&one.id))))
+        .column("Attributes", |one| Cell::count(one.tags.len() as u64))
+        .column("Smallest audience", |one| Cell::count(one.audience_min))
+        .actions(|one| {
+            let token = format!("{}/new?role=partner:{}", tokens::PATH, encode(&one.id));
+            html! { (edit::link(visit, "partners", &one.id)) @if visit.may(Right::Access) { " " a href=(token) { "Create token" } } }
+        })
+        .empty(ui::empty("No partners", "Partners propose their own offers, which you approve.", ""))
+        .show(visit)
+}
+
+fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
+    let channels: Vec<_> = playbook.channels.iter().collect();
+    Table::new("channels", &channels)
+        .column("Channel", |(id, _)| Cell::text(sentence(&channel(id))))
+        .column("Use", |(_, one)| {
+            let destination = one.adapter.as_ref().and_then(|adapter| adapter.reach.as_ref());
+            Cell::text(match (one.inbound_only, one.orders_only) {
+                (true, _) => "Shows offers on request",
+                (false, true) => "Fulfils orders",
+                (false, false) => "Sends messages",
+            })
+            .note(destination.map(address).unwrap_or_default())
+        })
+        .column("Used by", |(id, _)| {
+            uses.of(id).map_or_else(Cell::none, |uses| {
+                let count = many(uses.count, "item");
+                Cell::markup(&count, html! { details { summary { (count) } (used_by::list(Some(uses))) } })
+            })
+        })
+        .column("Messages per second", |(id, _)| {
+            let rate = playbook.adapter(id).and_then(|adapter| adapter.rate);
+            rate.map_or_else(Cell::none, |rate| Cell::count(rate.into()))
+        })
+        .actions(|(id, _)| edit::link(visit, "channels", id))
+        .show(visit)
+}

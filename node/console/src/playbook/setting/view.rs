@@ -1,0 +1,243 @@
+//! An item in the shape of its form, and back. In the view, `c.channel == 'sms' && c.purpose == 'marketing'` is two lists of ticks.
+
+use super::forms::OPERATIONS;
+use crate::playbook::inputs::{number, set};
+use node_api::value::plain_text;
+use playbook::rules::parse::{RuleTree, parse};
+use serde_json::{Value as Json, json};
+
+/// The fields of a contact that a form asks for, and whether several values can be chosen.
+const FACETS: [(&str, bool); 4] = [("channel", true), ("purpose", true), ("offer", false), ("family", false)];
+
+pub(crate) fn of(section: &str, item: &Json) -> Json {
+    let mut view = item.clone();
+    let mut put = |key: &str, value: Json| set(&mut view, &[key], value);
+    if matches!(section, "caps" | "quiet_hours" | "holdouts") && !item["match"].is_null() {
+        put("match", split_rule(&plain_text(&item["match"])));
+    }
+    match section {
+        _ if item.is_null() => {}
+        "caps" => put("subject", item["subject"].get("tag").unwrap_or(&item["subject"]).clone()),
+        "quiet_hours" => {
+            if let Some((from, until)) = item["local"][0].as_str().and_then(|hours| hours.split_once('-')) {
+                put("from", from.into());
+                put("until", until.into());
+                put("local", list(entries(&item["local"]).skip(1).cloned()));
+            }
+        }
+        "experiments" if item["ramp"].is_number() => {
+            put("share", item["ramp"].as_f64().map(|percent| number(percent / 100.0)).into());
+            put("ramp", Json::Null);
+        }
+        "tags" => {
+            put("min", item["range"][0].clone());
+            put("max", item["range"][1].clone());
+            put("range", Json::Null);
+        }
+        "events" => {
+            let mut fields = Json::Null;
+            for (name, kind) in pairs(&item["data"]) {
+                let kind = plain_text(kind);
+                let (kind, mark) = kind.split_at(kind.trim_end_matches('?').len());
+                fields[kind] = list(entries(&fields[kind]).cloned().chain([format!("{name}{mark}").into()]));
+            }
+            put("fields", fields);
+            put("data", Json::Null);
+            put("updates", list(entries(&item["updates"]).cloned().map(split_update)));
+        }
+        "channels" => {
+            let headers =
+                pairs(&item["headers"]).map(|(name, value)| format!("{name}: {}", plain_text(value)));
+            put("headers", headers.reduce(|all, one| format!("{all}\n{one}")).into());
+            put("to", item["to"].get("alias").unwrap_or(&item["to"]).clone());
+        }
+        _ => {}
+    }
+    view
+}
+
+/// The item that an edited view of `before` stands for.
+pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
+    let mut item = view.clone();
+    for key in ["fields", "min", "max"] {
+        set(&mut item, &[key], Json::Null);
+    }
+    let mut put = |key: &str, value: Json| set(&mut item, &Vec::from_iter(key.split('.')), value);
+    let text = |key: &str| view[key].as_str().unwrap_or_default();
+    match view["match"] == of(section, before)["match"] {
+        true => put("match", before["match"].clone()),
+        false => put(
+            "match",
+            join_rule(&view["match"]).or_else(|| (section != "holdouts").then(|| "true".to_owned())).into(),
+        ),
+    }
+    match section {
+        "caps" => {
+            if text("subject").starts_with("t.") {
+                put("subject", json!({"tag": view["subject"]}));
+            }
+            // Of two kinds of window, the new one is meant.
+            if let Some((old, _)) =
+                pairs(&before["window"]).next().filter(|_| pairs(&view["window"]).count() > 1)
+            {
+                put(&format!("window.{old}"), Json::Null);
+            }
+        }
+        "quiet_hours" => {
+            let first = Some(format!("{}-{}", text("from"), text("until"))).filter(|hours| hours != "-");
+            put("local", list(first.map(Json::from).into_iter().chain(entries(&view["local"]).cloned())));
+            put("from", Json::Null);
+            put("until", Json::Null);
+        }
+        "tags" => put("range", list(["min", "max"].into_iter().filter_map(|key| view.get(key).cloned()))),
+        "events" => {
+            let mut data = Json::Null;
+            for (kind, names) in pairs(&view["fields"]) {
+                for name in entries(names).map(plain_text) {
+                    let (name, mark) = name.split_at(name.trim_end_matches('?').len());
+                    data[name] = format!("{kind}{mark}").into();
+                }
+            }
+            put("data", data);
+            put("updates", list(entries(&view["updates"]).filter(|row| **row != json!({})).map(join_update)));
+        }
+        "channels" => {
+            let lines = text("headers").lines().filter(|line| !line.trim().is_empty());
+            let headers = lines.map(|line| line.split_once(':').unwrap_or((line, "")));
+            put("headers", headers.map(|(name, value)| (name.trim(), value.trim())).collect());
+            if matches!(text("to"), "phone" | "email") {
+                put("to", json!({"alias": view["to"]}));
+            }
+        }
+        _ => {}
+    }
+    item
+}
+
+/// The facets of a rule, and under `rest` its other conditions.
+fn split_rule(rule: &str) -> Json {
+    let texts = Vec::from_iter(rule.split("&&").map(str::trim));
+    let trees: Option<Vec<_>> = texts.iter().map(|text| parse(text).ok()).collect();
+    let is_conjunction = trees.is_some() && parse(rule).ok() == trees.map(RuleTree::All);
+    let (mut facets, mut rest) = (json!({}), Vec::new());
+    for text in if is_conjunction { texts } else { vec![rule] } {
+        match facet(text).filter(|(name, _)| facets.get(name).is_none()) {
+            Some((name, value)) => facets[name] = value,
+            None if text == "true" => {}
+            None => rest.push(text),
+        }
+    }
+    set(&mut facets, &["rest"], (!rest.is_empty()).then(|| rest.join(" && ")).into());
+    facets
+}
+
+fn facet(condition: &str) -> Option<(&'static str, Json)> {
+    let (field, values) = match parse(condition).ok()? {
+        RuleTree::Compare(comparison, field, value) if comparison.sign() == "==" => (field, vec![*value]),
+        RuleTree::In(field, all) => match *all {
+            RuleTree::List(values) => (field, values),
+            _ => return None,
+        },
+        _ => return None,
+    };
+    let RuleTree::Path(path) = *field else { return None };
+    let (name, is_list) = FACETS.into_iter().find(|(name, _)| path == ["c", *name])?;
+    let text = |value| if let RuleTree::Text(text) = value { Some(text) } else { None };
+    match (&values.into_iter().map(text).collect::<Option<Vec<_>>>()?[..], is_list) {
+        (all @ [_, ..], true) => Some((name, json!(all))),
+        ([one], false) => Some((name, json!(one))),
+        _ => None,
+    }
+}
+
+fn join_rule(facets: &Json) -> Option<String> {
+    let quoted = |value: &Json| format!("'{}'", plain_text(value).replace('\\', "\\\\").replace('\'', "\\'"));
+    let mut parts = Vec::from_iter(FACETS.iter().filter_map(|(name, _)| {
+        Some(match facets.get(name)? {
+            Json::Array(all) if all.len() > 1 => {
+                format!("c.{name} in [{}]", Vec::from_iter(all.iter().map(quoted)).join(", "))
+            }
+            one => format!("c.{name} == {}", quoted(one.get(0).unwrap_or(one))),
+        })
+    }));
+    parts.extend(facets["rest"].as_str().map(|rest| match parse(rest) {
+        Ok(RuleTree::Any(_)) => format!("({rest})"),
+        _ => rest.to_owned(),
+    }));
+    (!parts.is_empty()).then(|| parts.join(" && "))
+}
+
+/// `{sum: data.mb}` becomes `{operation: sum, value: data.mb}`.
+fn split_update(mut update: Json) -> Json {
+    if let Some(&(operation, _)) = OPERATIONS.iter().find(|(key, _)| update.get(key).is_some()) {
+        let value = Some(update[operation].clone()).filter(|_| !matches!(operation, "count" | "unset"));
+        for (key, value) in
+            [(operation, Json::Null), ("operation", operation.into()), ("value", value.into())]
+        {
+            set(&mut update, &[key], value);
+        }
+    }
+    update
+}
+
+fn join_update(row: &Json) -> Json {
+    let mut update = row.clone();
+    if let Some(operation) = row["operation"].as_str() {
+        update[operation] =
+            if matches!(operation, "count" | "unset") { true.into() } else { row["value"].clone() };
+    }
+    set(&mut update, &["operation"], Json::Null);
+    set(&mut update, &["value"], Json::Null);
+    update
+}
+
+pub(crate) fn entries(list: &Json) -> impl Iterator<Item = &Json> {
+    list.as_array().into_iter().flatten()
+}
+
+pub(crate) fn pairs(map: &Json) -> impl Iterator<Item = (&String, &Json)> {
+    map.as_object().into_iter().flatten()
+}
+
+/// Null if it is empty.
+fn list(values: impl Iterator<Item = Json>) -> Json {
+    Some(Vec::from_iter(values)).filter(|all| !all.is_empty()).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unchanged_view_gives_its_item_back() {
+        let updates =
+            json!([{"tag": "a", "count": true}, {"tag": "b", "set": true}, {"tag": "c", "ewma": "data.mb"}]);
+        let items = json!({
+            "caps": {"match": "c.purpose=='marketing'", "subject": {"tag": "t.home"}, "window": {"rolling": "7d"}},
+            "quiet_hours": {"match": true, "local": ["21:00-08:00", "12:00-13:00"]},
+            "holdouts": {"share": 0.1},
+            "tags": {"type": "int", "range": [0, 130]},
+            "events": {"data": {"mb": "number", "fee": "number?", "at": "time"}, "updates": updates},
+            "channels": {"to": {"alias": "phone"}, "from": "a@b.example", "headers": {"a": "b: c", "d": "e"}},
+        });
+        for (section, item) in pairs(&items) {
+            assert_eq!(to_item(section, &of(section, item), item), *item);
+        }
+    }
+
+    #[test]
+    fn ticking_channels_keeps_the_rest_of_a_rule() {
+        for (rule, rest) in [
+            ("true", ""),
+            ("c.purpose == 'service' && c.channel in ['ivr']", " && c.purpose == 'service'"),
+            ("c.owner != 'own' && c.offer == 'a'", " && c.offer == 'a' && c.owner != 'own'"),
+            ("c.channel == 'app' && t.a || t.b", " && (c.channel == 'app' && t.a || t.b)"),
+            ("c.offer in ['a', 'b']", " && c.offer in ['a', 'b']"),
+            ("t.name == 'a && b'", " && t.name == 'a && b'"),
+        ] {
+            let mut facets = split_rule(rule);
+            facets["channel"] = json!(["sms", "push"]);
+            assert_eq!(join_rule(&facets).unwrap(), format!("c.channel in ['sms', 'push']{rest}"));
+        }
+    }
+}
