@@ -13,6 +13,7 @@ mod operator;
 mod phone;
 mod reports;
 mod search;
+mod settings;
 mod strategy;
 mod uploads;
 mod visitors;

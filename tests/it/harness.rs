@@ -7,6 +7,7 @@ pub mod client;
 pub mod gateway;
 pub mod raw;
 pub mod site;
+pub mod relay;
 pub mod smsc;
 pub mod tools;
 pub mod wait;

@@ -2,26 +2,24 @@
 
 mod postfix;
 
-use crate::harness::node::free_port;
-use crate::harness::{Home, Node, tools, until};
+use crate::harness::relay::Relay;
+use crate::harness::{Home, Node, tools};
 use crate::smpp::{LAST_ERROR, STATE, UNSENT, playbook, send, until_seen, withheld};
 use serde_json::{Value as Json, json};
-use std::fs::{self, File};
-use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
 
 /// A relay, and a node that sends through it.
 struct Setup {
-    relay: Child,
-    home: Home,
+    relay: Relay,
     node: Node,
 }
 
 impl Setup {
     /// The relay's way of TLS and the channel's, and the channel's password.
     fn start(relay_tls: &str, tls: &str, password: &str) -> Setup {
-        let (home, port) = (Home::new(), free_port());
+        let home = Home::new();
         let authority = tools::certificates(home.path());
+        let relay = Relay::start(relay_tls, home.path());
+        let port = relay.port;
         let channel = format!(
             "email: {{kind: smtp, to: t.address, host: 127.0.0.1, port: {port}, tls: {tls}, timeout: 3s, retry_first: 6s, \
              from: 'Télco, Inc. <news@telco.example>', return_path: bounces@telco.example}}"
@@ -35,22 +33,11 @@ impl Setup {
                 ("RAPPORT_LINKS_URL", "https://a-long-name-so-that-the-header-would-be-folded.telco.example"),
             ])
             .playing(playbook(home.path(), &channel));
-        let (node, tool) = (home.start(), tools::pip_install("relay"));
-        let relay = Command::new("python3")
-            .arg(tool.join("relay.py"))
-            .args([&port.to_string(), relay_tls, home.path().to_str().unwrap()])
-            .stdout(File::create(home.path().join("mails")).unwrap())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("Python runs");
-        let setup = Setup { relay, home, node };
-        until("the relay to listen", || TcpStream::connect(("127.0.0.1", port)).ok());
-        setup
+        Setup { relay, node: home.start() }
     }
 
     fn mails(&self) -> Vec<Json> {
-        let lines = fs::read_to_string(self.home.path().join("mails")).unwrap();
-        lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        self.relay.mails()
     }
 
     /// Sends a mail, and waits for its outcome.
@@ -61,14 +48,6 @@ impl Setup {
 
     fn is_blocklisted(&self, address: &str) -> bool {
         withheld(self.node.client(), "email", address) == "blocklisted"
-    }
-}
-
-impl Drop for Setup {
-    fn drop(&mut self) {
-        // An error means that it has ended already.
-        let _ = self.relay.kill();
-        let _ = self.relay.wait();
     }
 }
 

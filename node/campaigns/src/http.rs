@@ -26,6 +26,7 @@ use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
+use node_web::admission::note_summary;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::runs::private_tags;
@@ -63,6 +64,7 @@ pub async fn begin(
     body: Body<CampaignBody>,
 ) -> ApiResult<CampaignAnswer> {
     let body = body.read(&core).await?;
+    note_summary(&request, Some(body.title.as_ref().unwrap_or(&body.run)));
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;

@@ -12,6 +12,14 @@ fn check_no_page_is_red(client: &Client, browser: &Browser) {
     let more = [
         "settings/versions",
         "settings/contact-policy",
+        "settings/attributes",
+        "settings/events",
+        "settings/outcomes",
+        "settings/channels",
+        "settings/partners",
+        "settings/tokens",
+        "settings/tokens/new",
+        "settings/new/caps",
         "operations/events",
         "operations/messages",
         "reports/learning",
@@ -53,8 +61,8 @@ fn an_empty_node_leads_to_its_first_decision() {
     check_no_page_is_red(client, &browser);
 
     browser.press("Add a channel");
+    browser.press("Webhook");
     browser.fill("Name", "SMS");
-    browser.choose("Type", "Sends to a webhook");
     browser.fill("Webhook URL", "gateway");
     browser.press("Review");
     browser.error_at("Webhook URL");

@@ -68,7 +68,7 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     browser.press("Wait");
     browser.fill("Duration", "soon");
     browser.press("Add a step after Wait");
-    assert!(browser.error_at("Duration").contains("3 days"));
+    assert!(browser.error_at("Duration").contains("7 days"));
     browser.fill("Duration", "5 days");
     browser.press("Add a step after Wait");
     browser.press("Offer");

@@ -124,7 +124,8 @@ fn a_cap_is_changed_in_the_contact_policy() {
     browser.open("/console/settings/contact-policy");
     browser.look_over("contact-policy");
     browser.press_in("SMS week", "Edit");
-    browser.fill("Limit", "3");
+    assert!(!browser.text().contains("c.channel"));
+    browser.fill("At most", "3");
     browser.press("Review");
     browser.press("Publish");
     assert_eq!(item(&sample, "caps/sms-week")["limit"], 3);

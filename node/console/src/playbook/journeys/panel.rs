@@ -1,6 +1,5 @@
 //! The editor's side panel for the entry or for one step. Only fields that were changed are written back.
 
-use super::duration;
 use super::steps::{self, END, KINDS, name, text};
 use crate::form::{Form, id_from};
 use crate::formatting::{plain, sentence};
@@ -39,7 +38,6 @@ struct Field {
 
 enum Control {
     Input(Input),
-    Duration(Input),
     Rule { builder: Box<RuleField>, path: Vec<String>, legend: String },
 }
 
@@ -59,7 +57,7 @@ impl<'a> Panel<'a> {
             None => panel.add_entry_fields(form),
         }
         for field in &panel.fields {
-            if let Control::Input(input) | Control::Duration(input) = &field.control {
+            if let Control::Input(input) = &field.control {
                 input.prefill(form);
             }
         }
@@ -278,9 +276,7 @@ impl<'a> Panel<'a> {
     }
 
     fn duration(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
-        let (path, mut in_words) = (self.path(key), Json::Null);
-        inputs::set(&mut in_words, &borrowed(&path), duration::words(at(&self.item, &path)).into());
-        self.add(Control::Duration(labelled(&in_words, &path, label, hint, Kind::Text)))
+        self.input(key, label, hint, Kind::Duration)
     }
 
     fn target(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
@@ -393,7 +389,7 @@ impl<'a> Panel<'a> {
         let by = step.and_then(|step| step["message"]["channel"].as_str()).unwrap_or_default();
         let (basics, others) = self.fields.split_at(self.basic_count);
         let needs_attention = |field: &Field| match &field.control {
-            Control::Input(input) | Control::Duration(input) => form.error(&input.name).is_some(),
+            Control::Input(input) => form.error(&input.name).is_some(),
             Control::Rule { builder, .. } => builder.is_editing() || builder.rule().is_err(),
         };
         let attributes = || tags(self.playbook).into_iter().map(|tag| (&*tag.id, sentence(&tag.text)));
@@ -441,29 +437,19 @@ impl Field {
     fn apply(&self, form: &Form, item: &mut Json) {
         let input = match &self.control {
             Control::Rule { builder, path, .. } => return apply_rule(builder, &borrowed(path), form, item),
-            Control::Input(input) | Control::Duration(input) => input,
+            Control::Input(input) => input,
         };
         let before = at(item, &input.path).clone();
         if self.is_required && before != "" {
             form.required(&input.name);
         }
         input.apply(form, item);
-        let typed = at(item, &input.path).as_str().filter(|typed| before != *typed);
-        if let (Control::Duration(_), Some(typed)) = (&self.control, typed) {
-            match duration::parse(typed) {
-                Some(written) => inputs::set(item, &borrowed(&input.path), written.into()),
-                None => form.fail(
-                    &input.name,
-                    "Enter a whole number of minutes, hours, days or weeks, such as 3 days.",
-                ),
-            }
-        }
     }
 
     fn show(&self, visit: &Visit, form: &Form) -> Markup {
         html! {
             @match &self.control {
-                Control::Input(input) | Control::Duration(input) => (input.show(form)),
+                Control::Input(input) => (input.show(form)),
                 Control::Rule { builder, legend, .. } => (builder.show(visit, legend)),
             }
             @if let Some((action, label)) = &self.button { button.small.below name="do" value=(action) { (label) } }

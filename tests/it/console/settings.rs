@@ -1,0 +1,289 @@
+//! Settings are made in forms: the contact policy, channels, partners and tokens, and all that a first campaign needs.
+
+use super::agent::start;
+use super::browser::Browser;
+use crate::harness::relay::Relay;
+use crate::harness::smsc::Smsc;
+use crate::harness::{Client, Home, until};
+use serde_json::{Value as Json, json};
+
+const PLAYBOOK: &str = r#"
+tenant: {zone: UTC, currency: EUR}
+tags: [{id: age, type: int, text: "<b>age</b>"}, {id: phone, type: string}, {id: mail, type: string}]
+events: [{type: joined}]
+offers: [{id: owl, title: Night Owl, value: {clv: 10}, content: {sms: {text: Hello}}}]
+channels: {app: {kind: inbound}, sms: {kind: webhook, url: "GATEWAYsms", in_flight: 4}}
+suppress: [{on: accepted, scope: offer, then: forever}]
+"#;
+
+fn item(client: &Client, path: &str) -> Json {
+    client.get(&format!("/v1/playbooks/active/items/{path}")).ok()["item"].take()
+}
+
+fn open_new(browser: &Browser, list: &str, noun: &str) {
+    browser.go("Settings");
+    browser.press(list);
+    browser.press(&format!("New {noun}"));
+}
+
+/// Publishes the form, whose review has these words.
+fn publish(browser: &Browser, words: &[&str]) {
+    browser.press("Review");
+    words.iter().for_each(|words| browser.see(words));
+    browser.press("Publish");
+    browser.see("Published: ");
+}
+
+fn connect_relay(browser: &Browser, relay: &Relay) {
+    open_new(browser, "Channels", "channel");
+    browser.press("Mail relay (SMTP)");
+    browser.fill("Name", "E-mail");
+    browser.fill("Host", "127.0.0.1");
+    browser.fill("Port", &relay.port.to_string());
+    browser.fill("Sender", "Telco <news@telco.example>");
+    browser.choose("Recipient's address", "The attribute mail");
+    browser.press("Test connection");
+    browser.see("does not offer STARTTLS");
+    browser.see("RAPPORT_CHANNEL_SECRET_EMAIL");
+    browser.choose("Encryption", "None");
+    browser.press("Test connection");
+    browser.see("The connection works");
+    browser.look_over("settings-smtp");
+    publish(browser, &["New channel: E-mail", "Type Mail relay (SMTP)", "Sender Telco <news@telco.example>"]);
+}
+
+#[test]
+#[ignore = "needs browser"]
+fn a_partner_is_added_and_gets_a_token() {
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let browser = Browser::start(client.server());
+    browser.open("/console/settings/partners");
+    browser.press("New partner");
+    browser.fill("Name", "Bean There");
+    browser.tick("<b>age</b>");
+    browser.look_over("settings-partner");
+    publish(&browser, &["Attributes that it may use <b>age</b>"]);
+    assert_eq!(item(&client, "partners/bean-there")["tags"], json!(["age"]));
+
+    browser.press("Create token");
+    browser.fill("Name", "<i>Bea</i>");
+    browser.press("Create token");
+    browser.see("only to <i>Bea</i>");
+    let text = browser.text();
+    let token = text.split_whitespace().find(|word| word.starts_with("rapport_")).expect("a token");
+    let status =
+        |path: &str| client.send("GET", path, &[("authorization", &format!("Bearer {token}"))], b"").status;
+    assert_eq!([status("/v1/proposals/bean-there/offers"), status("/v1/playbooks")], [200, 403]);
+
+    browser.press("Access tokens");
+    browser.press_in("<i>Bea</i>", "Revoke");
+    browser.press("Revoke");
+    browser.see("The token is revoked");
+    assert_eq!(status("/v1/proposals/bean-there/offers"), 401);
+}
+
+#[test]
+#[ignore = "needs browser, --long"]
+fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let browser = Browser::start(client.server());
+    browser.open("/");
+    open_new(&browser, "Contact policy", "frequency cap");
+    browser.fill("Name", "SMS week");
+    browser.fill("At most", "3");
+    browser.fill("Within", "a while");
+    browser.choose("Channels", "SMS");
+    browser.press("Review");
+    assert!(browser.error_at("Within").contains("7 days"));
+    browser.fill("Within", "7 days");
+    browser.look_over("settings-cap");
+    publish(&browser, &["At most 3 Within 7 days Channels SMS Purposes Marketing"]);
+    let rule = "c.channel == 'sms' && c.purpose == 'marketing'";
+    assert_eq!(
+        item(&client, "caps/sms-week"),
+        json!({"id": "sms-week", "match": rule, "limit": 3, "window": {"rolling": "7d"}})
+    );
+
+    browser.press("New quiet hours");
+    browser.fill("From", "21:00");
+    browser.fill("Until", "07:30");
+    browser.look_over("settings-quiet-hours");
+    publish(&browser, &["From 21:00 Until 07:30"]);
+    assert_eq!(item(&client, "quiet_hours/quiet_hours")["entries"][0]["local"], json!(["21:00-07:30"]));
+
+    browser.press("New suppression rule");
+    browser.fill("Number of times", "2");
+    browser.choose("Suppress", "All offers");
+    browser.fill("Duration", "30 days");
+    browser.look_over("settings-suppression");
+    publish(&browser, &["Response Rejected Number of times 2"]);
+    browser.press_in("Permanently", "Edit");
+    browser.press("Remove");
+    browser.see("Removed suppression rule");
+    browser.press("Publish");
+    assert_eq!(
+        item(&client, "suppress/suppress")["entries"],
+        json!([{"on": "rejected", "count": 2, "scope": "all", "then": "30d"}])
+    );
+
+    browser.press_in("At most 3 contacts in any 7 days", "Edit");
+    browser.choose("Or per calendar", "Month");
+    publish(&browser, &["Changed frequency cap: SMS week"]);
+    assert_eq!(item(&client, "caps/sms-week")["window"], json!({"calendar": "month"}));
+    browser.look_over("settings-policy");
+    browser.go("Operations");
+    browser.see("Create frequency cap: SMS week (At most: 3; Within: 7 days; Channels: SMS");
+    browser.look_over("settings-recent-changes");
+}
+
+#[test]
+#[ignore = "needs browser, pip3, --long"]
+fn an_smsc_and_a_mail_relay_are_connected_tested_and_changed() {
+    let ((_node, client, _gateway), dir) = (start(PLAYBOOK), tempfile::tempdir().unwrap());
+    let (smsc, relay) =
+        (Smsc::start(&json!({"binds": 1, "password": "s3cret"})), Relay::start("none", dir.path()));
+    let browser = Browser::start(client.server());
+    browser.open("/console/settings/channels");
+    browser.press_in("Sends messages", "Edit");
+    browser.press("SMSC (SMPP)");
+    browser.fill("Host", "127.0.0.1");
+    browser.fill("Port", &smsc.port.to_string());
+    browser.fill("System ID", "rapport");
+    browser.fill("Sender", "Telco");
+    browser.choose("Recipient's address", "The attribute phone");
+    browser.press("Test connection");
+    browser.see("the SMSC refused the bind");
+    browser.look_over("settings-smpp");
+    smsc.command("/settings", &json!({"password": ""}));
+    browser.press("Test connection");
+    browser.see("the SMSC accepts the bind");
+    publish(&browser, &["Changed channel: SMS", "Type Webhook SMSC (SMPP)"]);
+    connect_relay(&browser, &relay);
+
+    until("the node to bind", || (smsc.count("binds") == 1).then_some(()));
+    browser.press_in(&format!("127.0.0.1:{}", smsc.port), "Edit");
+    browser.fill("Sender", "Telco Shop");
+    browser.press("Test connection");
+    browser.see("the account is bound");
+    publish(&browser, &["Sender Telco Telco Shop"]);
+    let channels = item(&client, "channels/channels");
+    assert_eq!([&channels["sms"]["sender"], &channels["email"]["to"]], ["Telco Shop", "t.mail"]);
+    assert_eq!((smsc.count("binds_max"), smsc.texts().len(), relay.mails().len()), (1, 0, 0));
+}
+
+#[test]
+#[ignore = "needs browser, --long"]
+fn the_other_pages_of_settings_are_accessible_and_fit_a_phone() {
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let browser = Browser::start(client.server());
+    let pages = "attributes events outcomes partners channels tokens tokens/new edit/tags/age new/events new/outcomes new/holdouts \
+                 new/calendar new/channels?kind=http new/channels?kind=kafka";
+    for page in pages.split(' ') {
+        browser.open(&format!("/console/settings/{page}"));
+        assert_eq!(browser.run("return document.querySelectorAll('main b, .dialog').length"), 0, "{page}");
+        browser.look_over(&format!("settings-{}", page.replace(['/', '?', '='], "-")));
+    }
+}
+
+#[test]
+fn a_review_names_variants_and_steps_as_their_forms_do() {
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let content = json!({"owl": {"sms": {"text": "Hi"}}});
+    let arms = json!([{"id": "current", "share": 0.5}, {"id": "short", "share": 0.5, "content": content}]);
+    let step = json!({"id": "ask", "offer": "owl", "on_accept": "end", "on_reject": "end", "on_ignore": {"after": "3d", "then": "end"}});
+    let create = |section: &str, item: Json| json!({"section": section, "id": "new", "action": "create", "item": item});
+    let edits = [
+        create("experiments", json!({"salt": "s", "arms": arms})),
+        create("journeys", json!({"entry": {"on": "joined"}, "steps": [step]})),
+    ];
+    client.json("POST", "/v1/drafts/d/edits", &json!({"edits": edits})).ok();
+    let page = String::from_utf8_lossy(&client.get("/console/drafts/id/d").body).into_owned();
+    for words in
+        ["Short: SMS text of Night Owl", "Ask: Next step if ignored", "Ask: Wait for a response", "3 days"]
+    {
+        assert!(page.contains(words), "{words}: {page}");
+    }
+}
+
+#[test]
+#[ignore = "needs browser, pip3, --long"]
+fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
+    let home = Home::new().playing_on();
+    let (node, relay) = (home.spawn().listening(), Relay::start("none", home.path()));
+    node.until_not_ready(&["no playbook"]);
+    let (client, browser) = (node.client(), Browser::start(node.server()));
+    browser.open("/");
+    browser.press("Start with a playbook");
+    // Where it is noon, so that quiet hours never apply. The signs of these zones are inverted.
+    let hour: i64 = client.get("/healthz").header("date")[17..19].parse().unwrap();
+    browser.fill("Time zone", &format!("Etc/GMT{:+}", hour - 12));
+    browser.press("Publish the starter playbook");
+
+    for (name, kind) in [("Mail", "Text"), ("Top-ups", "Number")] {
+        open_new(&browser, "Attributes", "attribute");
+        browser.fill("Name", name);
+        browser.choose("Type", kind);
+        publish(&browser, &[&format!("New attribute: {name}")]);
+    }
+    open_new(&browser, "Events", "event");
+    browser.fill("Name", "topped.up");
+    browser.fill("Numbers", "amount");
+    browser.choose("Attribute 1", "Top-ups");
+    browser.choose("Change 1", "Add the value");
+    browser.fill("Value 1", "data.amount");
+    publish(&browser, &["Change 1 Add the value"]);
+    open_new(&browser, "Outcomes", "outcome");
+    browser.fill("Name", "Recharge");
+    browser.choose("Event", "topped.up");
+    browser.fill("Worth", "5");
+    publish(&browser, &["New outcome: Recharge"]);
+
+    for (kind, header, row) in [
+        ("Attributes", "customer,mail", "c-#,c-#@home.example"),
+        ("Consents", "customer,purpose,channel,state,at", "c-#,marketing,any,granted,2020-01-31"),
+    ] {
+        let rows = Vec::from_iter((1..=20).map(|n: u32| row.replace('#', &n.to_string())));
+        let file = home.path().join(format!("{kind}.csv"));
+        std::fs::write(&file, format!("{header}\n{}\n", rows.join("\n"))).unwrap();
+        browser.go("Customers");
+        browser.press("Upload customers");
+        browser.choose("The file contains", kind);
+        browser.upload("CSV file", &file);
+        browser.press("Upload");
+        browser.press("Import");
+        browser.see("20 rows applied");
+    }
+    connect_relay(&browser, &relay);
+    open_new(&browser, "Contact policy", "frequency cap");
+    browser.fill("Name", "Mail week");
+    browser.fill("At most", "1");
+    browser.choose("Channels", "E-mail");
+    publish(&browser, &[]);
+    browser.press_in("21:00 to 8:00", "Edit");
+    browser.fill("From", "20:00");
+    publish(&browser, &["From 21:00 20:00"]);
+
+    browser.go("Campaigns");
+    browser.press("New campaign");
+    browser.fill("Name", "Weekend");
+    browser.press("Next");
+    browser.choose("Offer", "Weekend pass");
+    browser.choose("Channel", "E-mail");
+    browser.press("Next");
+    browser.press("Next");
+    browser.choose("Control group of this campaign", "20 %");
+    browser.press("Next");
+    browser.press("Launch now");
+    browser.see("Completed");
+    let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() >= 10));
+    assert_eq!(mails[0]["headers"]["subject"], "Weekend pass");
+    let customer = mails[0]["envelope"][1].as_str().unwrap().replace("@home.example", "");
+    let again = client.decide(&customer, &json!({"channel": "email", "direction": "outbound"})).ok();
+    assert_eq!(again["items"], json!([]), "the cap holds");
+
+    let event = json!({"specversion": "1.0", "id": "1", "source": "shop", "type": "topped.up", "subject": customer, "data": {"amount": 9}});
+    client.send_event(&event);
+    assert_eq!(client.value(&customer, "top_ups").as_f64(), Some(9.0));
+    browser.see("In the control group");
+    browser.look_over("settings-first-result");
+}
