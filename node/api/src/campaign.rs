@@ -8,10 +8,10 @@ use crate::scan::{ScanPage, read_page};
 use crate::strict;
 use crate::time::Time;
 use crate::words::{RunEndWord, RunStateWord, Word};
-use playbook::Name;
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
 use playbook::channels::PREFERRED;
+use playbook::{Name, Playbook};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -70,6 +70,10 @@ pub struct CampaignBody {
     /// Messages to pay for at most, counted in parts of text messages.
     #[serde(default, deserialize_with = "strict::whole")]
     pub budget: Option<u64>,
+    /// Instead of `budget`: the most to spend on messages, in the tenant's currency. It is converted to parts at the channel's `cost`.
+    /// Raising either continues a run that has spent its budget.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub budget_amount: Option<f64>,
     /// Spend the budget on the customers with the highest priority. Each round then reads all customers twice.
     pub best_first: Option<bool>,
     /// The share of the eligible customers to withhold as the run's own control group, at most 0.5; default: 0. They are the same in
@@ -128,6 +132,9 @@ pub struct CampaignQuery {
     /// Never edit a run: if one of this name exists with other settings, fail with `run_taken`. Repeating the request is safe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub create_only: bool,
+    /// Replace all settings of an existing run that has not started, including its audience and offers. Omitted fields get their defaults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replace: bool,
 }
 
 /// Whom a campaign asks for what, as far as it can be read without a playbook.
@@ -148,6 +155,14 @@ pub fn audience_rule(audience: Option<&str>, segment: Option<&str>) -> Option<St
         (Some(audience), None) => Some(format!("in_audience('{audience}')")),
         (None, segment) => segment.map(str::to_owned),
     }
+}
+
+/// The price of a message part, unless it is free. For the preferred channel, the highest.
+pub fn part_cost(playbook: &Playbook, channel: &str) -> Option<f64> {
+    let costs = playbook.results.contact_costs.iter();
+    let costs =
+        costs.filter(|(id, _)| ***id == *channel || (channel == PREFERRED && playbook.adapter(id).is_some()));
+    costs.map(|(_, cost)| *cost).reduce(f64::max).filter(|cost| *cost > 0.0)
 }
 
 struct AskFields {
@@ -231,8 +246,14 @@ impl CampaignBody {
             self.clone();
         limits::check_optional_name("title", self.title.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("journey", journey.as_deref(), NAME_BYTES_MAX)?;
-        let sends =
-            offers.is_some() || use_case.is_some() || self.budget.is_some() || self.best_first == Some(true);
+        if self.budget_amount.is_some_and(|amount| amount <= 0.0 || self.budget.is_some()) {
+            return Err(FieldError::new(
+                "bad_campaign",
+                "budget_amount must be above 0, and can't be combined with budget",
+            ));
+        }
+        let has_budget = self.budget.is_some() || self.budget_amount.is_some();
+        let sends = offers.is_some() || use_case.is_some() || has_budget || self.best_first == Some(true);
         if journey.is_some() && sends {
             let detail = "a journey sends its own messages; omit offers, use_case, budget and best_first";
             return Err(FieldError::new("bad_campaign", detail));
@@ -344,6 +365,11 @@ pub struct CampaignAnswer {
     pub job: Option<String>,
     /// Messages to pay for at most, in parts.
     pub budget: Option<u64>,
+    /// The budget in the tenant's currency, if it was set that way.
+    pub budget_amount: Option<f64>,
+    /// Whether it has spent its budget, and a higher one would continue it.
+    #[serde(default)]
+    pub resumable: bool,
     /// When it was begun.
     pub created_at: Time,
     /// Which round this is, from 1.
@@ -420,7 +446,7 @@ pub struct CampaignTrouble {
 /// A warning about a campaign.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
-    /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`.
+    /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`.
     pub code: Word,
     /// What it is, and what to do.
     pub text: String,

@@ -78,7 +78,7 @@ pub struct Breakage {
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
-    /// `cannot_send`, `offer_unavailable`, `cap_collision` or `new_phase`.
+    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase` or `new_phase`.
     pub code: Word,
     /// What is wrong, and what to do.
     pub text: String,

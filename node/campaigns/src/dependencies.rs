@@ -7,7 +7,7 @@ use actix_web::web;
 use engine::decision::reach::may_be_capped;
 use engine::decision::windows::calendar_window;
 use futures_util::future::try_join_all;
-use node_api::campaign::{CampaignWarning, audience_rule};
+use node_api::campaign::{CampaignWarning, audience_rule, part_cost};
 use node_api::uses::{Breakage, ItemUser, UsedSection};
 use node_web::Core;
 use node_web::dependents::{Dependent, Dependents};
@@ -81,6 +81,14 @@ impl Dependent for CampaignRun {
             Err(why) => return vec![self.user().breakage("cannot_send", why)],
         };
         let mut problems = Vec::new();
+        let price = part_cost(playbook, &self.question.channel);
+        if let Some(money) = self.pace.money.filter(|money| price > Some(money.part_cost)) {
+            let text = format!(
+                "its budget was converted at {} a part, so it may cost more at the new price; lower the budget",
+                money.part_cost
+            );
+            problems.push(self.user().breakage("price_increase", text));
+        }
         for id in named_offers(self) {
             let unavailable = rounds.iter().find_map(|at| {
                 let why = offer_use(self, *at).check_id(id, playbook).err()?;

@@ -1,5 +1,6 @@
 //! Routes that start, show, pause, resume and end campaign runs.
 
+use crate::budget::MoneyBudget;
 use crate::registry::RunError;
 use crate::rejects::RejectedCustomer;
 use crate::rounding::{round_answer, rounding_of};
@@ -18,7 +19,7 @@ use jiff::tz::TimeZone;
 use learning::active::Active;
 use node_api::campaign::{
     CampaignAnswer, CampaignAsk, CampaignBody, CampaignCounts, CampaignQuery, CampaignReject,
-    CampaignRejects, CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule,
+    CampaignRejects, CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule, part_cost,
 };
 use node_api::cursor::read_place;
 use node_api::limits::FieldError;
@@ -71,7 +72,12 @@ pub async fn begin(
     let segment = ask.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
     let mask = TagMask::of_request(&request, &core);
     mask.count(&request, segment.as_ref(), None)?;
-    let pace = pace(&body, &active.playbook)?;
+    let mut pace = pace(&body, &active.playbook)?;
+    pace.money = body
+        .budget_amount
+        .map(|amount| money_budget(amount, &ask.question.channel, &active.playbook))
+        .transpose()?;
+    pace.budget = pace.budget.or(pace.money.map(MoneyBudget::parts));
     let journeys = &active.playbook.journeys;
     if let Some(id) = body.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
         let detail = format!(
@@ -105,6 +111,8 @@ pub async fn begin(
     }
     let begun = if query.dry_run {
         run.pace.check().map(|()| run)?
+    } else if query.replace && !query.create_only {
+        rounds::change(&core, &run.run, &|known: &mut CampaignRun| known.replace(&run)).await?
     } else {
         let spent = if pace.budget.is_some() { spent(&core, &run.run).await? } else { 0 };
         let edit = |known: &mut CampaignRun| {
@@ -266,7 +274,16 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
     Ok(CampaignAsk { question, ..ask })
 }
 
-fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError> {
+fn money_budget(amount: f64, channel: &str, playbook: &Playbook) -> Result<MoneyBudget, FieldError> {
+    let why = match part_cost(playbook, channel).map(|part_cost| MoneyBudget { amount, part_cost }) {
+        Some(money) if (1..=u64::from(u32::MAX)).contains(&money.parts()) => return Ok(money),
+        Some(money) => format!("it must pay for 1 to {} message parts at {} each", u32::MAX, money.part_cost),
+        None => format!("channel {channel} has no cost; give it one, or set budget in parts"),
+    };
+    Err(FieldError::new("bad_campaign", format!("budget_amount: {why}")))
+}
+
+pub(crate) fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError> {
     let wrong = |detail: String| FieldError::new("bad_campaign", detail);
     let time = |field: &str, text: &Option<String>| {
         let read = |text: &String| {
@@ -320,6 +337,7 @@ fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError>
         every_months,
         best_first: body.best_first,
         budget: body.budget,
+        money: None,
         control_buckets: body.control_buckets()?,
         hours: body.hours.iter().flatten().map(hours).collect::<Result<_, _>>()?,
         days: body.days.iter().flatten().map(day).collect::<Result<_, _>>()?,
@@ -358,7 +376,7 @@ async fn answer(
         (RunState::Running, _) => "running",
     };
     let (share, walked) = match (&scan, &run.cursor) {
-        (Some(scan), _) => (Some(scan.progress), run.round_walked + scan.walked),
+        (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_walked + scan.walked),
         _ if run.ended_by == Some(RunEnd::Done) => {
             (Some(1.0), if run.round == 1 { run.counts.walked } else { 0 })
         }
@@ -373,6 +391,7 @@ async fn answer(
         run.hold(&core.node.holds(), &active.playbook).filter(|_| run.state != RunState::Ended).map(Hold::id);
     let (next_start, job) = (run.next_start(now, &active.playbook.tenant.zone), run.scan_id());
     let messages = origin_totals::read(&*core.store, &campaign_key(&run.run)).await?;
+    let resumable = run.continues_with(Some(u64::MAX)) && run.pace.ends_at.is_none_or(|end| now < end);
     let legacy = !run.has_origins && run.has_evaluated();
     let clock = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
     let day = |number: &u8| DAYS.iter().find(|(_, day)| day == number).map(|(name, _)| (*name).to_owned());
@@ -415,6 +434,8 @@ async fn answer(
         held_by,
         job,
         budget: run.pace.budget,
+        budget_amount: run.pace.money.map(|money| money.amount),
+        resumable,
         created_at: Time(run.created_at),
         round: run.round,
         round_at: Time(run.round_at),
@@ -450,7 +471,9 @@ impl From<RunError> for Problem {
             RunError::Unknown(_) => Problem::missing("unknown_run", text),
             RunError::Taken(_) | RunError::Exists(_) => Problem::new(StatusCode::CONFLICT, "run_taken", text),
             RunError::Over(_) => Problem::new(StatusCode::CONFLICT, "run_over", text),
-            RunError::UnderWay { .. } => Problem::new(StatusCode::CONFLICT, "run_under_way", text),
+            RunError::UnderWay { .. } | RunError::Started(_) => {
+                Problem::new(StatusCode::CONFLICT, "run_under_way", text)
+            }
             RunError::Invalid(_) => Problem::bad("bad_campaign", text),
             RunError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_runs", text),
             RunError::Store(error) => error.into(),

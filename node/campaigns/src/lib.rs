@@ -7,6 +7,7 @@
 //! Leaves out what a customer gets and what it costs (`engine::command::campaign`), and how messages leave (`node_delivery`).
 
 mod run;
+mod budget;
 mod registry;
 mod rejects;
 mod asking;

@@ -5,6 +5,7 @@
 
 use super::asking::{AskOutcome, Asker, Recall};
 use super::audience::{BELOW_CUTOFF, Finding, Member, Selector, check_question};
+use super::budget::unread_sums;
 use super::ranking;
 use super::rejects::{self, RejectedCustomer};
 use super::rounds::{self, registry, run_of};
@@ -100,6 +101,9 @@ impl<'a> Worker<'a> {
         let (limiter, began) = (RateLimiter::new(CATCH_UP), Instant::now());
         // The first slot stays empty, or all nodes would begin with a customer at the same moment.
         let _first = limiter.reserve(Duration::ZERO, self.rate(part.node_share()));
+        if let Some(unread) = &self.run().unread {
+            part.restrict_to(unread);
+        }
         let mut density = 1.0;
         loop {
             let step = self.step().await?;
@@ -131,22 +135,38 @@ impl<'a> Worker<'a> {
         }
     }
 
-    /// After the run's end: counts the customers behind the checkpoint who were evaluated, and evaluates no others.
+    /// After the run's end: counts the customers behind the checkpoint who were evaluated, and records the others' tokens as unread.
     async fn count_interrupted_page(&self, part: &mut Part) -> JobResult {
-        let run = self.run();
-        let selector = self.selector(self.core.node.require_playbook()?, None);
-        let asked = move |customer| {
-            selector.examine(customer).filter(|one| member(one).is_some_and(|one| one.was_asked))
+        let (run, active) = (self.run(), self.core.node.require_playbook()?);
+        // The run must end even if its rule no longer compiles.
+        let rule = check_question(&run.question, &active.playbook).unwrap_or_default();
+        let examine = || {
+            let selector = self.selector(active.clone(), rule.clone());
+            move |customer| Some(selector.examine(customer))
         };
-        let Some(page) = part.read(PAGE_ROWS_MAX, asked).await?.filter(|page| !page.found.is_empty()) else {
-            return Ok(());
-        };
-        let asks = stream::iter(page.found.iter().filter_map(member))
-            .map(|member| self.asker.ask(&run, member, Recall::Reliable));
-        let outcomes: Vec<AskOutcome> = asks.buffered(IN_FLIGHT_MAX).try_collect().await?;
-        let mut counts = RunCounts { walked: outcomes.len() as u64, ..RunCounts::default() };
-        outcomes.iter().for_each(|outcome| outcome.count(&mut counts));
-        part.commit(page.end, &counts.into_sums()).await
+        let was_asked = |found: &Option<Finding>| Some(member(found.as_ref()?)?.was_asked);
+        while let Some(ahead) = part.read(PAGE_ROWS_MAX, examine()).await?
+            && let Some(last) = ahead.found.iter().rposition(|one| was_asked(one) == Some(true))
+        {
+            // A member who was not evaluated gets a page of its own.
+            let rows = ahead.found[..=last].iter().take_while(|one| was_asked(one) != Some(false)).count();
+            let Some(page) = part.read(rows, examine()).await? else { break };
+            let (asked, missed): (Vec<&Member>, Vec<&Member>) =
+                page.found.iter().flatten().filter_map(member).partition(|one| one.was_asked);
+            let asks = stream::iter(asked).map(|member| self.asker.ask(&run, member, Recall::Reliable));
+            let outcomes: Vec<AskOutcome> = asks.buffered(IN_FLIGHT_MAX).try_collect().await?;
+            let mut counts = RunCounts {
+                walked: (page.walked - missed.len()) as u64,
+                not_looked_at: page.found.iter().filter(|one| matches!(one, Some(Finding::Hidden))).count()
+                    as u64,
+                ..RunCounts::default()
+            };
+            outcomes.iter().for_each(|outcome| outcome.count(&mut counts));
+            part.add_sums(&unread_sums(page.tokens.filter(|_| !missed.is_empty())));
+            part.commit(page.end, &counts.into_sums()).await?;
+        }
+        part.add_sums(&unread_sums(part.unread()));
+        Ok(())
     }
 
     async fn read(&self, part: &Part, rows: usize) -> JobResult<Option<PartPage<Finding>>> {
@@ -240,8 +260,11 @@ impl<'a> Worker<'a> {
     }
 
     fn leases_return(&self, run: &CampaignRun) -> Duration {
+        let is_alone = self.core.node.ownership().decides_alone();
         match run.pace.budget {
-            _ if self.core.node.ownership().decides_alone() => Duration::ZERO,
+            // For a moment the node still remembers that the former budget was used up.
+            _ if is_alone && run.reopened_count > 0 => LEASES_RETURN.0,
+            _ if is_alone => Duration::ZERO,
             Some(..=SMALL_BUDGET) => LEASES_RETURN.0,
             _ => LEASES_RETURN.1,
         }

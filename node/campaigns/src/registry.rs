@@ -32,6 +32,9 @@ pub enum RunError {
     /// An edit can't take effect in the middle of a round.
     #[error("run {run} is in the middle of a round, so it is too late to change {what}")]
     UnderWay { run: String, what: String },
+    /// Its settings can no longer be replaced as a whole.
+    #[error("run {0} has started; only its budget, end, speed and sending times can still change")]
+    Started(String),
     /// Its settings contradict each other.
     #[error("{0}")]
     Invalid(&'static str),
@@ -92,12 +95,9 @@ impl RunRegistry {
         edit: &(dyn Fn(&mut CampaignRun) -> Result<(), RunError> + Sync),
     ) -> Result<CampaignRun, RunError> {
         let name = wanted.run.clone();
-        let known = self.run(&name).get().await?;
-        let open = self.open().await?;
-        if known.is_none() && open.len() >= OPEN_MAX {
-            return Err(RunError::TooMany);
-        }
+        let is_full = self.open().await?.len() >= OPEN_MAX;
         let begin = |stored: &mut Option<CampaignRun>| {
+            let needs_place = stored.as_ref().is_none_or(is_over);
             let begun = match stored.take() {
                 None => wanted.pace.check().map(|()| wanted.clone())?,
                 Some(known) if known.question != wanted.question => {
@@ -105,6 +105,9 @@ impl RunRegistry {
                 }
                 Some(mut known) => edit(&mut known).map(|()| known)?,
             };
+            if is_full && needs_place && !is_over(&begun) {
+                return Err(RunError::TooMany);
+            }
             Ok(stored.insert(begun).clone())
         };
         let begun = self.run(&name).update_option(begin).await?;
@@ -134,7 +137,16 @@ impl RunRegistry {
         Ok(Document::new(&*self.0, LIST).get_or_default().await?)
     }
 
-    async fn set_listed(&self, run: &str, is_over: bool) -> Result<(), RunError> {
+    async fn set_listed(&self, run: &str, was_over: bool) -> Result<(), RunError> {
+        self.write_listed(run, was_over).await?;
+        // A higher budget may have reopened it since the caller read it.
+        if was_over && !is_over(&self.get(run).await?) {
+            self.write_listed(run, false).await?;
+        }
+        Ok(())
+    }
+
+    async fn write_listed(&self, run: &str, is_over: bool) -> Result<(), RunError> {
         let listed = ListedRun { run: run.to_owned(), is_over };
         let edit = |known: &mut Vec<ListedRun>| {
             match known.iter_mut().find(|one| one.run == run) {

@@ -3,6 +3,7 @@
 //! Plain data and plain functions: time comes in as an argument. Its JSON is stored, so fields are added and never change their meaning.
 
 use super::audience::Member;
+use super::budget::{MoneyBudget, unread_ranges};
 use super::ranking::{self, Cutoff};
 use super::registry::RunError;
 use super::schedule::{Anchor, Interval};
@@ -19,6 +20,7 @@ use playbook::extras::OpenHours;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use storage::TokenRange;
 
 /// Customers asked in a second when nobody says.
 const PER_SECOND: u32 = 100;
@@ -27,7 +29,7 @@ pub const BUSY_MS: &str = "busy_ms";
 /// The prefix of a reason among them.
 const REASON: &str = "why/";
 
-/// Whom a run asks for what. Never changes.
+/// Whom a run asks for what. Never changes once it has started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunQuestion {
     /// Only customers for whom this rule holds; `None`: all.
@@ -48,7 +50,7 @@ pub struct RunQuestion {
 }
 
 /// How fast and when a run asks. May change while it runs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RunPace {
     /// Customers asked in a second at most; 0: as before, else the usual pace.
@@ -67,6 +69,8 @@ pub struct RunPace {
     pub best_first: Option<bool>,
     /// Messages that may be paid for, in parts of text messages.
     pub budget: Option<u64>,
+    /// What `budget` was converted from.
+    pub money: Option<MoneyBudget>,
     /// The size of its own control group, in hash buckets.
     pub control_buckets: Option<u16>,
     /// Local times of day in the tenant's zone, in minutes after midnight; empty: all day.
@@ -90,6 +94,7 @@ impl RunPace {
             every_months: repeat.every_months,
             best_first: self.best_first.or(before.best_first).filter(|is_on| *is_on),
             budget: self.budget.or(before.budget),
+            money: if self.budget.is_some() { self.money } else { before.money },
             control_buckets: self.control_buckets.or(before.control_buckets).filter(|buckets| *buckets > 0),
             hours: if self.hours.is_empty() { before.hours.clone() } else { self.hours },
             days: if self.days.is_empty() { before.days.clone() } else { self.days },
@@ -301,6 +306,15 @@ pub struct CampaignRun {
     /// False if it evaluated customers before origins were recorded.
     #[serde(default)]
     pub has_origins: bool,
+    /// The budget that ended it, if a higher one can continue it.
+    #[serde(default)]
+    pub spent_budget: Option<u64>,
+    /// The tokens that this round had not read when the budget ended it.
+    #[serde(default)]
+    pub unread: Option<Vec<TokenRange>>,
+    /// How often a higher budget has continued it.
+    #[serde(default)]
+    pub reopened_count: u32,
 }
 
 /// What a run does next.
@@ -346,7 +360,28 @@ impl CampaignRun {
             is_archived: false,
             private_tags: None,
             has_origins: true,
+            spent_budget: None,
+            unread: None,
+            reopened_count: 0,
         }
+    }
+
+    /// Takes all settings of `wanted`, until its first round begins. A pause stays.
+    pub fn replace(&mut self, wanted: &CampaignRun) -> Result<(), RunError> {
+        if self.question == wanted.question && self.pace == wanted.pace {
+            self.title.clone_from(&wanted.title);
+            return Ok(());
+        }
+        if self.state == RunState::Ended {
+            return Err(RunError::Over(self.run.clone()));
+        }
+        if self.has_evaluated() || self.round > 1 {
+            return Err(RunError::Started(self.run.clone()));
+        }
+        wanted.pace.check()?;
+        let revision = self.revision + u64::from(wanted.pace.ends_at != self.pace.ends_at);
+        *self = CampaignRun { state: self.state, created_at: self.created_at, revision, ..wanted.clone() };
+        Ok(())
     }
 
     /// Applies what `wanted` sets. `spent` counts the parts of the pass under way too, and those that nodes have leased.
@@ -357,12 +392,16 @@ impl CampaignRun {
         now: Timestamp,
         zone: &TimeZone,
     ) -> Result<(), RunError> {
-        let (pace, before) = (wanted.clone().or(&self.pace), self.pace.clone());
+        let (mut pace, before) = (wanted.clone().or(&self.pace), self.pace.clone());
+        if self.has_evaluated() {
+            pace.keep_parts_bought(&before);
+        }
         if (RunPace { per_second: before.per_second, ..pace.clone() }) == before {
             self.pace = pace;
             return Ok(());
         }
-        if self.state == RunState::Ended {
+        let continues = self.continues_with(pace.budget) && pace.ends_at.is_none_or(|end| now < end);
+        if self.state == RunState::Ended && !continues {
             return Err(RunError::Over(self.run.clone()));
         }
         pace.check()?;
@@ -395,6 +434,7 @@ impl CampaignRun {
             self.planned_at.get_or_insert(self.round_at);
             self.round_at = self.planned_after(now, zone).unwrap_or(self.round_at);
         }
+        self.reopen_if_raised();
         Ok(())
     }
 
@@ -475,7 +515,7 @@ impl CampaignRun {
     }
 
     fn has_begun(&self) -> bool {
-        self.pass.is_some() || self.round_walked > 0
+        self.pass.is_some() || self.round_walked > 0 || self.unread.is_some()
     }
 
     fn planned_after(&self, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
@@ -495,7 +535,9 @@ impl CampaignRun {
     /// The id of the scan under way.
     pub fn scan_id(&self) -> Option<String> {
         let pass = if self.pass?.is_ranking { "rank" } else { "send" };
-        Some(format!("campaign:{}:{}:{pass}", self.run, self.round))
+        let continued =
+            self.unread.as_ref().map_or_else(String::new, |_| format!("-{}", self.reopened_count));
+        Some(format!("campaign:{}:{}:{pass}{continued}", self.run, self.round))
     }
 
     /// Adds what a sending pass has counted so far.
@@ -516,14 +558,19 @@ impl CampaignRun {
             self.stop(now);
         }
         if self.state == RunState::Ended {
-            self.progress = if pass.is_ranking { 0.0 } else { scan.progress };
-            return;
+            self.progress = if pass.is_ranking { 0.0 } else { scan.progress.max(self.progress) };
+            if self.spent_budget.is_some() {
+                self.unread = Some(unread_ranges(&scan.sums));
+                self.round_walked += scan.walked;
+            }
+            return self.reopen_if_raised();
         }
         if pass.is_ranking {
             let left = self.pace.budget.unwrap_or(u64::MAX).saturating_sub(self.counts.parts);
             self.pass = Some(Pass { is_ranking: false, cutoff: ranking::cutoff(&scan.sums, left) });
             return;
         }
+        (self.unread, self.progress) = (None, 0.0);
         // Rounds that were missed meanwhile are skipped.
         match self.planned_after(now.max(self.round_at), zone) {
             Some(next) => {
@@ -552,7 +599,9 @@ impl CampaignRun {
 
     /// When its customers stop sending for it.
     pub fn deadline(&self) -> Option<RunDeadline> {
-        let at = self.pace.ends_at.into_iter().chain(self.stopped_at).min()?;
+        // An end that was removed has been published, and must be superseded.
+        let never = (self.revision > 0).then_some(Timestamp::MAX);
+        let at = self.pace.ends_at.into_iter().chain(self.stopped_at).min().or(never)?;
         let cancellation = self.is_cancelled.then(|| Hold {
             scope: HoldScope::Run,
             subject: self.run.as_str().into(),
@@ -570,6 +619,11 @@ impl CampaignRun {
     pub fn end(&mut self, why: RunEnd) {
         if self.state != RunState::Ended {
             (self.state, self.ended_by, self.trouble) = (RunState::Ended, Some(why), None);
+            // A ranked round can't be continued: the customers below its cutoff are in no range of tokens.
+            let is_between_rounds = self.pass.is_none() && self.pace.interval().is_some();
+            if why == RunEnd::Budget && (self.pace.best_first.is_none() || is_between_rounds) {
+                self.spent_budget = self.pace.budget;
+            }
         }
     }
 

@@ -6,6 +6,7 @@ mod dry_runs;
 mod dependencies;
 mod origins;
 mod deliveries;
+mod editing;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};
@@ -246,7 +247,7 @@ fn an_edit_takes_effect_or_is_refused() {
     tenant.advance_to("2031-03-13T10:00:00Z");
     assert_eq!(totals(&tenant.ended("edited")), json!(["budget", 42, 0, 42]));
     assert_eq!(tenant.begin("edited", &json!({"budget": 42}))["state"], "ended");
-    assert_eq!(tenant.refusal("edited", &json!({"budget": 50})), "run_over");
+    assert_eq!(tenant.refusal("edited", &json!({"budget": 41})), "run_over");
     tenant.stop();
 }
 

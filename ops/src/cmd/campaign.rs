@@ -97,6 +97,9 @@ pub struct CampaignRunArgs {
     /// Budget: the maximum number of billable message parts
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub budget: Option<u64>,
+    /// Budget for messages in the playbook's currency, at the channel's cost
+    #[arg(long, value_name = "AMOUNT", conflicts_with_all = ["budget", "journey"], value_parser = amount)]
+    pub budget_amount: Option<f64>,
     /// Spend the budget on the customers with the highest priority
     #[arg(long)]
     pub best_first: bool,
@@ -156,6 +159,7 @@ impl CampaignRunArgs {
             end: self.end.clone(),
             every: self.every.clone(),
             budget: self.budget,
+            budget_amount: self.budget_amount,
             control_share: self.control,
             best_first: self.best_first.then_some(true),
             journey: self.journey.clone(),
@@ -165,6 +169,13 @@ impl CampaignRunArgs {
             ..self.question().into_campaign(self.run.clone())
         }
     }
+}
+
+fn amount(text: &str) -> Result<f64, &'static str> {
+    text.parse::<f64>()
+        .ok()
+        .filter(|amount| amount.is_finite() && *amount > 0.0)
+        .ok_or("write an amount above 0, such as 250.50")
 }
 
 fn share(text: &str) -> Result<f64, &'static str> {

@@ -56,7 +56,8 @@ pub(super) async fn respond(
                 "",
                 "Nothing was launched: the campaign has changed since you reviewed it. Review it again.",
             );
-        } else if let Err(why) = begin(visit, plan, CampaignQuery { dry_run: false, create_only: true }).await
+        } else if let Err(why) =
+            begin(visit, plan, CampaignQuery { dry_run: false, create_only: true, replace: false }).await
         {
             form.refuse(&why, &[]);
         } else {
@@ -128,12 +129,13 @@ async fn warnings(visit: &Visit, plan: &Plan) -> Markup {
     if !visit.may(Right::Publish) {
         return html! {};
     }
-    let warnings = match begin(visit, plan, CampaignQuery { dry_run: true, create_only: true }).await {
-        Ok(checked) => checked.warnings,
-        Err(why) => {
-            return ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", why.detail()));
-        }
-    };
+    let warnings =
+        match begin(visit, plan, CampaignQuery { dry_run: true, create_only: true, replace: false }).await {
+            Ok(checked) => checked.warnings,
+            Err(why) => {
+                return ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", why.detail()));
+            }
+        };
     html! {
         @for one in warnings {
             @if one.code != "no_control_group" { (ui::notice(Tone::Warn, sentence(&one.text) + ".")) }

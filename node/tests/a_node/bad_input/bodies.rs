@@ -484,10 +484,11 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
                 "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
                 "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
-                "audience": null, "journey": null, "title": "Spring", "control_share": 0.0
+                "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null
             }),
             &[
                 "control_share",
+                "budget_amount",
                 "title",
                 "segment",
                 "purpose",

@@ -15,7 +15,7 @@ use node_runtime::store::kv::unreadable;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Row, RowRange, ScanCursor, StoreError, token_range};
+use storage::{Row, RowRange, ScanCursor, StoreError, TokenRange, token_range};
 use tokio::time::Instant;
 
 /// Checkpoints in one partition, so that no partition takes the writes of all nodes.
@@ -34,6 +34,8 @@ pub struct Part {
     checkpoint: Checkpoint,
     /// When the checkpoint was last stored; `None` if every commit is.
     stored_at: Option<Instant>,
+    /// The tokens to read, in ascending order. Those of other parts are ignored.
+    ranges: Vec<TokenRange>,
 }
 
 pub struct PartPage<T> {
@@ -41,6 +43,8 @@ pub struct PartPage<T> {
     pub found: Vec<T>,
     /// The customers in it.
     pub walked: usize,
+    /// The tokens that it covers; `None` if there were none left.
+    pub tokens: Option<TokenRange>,
     /// For [`Part::commit`].
     pub end: PageEnd,
 }
@@ -100,6 +104,29 @@ impl Part {
         &self.job
     }
 
+    /// Reads only these tokens, which are in ascending order.
+    pub fn restrict_to(&mut self, ranges: &[TokenRange]) {
+        self.ranges = ranges.to_vec();
+    }
+
+    /// The part's tokens after the last commit.
+    pub fn unread(&self) -> Vec<TokenRange> {
+        let own = token_range(self.number(), self.scan.part_count());
+        let first = self
+            .cursor()
+            .and_then(|cursor| cursor.token())
+            .map_or(Some(i64::MIN), |last| last.checked_add(1));
+        let Some(first) = first.filter(|_| !self.checkpoint.is_at_end) else { return Vec::new() };
+        let overlap =
+            |range: &TokenRange| first.max(*own.start()).max(*range.start())..=*own.end().min(range.end());
+        self.ranges.iter().map(overlap).filter(|range| !range.is_empty()).collect()
+    }
+
+    /// Adds sums without moving the cursor. They are stored with the next commit, or when the part is finished.
+    pub fn add_sums(&mut self, sums: &Sums) {
+        add(&mut self.checkpoint.sums, sums);
+    }
+
     /// The page after the last commit, as [`scan_page`] reads it; `None` at the end of the part.
     pub async fn read<T: Send + 'static>(
         &self,
@@ -110,14 +137,21 @@ impl Part {
             return Ok(None);
         }
         self.require_ownership().await;
-        let after = self.checkpoint.cursor.as_ref().or(self.scan.after.as_ref());
-        let page = ScanPage {
-            tokens: token_range(self.number(), self.scan.part_count()),
-            after: after.cloned().map(ScanCursor::from),
-            rows_max: rows_max.max(1),
+        let unread = self.unread();
+        let Some(range) = unread.first() else {
+            let end = PageEnd { next: None, walked: 0 };
+            return Ok(Some(PartPage { found: Vec::new(), walked: 0, tokens: None, end }));
         };
+        let page = ScanPage { tokens: range.clone(), after: self.cursor(), rows_max: rows_max.max(1) };
         let (found, walked, next) = scan_page(&self.core, page, describe).await?;
-        Ok(Some(PartPage { found, walked, end: PageEnd { next, walked } }))
+        let last = next.clone().and_then(|next| ScanCursor::from(next).token()).unwrap_or(*range.end());
+        let next = next.or_else(|| (unread.len() > 1).then(|| last.to_string()));
+        Ok(Some(PartPage {
+            found,
+            walked,
+            tokens: Some(*range.start()..=last),
+            end: PageEnd { next, walked },
+        }))
     }
 
     /// Moves the cursor behind a page and adds the page's sums, atomically.
@@ -153,13 +187,18 @@ impl Part {
         checkpoint.version = checkpoint.version.max((epoch.0 << SEQUENCE_BITS) as i64);
         checkpoint.node.clone_from(&core.options.node_id);
         let (core, job, scan) = (Arc::clone(core), job.clone(), Arc::clone(scan));
-        let part = Part { core, job, scan, epoch, checkpoint, stored_at: is_read_only.then(Instant::now) };
+        let (stored_at, ranges) = (is_read_only.then(Instant::now), vec![token_range(0, 1)]);
+        let part = Part { core, job, scan, epoch, checkpoint, stored_at, ranges };
         Ok((!part.checkpoint.is_done).then_some(part))
     }
 
     pub(super) async fn finish(&mut self) -> JobResult {
         self.checkpoint.is_done = true;
         self.store().await
+    }
+
+    fn cursor(&self) -> Option<ScanCursor> {
+        self.checkpoint.cursor.as_ref().or(self.scan.after.as_ref()).cloned().map(ScanCursor::from)
     }
 
     async fn store(&mut self) -> JobResult {

@@ -170,7 +170,7 @@ fn is_known(client: &Client, run: &str) -> Result<bool, Failure> {
 
 /// Prints warnings before a run starts. On a terminal, asks for confirmation if there is no control group.
 fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure> {
-    let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, create_only: false });
+    let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, ..CampaignQuery::default() });
     let warnings = &client.post::<CampaignAnswer>(&path, &args.body(None))?.warnings;
     for warning in warnings {
         say(&format!("warning: {}", warning.text.show()));

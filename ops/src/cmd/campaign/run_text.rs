@@ -73,6 +73,7 @@ pub fn in_full(run: &CampaignAnswer) -> String {
 
     let of_budget = run.budget.map_or(String::new(), |budget| format!(" of {}", format_count(budget)));
     lines.push(format!("  {}{of_budget} billable message parts", format_count(run.counts.parts)));
+    lines.extend(run.budget_amount.map(|amount| format!("  budget in money: {amount:.2}")));
     let [sent, delivered, accepted] =
         [run.messages.sent, run.messages.delivered, run.messages.accepted].map(format_count);
     let legacy =
