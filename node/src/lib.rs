@@ -36,6 +36,7 @@ pub const FEATURES: &[Feature] = &[
     node_web::FEATURE,
     node_delivery::FEATURE,
     node_delivery::LINKS,
+    node_delivery::TEST_RECIPIENTS,
     node_protocols::FEATURE,
     node_playbooks::FEATURE,
     node_campaigns::FEATURE,

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 /// Where a part of the export is, and its heading. Parts that are not listed follow under their own names.
-const SECTIONS: [(&str, &str); 11] = [
+const SECTIONS: [(&str, &str); 12] = [
     ("/view", "What is known now: attributes, other ids, consents and products"),
     ("/consent_history", "Consents and opt-outs, oldest first"),
     ("/contacts", "Messages and other contacts, newest first"),
@@ -12,6 +12,7 @@ const SECTIONS: [(&str, &str); 11] = [
     ("/adapters/tmf", "Records received from other systems"),
     ("/adapters/addresses", "Addresses, and the blocklists that they are on"),
     ("/adapters/campaign_rejects", "Campaigns that could not decide"),
+    ("/adapters/test_recipients", "Entries in the list of test recipients"),
     ("/adapters/erasure_requests", "Requests for erasure"),
     ("/facts", "Events reported to other systems"),
     ("/state", "Internal state"),

@@ -12,6 +12,32 @@ use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+/// The id of the customer without data, for whom a message is written when no other is named.
+pub const BLANK_CUSTOMER: &str = "preview";
+
+/// Somebody to whom marketers may send test messages.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TestRecipient {
+    /// The display name.
+    #[schemars(length(min = 1, max = 128))]
+    pub name: String,
+    /// The number or address.
+    #[schemars(length(min = 1, max = 254))]
+    pub to: String,
+    /// The customer whose data fills the texts, and for whom marketers may preview. Erasing the customer removes the recipient.
+    #[schemars(length(min = 1, max = 128))]
+    pub customer: Option<String>,
+}
+
+/// All test recipients.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct TestRecipients {
+    /// By id.
+    pub recipients: BTreeMap<String, TestRecipient>,
+}
 
 /// Which messages to preview.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -23,7 +49,7 @@ pub struct MessagePreview {
     /// Left out: each channel of the offer.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Option<Name>,
-    /// Whose data fills the texts; needs the right `look`. If omitted, no customer's data is used.
+    /// Whose data fills the texts; needs the right `look`, or `draft` for a test recipient's customer. If omitted, no customer's data is used.
     #[schemars(length(min = 1, max = 128))]
     pub customer: Option<String>,
     /// Left out: the customer's, and without a customer each language of the offer.
@@ -71,7 +97,7 @@ pub struct MessageTest {
     /// The offer whose message it is.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Name,
-    /// The number or address it goes to, as the channel's gateway understands it.
+    /// The number or address it goes to; without the right `publish`, that of a test recipient. Phone numbers are sent in E.164.
     #[schemars(length(min = 1, max = 254))]
     pub to: String,
     /// The channel; may be left out when the offer is sent by one only.

@@ -151,6 +151,7 @@ pub const DECISION: Remedies = &[
     ),
     ("bad_model", "Save, train or map the model as `detail` says."),
     ("unknown_model", "Name a model that `rapport learning show` lists."),
+    ("bad_recipient", "Correct the test recipient as `detail` says."),
     ("bad_campaign", "Correct the field that `detail` names."),
     ("unknown_use_case", "Name a use case of the active playbook."),
     ("unknown_run", "Name a run that `rapport campaign list` shows."),

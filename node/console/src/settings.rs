@@ -1,6 +1,7 @@
 //! Settings: the way to each of their pages.
 
 pub mod first_run;
+pub mod test_recipients;
 pub mod tokens;
 
 use crate::layout::Place;
@@ -23,6 +24,7 @@ const PARTS: &[(&str, &str, &str)] = &[
     ("channels", "Channels", "Apps, SMSCs, mail relays and other gateways."),
     ("partners", "Partners", "Other companies that propose offers."),
     ("tokens", "Access tokens", "Who may sign in or call the API."),
+    ("test-recipients", "Test recipients", "The people to whom marketers can send test messages."),
     ("versions", "Versions", "What was published, by whom and when. Compare versions or roll back."),
 ];
 
@@ -30,6 +32,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/settings", web::get().to(show))
         .configure(first_run::configure)
+        .configure(test_recipients::configure)
         .configure(tokens::configure);
 }
 
@@ -41,7 +44,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let body = html! {
         (Header::new("Settings").about("The rules that apply to every offer, campaign and journey.").actions(actions))
         div.halves {
-            @for (path, title, about) in PARTS.iter().filter(|part| part.0 != "tokens" || visit.may(Right::Access)) {
+            @for (path, title, about) in PARTS.iter().filter(|part| visit.may(right_for(part.0))) {
                 a.card href={ (PAGES) "/settings/" (path) } { strong { (title) } p.quiet { (about) } }
             }
         }
@@ -55,6 +58,14 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         }
     };
     Ok(visit.page("Settings", Place::Settings, &body))
+}
+
+fn right_for(part: &str) -> Right {
+    match part {
+        "tokens" => Right::Access,
+        "test-recipients" => Right::Draft,
+        _ => Right::SeePlaybooks,
+    }
 }
 
 fn general(playbook: &Playbook) -> Markup {

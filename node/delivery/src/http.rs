@@ -6,18 +6,28 @@ pub mod holds;
 pub mod journey_previews;
 pub mod links;
 pub mod message_tests;
+pub mod test_recipients;
 pub mod vouchers;
 
 use node_web::route;
 use node_web::routes::Route;
 
 pub(crate) const ROUTES: &[Route] = &[
-    route!(Post, "/v1/customers/{id}/test-messages", "sendTestMessage", Publish, message_tests::send)
+    route!(Post, "/v1/customers/{id}/test-messages", "sendTestMessage", Draft, message_tests::send)
         .summary(
             "Send a test of an offer's message, personalised for a customer, to another address. It is \
              marked as a test and not counted.",
         )
         .errors(&[400, 404, 409, 413, 422, 429, 503]),
+    route!(Get, "/v1/test-recipients", "listTestRecipients", Draft, test_recipients::list)
+        .summary("List the recipients to whom marketers may send test messages.")
+        .errors(&[503]),
+    route!(Post, "/v1/test-recipients", "addTestRecipient", Access, test_recipients::add)
+        .summary("Add a test recipient, or rename the one with the same address and customer.")
+        .errors(&[400, 413, 429, 503]),
+    route!(Delete, "/v1/test-recipients/{id}", "removeTestRecipient", Access, test_recipients::remove)
+        .summary("Remove a test recipient.")
+        .errors(&[400, 503]),
     route!(Post, "/v1/message-previews", "previewMessages", SeePlaybooks, message_tests::preview)
         .summary("Preview an offer's rendered messages, with their parts and cost. Sends nothing.")
         .errors(&[400, 404, 409, 413, 422, 503]),

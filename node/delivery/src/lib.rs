@@ -53,3 +53,9 @@ pub const LINKS: Feature = Feature {
     export: Some(("links", |core, ids| Box::pin(gateway::links::targets::export(core, ids)))),
     ..Feature::NONE
 };
+
+/// The test recipients that name a customer, in the customer's export. They are erased with the customer's partition.
+pub const TEST_RECIPIENTS: Feature = Feature {
+    export: Some(("test_recipients", |core, ids| Box::pin(http::test_recipients::export(core, ids)))),
+    ..Feature::NONE
+};

@@ -1,6 +1,7 @@
 //! Trying a message out: it arrives as it would leave, at another address, and counts nowhere.
 
 use super::{Json, json, start_with};
+use crate::access::{ADMIN, ask, closed, token};
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -33,21 +34,78 @@ fn a_tried_message_is_marked_and_counts_nowhere() {
     assert_eq!((&answer["result"], &answer["channel"]), (&json!("sent"), &json!("sms")), "{answer}");
     let sent = std::fs::read_to_string(dir.path().join("data/sms.ndjson")).unwrap();
     let sent: Json = serde_json::from_str(&sent).unwrap();
-    assert_eq!((&sent["test"], &sent["to"]), (&json!(true), &json!("+49 170 1")), "{sent}");
+    assert_eq!((&sent["test"], &sent["to"]), (&json!(true), &json!("+491701")), "{sent}");
     assert_eq!(sent["content"], json!({"text": "More data at 50."}));
     assert_eq!(sent["contact_id"], answer["contact_id"]);
-    assert_eq!((&sent["customer"], &sent["filled_for"]), (&json!("+49 170 1"), &json!("ann")));
+    assert_eq!((&sent["customer"], &sent["filled_for"]), (&json!("+491701"), &json!("ann")));
 
     let refused = |body: Json, code: &str, names: &str| {
         let problem = test(body).json();
         assert_eq!(problem["code"], code, "{problem}");
         assert!(problem["detail"].as_str().unwrap().contains(names), "{problem}");
     };
+    refused(json!({"offer": "data-xl", "to": "0170 5550123"}), "bad_recipient", "country code");
     refused(json!({"offer": "nonsense", "to": "x"}), "unknown_offer", "nonsense");
     refused(json!({"offer": "everywhere", "to": "x"}), "bad_channel", "email, sms");
     refused(json!({"offer": "shown", "to": "x"}), "no_adapter", "shown");
     refused(json!({"offer": "data-xl", "to": "x", "channel": "email"}), "no_adapter", "email");
     refused(json!({"offer": "data-xl", "to": "x", "channel": "fax"}), "unknown_channel", "fax");
     assert_eq!(client.get("/v1/customers/ann").json(), before);
+    node.stop().unwrap();
+}
+
+#[test]
+fn a_marketer_reaches_test_recipients_and_nobody_else() {
+    const LIST: &str = "/v1/test-recipients";
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) =
+        closed(dir.path(), &format!("{PLAYBOOK}aliases: [{{kind: phone, country: DE}}]\n"), |_| {});
+    let (_, secret) = token(&client, &json!({"name": "mia", "role": "marketer"}));
+    let admin = |method: &str, path: &str, body: Json| ask(&client, ADMIN, method, path, &body);
+    let post = |path: &str, body: Json| ask(&client, &secret, "POST", path, &body);
+    for id in ["ann", "bob"] {
+        admin("PATCH", &format!("/v1/customers/{id}/tags"), json!({"source": "crm", "set": {"age": 70}}));
+        let consent = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);
+        admin("PUT", &format!("/v1/customers/{id}/consents"), consent);
+    }
+    let test = |id: &str, to: &str| {
+        post(&format!("/v1/customers/{id}/test-messages"), json!({"offer": "data-xl", "to": to}))
+    };
+    let preview = |id: &str| post("/v1/message-previews", json!({"offer": "data-xl", "customer": id})).status;
+    let ann = || json!({"name": "Ann", "to": "+49 170 5550123", "customer": "ann"});
+    assert_eq!(post(LIST, ann()).status, 403);
+    assert_eq!(admin("POST", LIST, json!({"name": "Cy", "to": "x", "customer": "cy"})).status, 400);
+    let added = admin("POST", LIST, ann()).json();
+    assert_eq!(admin("POST", LIST, ann()).json(), added);
+
+    let sent = test("ann", "0170 5550123").json();
+    assert_eq!(
+        json!([sent["to"], sent["content"]["text"]]),
+        json!(["+491705550123", "More data at 70."]),
+        "{sent}"
+    );
+    assert_eq!([preview("ann"), test("preview", "+491705550123").status], [200; 2]);
+    assert_eq!(
+        [preview("bob"), test("bob", "+491705550123").status, test("ann", "+491705550124").status],
+        [403; 3]
+    );
+    let outbound = json!({"kind": "file", "path": "own.ndjson"});
+    let channels = json!({"sms": outbound, "app": outbound});
+    let edit = json!({"section": "channels", "id": "channels", "action": "replace", "item": channels});
+    for (channel, status) in [("app", 403), ("sms", 200)] {
+        let body = json!({"offer": "data-xl", "to": "+491705550123", "channel": channel, "edits": [edit]});
+        let reply = post("/v1/customers/ann/test-messages", body);
+        assert_eq!(reply.status, status, "{}", reply.json());
+    }
+    assert!(!dir.path().join("data/own.ndjson").exists(), "only published channels send");
+
+    let id = added["recipients"].as_object().unwrap().keys().next().unwrap();
+    admin("DELETE", &format!("{LIST}/{id}"), Json::Null);
+    assert_eq!(preview("ann"), 403);
+    admin("POST", LIST, ann());
+    let export = admin("GET", "/v1/customers/ann/export", Json::Null).json();
+    assert_eq!(export["adapters"]["test_recipients"][0]["name"], "Ann");
+    admin("DELETE", "/v1/customers/ann", Json::Null);
+    assert_eq!(admin("GET", LIST, Json::Null).json()["recipients"], json!({}));
     node.stop().unwrap();
 }

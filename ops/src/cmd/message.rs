@@ -106,7 +106,7 @@ pub fn run(command: &MessageCommand) -> Result<(), Failure> {
                 let (result, detail) = (&answer.result, answer.detail.show());
                 return Err(Failure::Failed(format!("{}: {detail}", result.replace('_', " "))));
             }
-            say(&format_args!("sent to {to} by {}, marked as a test", answer.channel));
+            say(&format_args!("sent to {} by {}, marked as a test", answer.to, answer.channel));
         }
         MessageCommand::Retry { id, contact_id, call } => {
             let (client, shape) = call.open();

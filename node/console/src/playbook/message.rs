@@ -4,11 +4,12 @@ use super::inputs::{language_name, place_name};
 use crate::form::Form;
 use crate::formatting::{decimals, many, plain, sentence};
 use crate::own_api::ApiRefusal;
+use crate::settings::test_recipients;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::message_test::{
-    MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
+    BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
 };
 use node_api::url::encode;
 use node_api::value::plain_text;
@@ -22,8 +23,9 @@ pub(crate) const HEADINGS: [&str; 2] = ["title", "subject"];
 /// The preview and its controls. Sends the test message if that button was pressed.
 pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: MessagePreview) -> Markup {
     let form = form.cloned().unwrap_or_default();
+    let (recipient, chosen) = Box::pin(test_recipients::choose(visit, &form)).await;
     question.customer =
-        Some(form.text("preview_customer").to_owned()).filter(|id| !id.is_empty()).or(question.customer);
+        Some(chosen.text("preview_customer").to_owned()).filter(|id| !id.is_empty()).or(question.customer);
     let answer = visit.api.post::<MessagePreviewAnswer>("/v1/message-previews", &question).await;
     let sent =
         Vec::from_iter(answer.iter().flat_map(|answer| &answer.messages).filter(|message| message.is_sent));
@@ -32,7 +34,7 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
     };
     let result = match sent.iter().find(|one| key(one).trim() == form.text("test_message")).or(sent.first()) {
         _ if form.text("do") != "test" || answer.is_err() => html! {},
-        Some(message) => send_test(visit, &form, &question, message).await,
+        Some(message) => send_test(visit, &chosen, &question, message).await,
         None => ui::notice(Tone::Bad, "No channel of this offer sends messages."),
     };
     // With unsaved changes, the texts shown are not those that an experiment would start from.
@@ -46,6 +48,7 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
                 Err(why) => { p.warn { "No preview: " (reason(why)) } }
             }
         }
+        (recipient)
         @if visit.may(Right::Look) {
             div.with-button {
                 (form.field("preview_customer", "Preview for customer").placeholder("Customer ID")
@@ -53,9 +56,9 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
                 button name="do" value="preview" formnovalidate { "Update preview" }
             }
         } @else {
-            button.no-js name="do" value="preview" formnovalidate { "Update preview" }
+            button.no-js[!visit.may(Right::Draft)] name="do" value="preview" formnovalidate { "Update preview" }
         }
-        @if visit.may(Right::Publish) {
+        @if visit.may(Right::Draft) {
             div #test-choice {
                 @if sent.len() > 1 {
                     (form.field("test_message", "Message to test").select(sent.iter().map(|one| (key(one).trim()
@@ -63,7 +66,9 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
                 }
             }
             div.with-button {
-                (form.field("test_to", "Send test to").placeholder("Your phone number or address").text())
+                @if visit.may(Right::Publish) {
+                    (form.field("test_to", "Send test to").placeholder("Your phone number or address").text())
+                }
                 button name="do" value="test" formnovalidate { "Send test message" }
             }
             @if !result.0.is_empty() { div.test-result tabindex="-1" autofocus { (result) } }
@@ -142,7 +147,7 @@ async fn send_test(
 ) -> Markup {
     let to = form.text("test_to");
     if to.is_empty() {
-        return ui::notice(Tone::Bad, "Enter the number or address that the test message goes to.");
+        return ui::notice(Tone::Bad, "Choose who gets the test message.");
     }
     let test = MessageTest {
         offer: question.offer.clone(),
@@ -151,11 +156,13 @@ async fn send_test(
         language: message.language.clone(),
         edits: question.edits.clone(),
     };
-    let path =
-        format!("/v1/customers/{}/test-messages", encode(question.customer.as_deref().unwrap_or("preview")));
+    let path = format!(
+        "/v1/customers/{}/test-messages",
+        encode(question.customer.as_deref().unwrap_or(BLANK_CUSTOMER))
+    );
     match visit.api.post::<MessageTestAnswer>(&path, &test).await {
         Ok(answer) if &*answer.result == "sent" => {
-            ui::notice(Tone::Good, html! { "Test message sent to " bdi { (to) } "." })
+            ui::notice(Tone::Good, html! { "Test message sent to " bdi { (answer.to) } "." })
         }
         Ok(answer) => ui::notice(
             Tone::Bad,

@@ -3,6 +3,7 @@
 //! A test goes through the channel's gateway, marked as such. Nothing is decided or reserved, so no consent, cap or hold is asked, and no
 //! report counts it.
 
+use super::test_recipients;
 use crate::gateway::Gateway;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
@@ -14,7 +15,8 @@ use engine::decision::{Item, Moment};
 use engine::links::parts_sent;
 use learning::active::Active;
 use node_api::message_test::{
-    MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage, describe_result,
+    BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
+    describe_result,
 };
 use node_api::playbook_edit::ItemEdit;
 use node_api::value;
@@ -66,10 +68,10 @@ pub async fn preview(
     if !asked.edits.is_empty() {
         require(&caller, Right::Draft)?;
     }
-    let nobody = CustomerId::new("preview").expect("a valid id");
+    let nobody = CustomerId::new(BLANK_CUSTOMER).expect("a valid id");
     let mut sampler = Sampler::new(&request, &core, &asked.edits, &nobody).await?;
     if let Some(customer) = &customer {
-        require(&caller, Right::Look)?;
+        test_recipients::require_customer(&core, &caller, customer).await?;
         note_customer(&request, customer.as_str());
         sampler.load(&core, customer).await?;
     }
@@ -123,15 +125,21 @@ fn render_previews(
 pub async fn send(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     asked: CustomerId,
     body: Body<MessageTest>,
 ) -> ApiResult<MessageTestAnswer> {
-    let test = body.read(&core).await?;
+    let mut test = body.read(&core).await?;
     let address = test.address()?;
     let mut sampler = Sampler::new(&request, &core, &test.edits, &address).await?;
     let origin = sampler.load(&core, &asked).await?;
+    if asked.as_str() != BLANK_CUSTOMER || origin.revision() > 0 {
+        test_recipients::require_customer(&core, &caller, &asked).await?;
+    }
     let (playbook, offer) = (&sampler.active.playbook, sampler.offer(&test.offer)?);
     let channel = choose_channel(playbook, offer, test.channel.as_ref())?;
+    test.to = test_recipients::destination(&core, &caller, &channel, &test.to).await?;
+    let address = test.address()?;
     let (item, _) = sampler.write(offer, &channel, test.language.as_deref())?;
     let (now, number) = (sampler.now, COUNT.fetch_add(1, Ordering::Relaxed));
     let contact_id = format!("test-{}-{:x}-{number:x}", core.options.node_id, now.ms());

@@ -253,6 +253,13 @@ pub fn all(client: &Client) -> Vec<Body> {
             ],
         ),
         object(
+            "addTestRecipient",
+            "POST",
+            "/v1/test-recipients".into(),
+            json!({"name": "Ann", "to": "+491705550123", "customer": "ann"}),
+            &["customer"],
+        ),
+        object(
             "sendTestMessage",
             "POST",
             of_ann("test-messages"),

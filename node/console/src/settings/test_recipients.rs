@@ -1,0 +1,108 @@
+//! The list of test recipients, and the choice of one beside a preview.
+
+use crate::form::Form;
+use crate::layout::{Place, refusal};
+use crate::own_api::ApiRefusal;
+use crate::table::{Cell, Table};
+use crate::ui::{self, Header};
+use crate::visit::Visit;
+use actix_web::http::Method;
+use actix_web::{HttpResponse, web};
+use maud::{Markup, html};
+use node_api::message_test::{TestRecipient, TestRecipients};
+use node_api::url::encode;
+use node_web::access::rights::Right;
+
+const PATH: &str = "/console/settings/test-recipients";
+const API: &str = "/v1/test-recipients";
+
+pub fn configure(pages: &mut web::ServiceConfig) {
+    pages
+        .route("/settings/test-recipients", web::get().to(show))
+        .route("/settings/test-recipients", web::post().to(change));
+}
+
+/// The field that chooses a test recipient. The choice fills `preview_customer` and `test_to` of the returned form, unless they are typed.
+pub async fn choose(visit: &Visit, form: &Form) -> (Markup, Form) {
+    let mut filled = form.clone();
+    if !visit.may(Right::Draft) {
+        return (html! {}, filled);
+    }
+    let recipients = match visit.api.get::<TestRecipients>(API).await {
+        Ok(answer) => answer.recipients,
+        Err(why) => return (refusal("The test recipients", &why), filled),
+    };
+    if let Some(chosen) = recipients.get(form.text("test_recipient")) {
+        for (name, value) in [("preview_customer", chosen.customer.as_ref()), ("test_to", Some(&chosen.to))] {
+            if let Some(value) = value.filter(|_| !form.has(name)) {
+                filled.set(name, value);
+            }
+        }
+    }
+    let mut options = Vec::from_iter(
+        recipients.iter().map(|(id, one)| (id.as_str(), format!("{} ({})", one.name, one.to))),
+    );
+    options.sort_by(|one, other| one.1.cmp(&other.1));
+    options.insert(0, ("", "None".to_owned()));
+    let field = html! {
+        @if !recipients.is_empty() {
+            div data-transient { (form.field("test_recipient", "Test recipient").select(options)) }
+        } @else if !visit.may(Right::Publish) {
+            p.note { "To send tests, ask an administrator to add " a href=(PATH) { "test recipients" } "." }
+        }
+    };
+    (field, filled)
+}
+
+async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+    page(&visit, &Form::default()).await
+}
+
+async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    let form = visit.read_form(payload).await?;
+    if form.has("remove") {
+        visit.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("remove"))), &()).await?;
+        return Ok(visit.done(PATH, "The test recipient is removed."));
+    }
+    let recipient = TestRecipient {
+        name: form.required("name").to_owned(),
+        to: form.required("to").to_owned(),
+        customer: form.has("customer").then(|| form.text("customer").to_owned()),
+    };
+    if form.is_valid() {
+        match visit.api.send(Method::POST, API, &recipient).await {
+            Ok(()) => return Ok(visit.done(PATH, "The test recipient is added.")),
+            Err(why) => form.refuse(&why, &[("customer", "customer"), ("number", "to"), ("name", "name")]),
+        }
+    }
+    page(&visit, &form).await
+}
+
+async fn page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+    let mut rows = Vec::from_iter(visit.api.get::<TestRecipients>(API).await?.recipients);
+    rows.sort_by(|one, other| one.1.name.cmp(&other.1.name));
+    let mut table = Table::new("recipients", &rows)
+        .column("Name", |(_, one)| Cell::text(&one.name))
+        .column("Number or address", |(_, one)| Cell::text(&one.to))
+        .column("Customer", |(_, one)| one.customer.as_ref().map_or_else(Cell::none, Cell::text))
+        .empty(ui::empty("No test recipients yet", "An administrator adds them.", ""));
+    if visit.may(Right::Access) {
+        table = table.actions(|(id, _)| visit.button(PATH, "Remove", "", &[("remove", id.as_str())]));
+    }
+    let hint = "Optional. This customer's attributes fill the texts, so every marketer can read them.";
+    let body = html! {
+        (Header::new("Test recipients").back("Settings", "/console/settings").about("Marketers can send test messages only to these people."))
+        (table.show(visit))
+        @if visit.may(Right::Access) {
+            form.card.narrow method="post" action=(PATH) {
+                h2 { "Add a test recipient" }
+                (visit.form_fields()) (form.errors())
+                (form.field("name", "Name").required().text())
+                (form.field("to", "Number or address").required().text())
+                (form.field("customer", "Customer ID").hint(hint).text())
+                div.actions { button.primary { "Add recipient" } }
+            }
+        }
+    };
+    Ok(visit.form_page("Test recipients", Place::Settings, &body, form))
+}

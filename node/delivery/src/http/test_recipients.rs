@@ -1,0 +1,152 @@
+//! Test recipients: the only addresses and customers that a marketer can use for tests and previews. An administrator keeps the list.
+
+use actix_web::http::StatusCode;
+use actix_web::web;
+use node_api::limits::{self, NAME_BYTES_MAX};
+use node_api::message_test::{TestRecipient, TestRecipients};
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::admission::require;
+use node_web::customer::load_view;
+use node_web::error::Problem;
+use node_web::personal_rows::{RowWrites, decode, digest, encode, shared, with_prefix};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
+use playbook::Playbook;
+use playbook::addresses::{ADDRESS_BYTES_MAX, AddressSource};
+use playbook::base::customer_id::CustomerId;
+use serde_json::Value as Json;
+use storage::{Row, StoreError};
+
+path_parameter!(RecipientPath, "id", "id");
+
+const PARTITION: &str = "test-recipients";
+/// Every test and preview of a marketer reads the whole list.
+const RECIPIENTS_MAX: usize = 100;
+
+/// `GET /v1/test-recipients`
+pub async fn list(core: web::Data<Core>) -> ApiResult<TestRecipients> {
+    Ok(reply::json(&load(&core).await?))
+}
+
+/// `POST /v1/test-recipients`
+pub async fn add(core: web::Data<Core>, body: Body<TestRecipient>) -> ApiResult<TestRecipients> {
+    let mut recipient = body.read(&core).await?;
+    limits::check_name("name", &recipient.name, NAME_BYTES_MAX)?;
+    limits::check_name("to", &recipient.to, ADDRESS_BYTES_MAX)?;
+    limits::check_optional_name("customer", recipient.customer.as_deref(), NAME_BYTES_MAX)?;
+    let playbook = core.node.require_playbook()?.playbook;
+    if !is_bare_number(&recipient.to) {
+        recipient.to = normalize(&playbook, &recipient.to)?;
+    }
+    if let Some(asked) = customer_of(&recipient) {
+        // An alias may pass to somebody else, so the customer's own id is stored.
+        let (origin, view) = load_view(&core, &asked).await?;
+        if origin.revision() == 0 {
+            return Err(Problem::bad(
+                "bad_recipient",
+                "there is no such customer; check the id, or leave it out",
+            ));
+        }
+        recipient.customer = Some(view.customer.as_str().to_owned());
+    }
+    let id = digest(&format!("{}\n{}", recipient.to, recipient.customer.as_deref().unwrap_or_default()));
+    let rows = rows(&core).await?;
+    let known = rows.iter().find(|row| row.key == id);
+    if known.is_none() && rows.len() >= RECIPIENTS_MAX {
+        return Err(Problem::bad(
+            "bad_recipient",
+            format!("there are {RECIPIENTS_MAX} test recipients; remove one first"),
+        ));
+    }
+    let mut writes = RowWrites::new(&core, known.map_or(0, |row| row.version));
+    writes.put_shared(customer_of(&recipient).as_slice(), PARTITION, &id, encode(&recipient));
+    writes.commit().await?;
+    list(core).await
+}
+
+/// `DELETE /v1/test-recipients/{id}`
+pub async fn remove(core: web::Data<Core>, RecipientPath(id): RecipientPath) -> ApiResult<TestRecipients> {
+    if let Some(row) = rows(&core).await?.iter().find(|row| row.key == id) {
+        let mut writes = RowWrites::new(&core, row.version);
+        writes.put_shared(customer_of(&decode(row)?).as_slice(), PARTITION, &id, Vec::new());
+        writes.commit().await?;
+    }
+    list(core).await
+}
+
+/// The entries that name a customer.
+pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
+    let rows = shared(core, ids, PARTITION).await?;
+    Ok(Json::Array(rows.iter().map(decode).collect::<Result<_, _>>()?))
+}
+
+/// Refuses a caller who may not see this customer's messages.
+pub(super) async fn require_customer(core: &Core, caller: &Caller, id: &CustomerId) -> Result<(), Problem> {
+    let is_listed = |one: &TestRecipient| one.customer.as_deref() == Some(id.as_str());
+    if !caller.may(Right::Look)
+        && caller.may(Right::Draft)
+        && load(core).await?.recipients.values().any(is_listed)
+    {
+        return Ok(());
+    }
+    require(caller, Right::Look)
+}
+
+/// The address as the channel's gateway gets it. Uses the active playbook, so that no edit changes where a test goes.
+///
+/// # Errors
+/// The caller may not send there, or the channel is not published.
+pub(super) async fn destination(
+    core: &Core,
+    caller: &Caller,
+    channel: &str,
+    typed: &str,
+) -> Result<String, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let to = match playbook.address_source(channel) {
+        Some(AddressSource::Alias(_)) => normalize(&playbook, typed)?,
+        _ if playbook.is_sms(channel) && !is_bare_number(typed) => normalize(&playbook, typed)?,
+        _ => typed.to_owned(),
+    };
+    if !caller.may(Right::Publish) {
+        let is_listed = load(core).await?.recipients.values().any(|one| one.to == to || one.to == typed);
+        if !is_listed || playbook.adapter(channel).is_none() {
+            let detail = "this role sends tests only to test recipients, through published channels; an admin adds recipients in Settings";
+            return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+        }
+    }
+    Ok(to)
+}
+
+/// Such digits may be a customer number, or the form that the gateway expects.
+fn is_bare_number(typed: &str) -> bool {
+    !typed.starts_with('0') && typed.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn normalize(playbook: &Playbook, typed: &str) -> Result<String, Problem> {
+    let is_national =
+        typed.trim_start_matches([' ', '(']).starts_with('0') && !typed.contains(char::is_alphabetic);
+    match playbook.normalize_address(typed) {
+        (_, None) if is_national => Err(Problem::bad(
+            "bad_recipient",
+            "write the number with its country code, such as +491705550123",
+        )),
+        (address, _) => Ok(address),
+    }
+}
+
+fn customer_of(recipient: &TestRecipient) -> Option<CustomerId> {
+    recipient.customer.as_deref().and_then(CustomerId::new)
+}
+
+async fn load(core: &Core) -> Result<TestRecipients, StoreError> {
+    let entry = |row: &Row| decode(row).map(|recipient| (row.key.clone(), recipient));
+    Ok(TestRecipients { recipients: rows(core).await?.iter().map(entry).collect::<Result<_, _>>()? })
+}
+
+async fn rows(core: &Core) -> Result<Vec<Row>, StoreError> {
+    // Concurrent additions can exceed the limit a little.
+    with_prefix(core, PARTITION, "", 2 * RECIPIENTS_MAX).await
+}
