@@ -1,6 +1,6 @@
 //! Months of an operator's life, played through the public API on nodes with a test clock.
 //!
-//! [`customers`], [`marketers`], [`campaigns`] and [`operations`] act on one [`World`]. The [`gateway`] enters what it receives in the
+//! [`customers`], [`marketers`], [`campaigns`], [`operations`] and [`protocols`] act on one [`World`]. The [`gateway`] enters what it receives in the
 //! [`books`], which use no product code. After every day the [`audit`] compares them with each place that shows a figure.
 //!
 //! A seed fixes the actions, but not the order in which nodes work, so no check depends on who gets the last unit of a stock.
@@ -14,6 +14,7 @@ mod customers;
 mod marketers;
 mod campaigns;
 mod operations;
+mod protocols;
 mod audit;
 
 use world::{DAY, World};
@@ -43,6 +44,9 @@ const ACTIONS: &[Action] = &[
     operations::replace_register,
     operations::replace_list,
     operations::drop_purchase_file,
+    protocols::text_bills,
+    protocols::mail_bills,
+    protocols::reply_stop_in_ucs2,
     customers::sign_up,
     customers::sign_up,
     customers::renew,
@@ -65,18 +69,19 @@ const QUIET_HOUR: u64 = 21;
 const CUSTOMERS: usize = 300;
 
 #[test]
+#[ignore = "needs npm, pip3"]
 fn sixty_days_agree_with_the_books() {
     play(setting("SEED", 1), setting("DAYS", 60), setting("NODES", 1));
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs npm, pip3, --long"]
 fn four_years_on_one_node_agree_with_the_books() {
     (1..=4).for_each(|offset| play(setting("SEED", 1) + offset, setting("DAYS", 365), 1));
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs npm, pip3, --long"]
 fn a_year_on_three_nodes_agrees_with_the_books() {
     play(setting("SEED", 1), setting("DAYS", 365), 3);
 }

@@ -93,15 +93,11 @@ impl Figures {
 impl Message {
     /// All texts are in the GSM alphabet.
     pub fn parts(&self) -> u64 {
-        if self.channel == "email" || self.text.len() <= 160 {
-            1
-        } else {
-            self.text.len().div_ceil(153) as u64
-        }
+        if self.to.contains('@') || self.text.len() <= 160 { 1 } else { self.text.len().div_ceil(153) as u64 }
     }
 
     fn figures(&self) -> Figures {
-        let price = if self.channel == "email" { EMAIL_CENTS } else { SMS_PART_CENTS };
+        let price = if self.to.contains('@') { EMAIL_CENTS } else { SMS_PART_CENTS };
         let accepted = u64::from(self.status == Status::Accepted);
         let cents = self.parts() * price + accepted * ACCEPTANCE_CENTS;
         Figures { sent: 1, delivered: u64::from(self.status >= Status::Delivered), accepted, cents }

@@ -56,8 +56,8 @@ pub fn publish_first(world: &mut World) {
         offer("sample", 1),
         with(offer("gift", 2), "journey_only", json!(true)),
         archived(offer("expired", 1)),
-        json!({"id": "bill", "kind": "service", "purpose": "service", "value": {"clv": 1}, "channels": ["shortcode"],
-               "content": {"default": content("Your bill", 2)}}),
+        json!({"id": "bill", "kind": "service", "purpose": "service", "value": {"clv": 1}, "channels": ["shortcode", "smsc", "relay"],
+               "content": {"default": content("Your bill", 2), "relay": {"subject": "Your bill", "text": "It is ready."}}}),
     ];
     let sections = [
         ("offers", offers),
@@ -67,6 +67,8 @@ pub fn publish_first(world: &mut World) {
     ];
     let mut yaml = include_str!("playbook.yaml")
         .replace("GATEWAY", &world.carrier.server.url("send"))
+        .replace("SMSC_PORT", &world.servers.smsc.port.to_string())
+        .replace("RELAY_PORT", &world.servers.relay.port.to_string())
         .replace("FOLDER", world.site.folder().to_str().unwrap());
     for (section, list) in sections {
         yaml += &format!("{section}:\n");

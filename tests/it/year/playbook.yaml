@@ -8,6 +8,7 @@ tags:
   - {id: household, type: string}
   - {id: phone, type: string}
   - {id: email, type: string}
+  - {id: billing_email, type: string}
 events:
   - {type: renewed}
   - {type: bought, data: {amount: number}}
@@ -17,7 +18,7 @@ sources:
   - {id: shop, kind: folder, path: "FOLDER", unknown_subjects: reject, mapping: {constants: {type: bought}}}
 channels:
   app: {kind: inbound}
-  # Neither SMS channel has "sms" in its name. Marketing leaves by one, and replies arrive at the other.
+  # No SMS channel has the word "sms" in its name. Marketing leaves by the first, and replies arrive at the others.
   brand: {kind: webhook, url: "GATEWAY", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
   shortcode:
     kind: http
@@ -28,6 +29,11 @@ channels:
     timeout: 60s
     retry_first: 5m
     replies: {each: results, address: from, text: text, id: id}
+  jasmin: {kind: http, url: "GATEWAY", to: t.phone, sms: true, replies: {address: from, text: content, response: ACK/Jasmin}}
+  smsc: {kind: smpp, host: 127.0.0.1, port: SMSC_PORT, system_id: rapport, sender: "1234", to: t.phone, cost: 0.04,
+    timeout: 60s, retry_first: 5m, give_up_after: 1h}
+  relay: {kind: smtp, host: 127.0.0.1, port: RELAY_PORT, tls: none, from: bounces@telco.example, to: t.billing_email, cost: 0.01,
+    timeout: 60s, retry_first: 5m, give_up_after: 1h}
   email: {kind: webhook, url: "GATEWAY", to: t.email, cost: 0.01, timeout: 60s, retry_first: 5m}
 blocklists:
   - {id: dnd, kind: phone, country: DE, channels: [brand]}

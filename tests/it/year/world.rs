@@ -4,6 +4,7 @@ use super::books::Books;
 use super::campaigns::{self, Run};
 use super::gateway::{self, Carrier};
 use super::marketers::Catalogue;
+use super::protocols::Servers;
 use super::site::Site;
 use playbook::Timestamp;
 use std::cell::RefCell;
@@ -22,6 +23,7 @@ type Task = Box<dyn FnOnce(&mut World)>;
 pub struct World {
     pub site: Site,
     pub carrier: Carrier,
+    pub servers: Servers,
     pub books: Books,
     pub catalogue: Catalogue,
     pub runs: Vec<Run>,
@@ -38,6 +40,7 @@ impl World {
         World {
             site: Site::start(nodes, time(0)),
             carrier: Carrier::start(seed),
+            servers: Servers::start(),
             books: Books::default(),
             catalogue: Catalogue::default(),
             runs: Vec::new(),

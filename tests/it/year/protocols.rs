@@ -1,0 +1,116 @@
+//! Bills over SMPP and SMTP, against real servers that refuse some of them, and replies in UCS-2.
+//!
+//! These channels give up before the clock next stops, so a bill leaves at once or never.
+
+use super::books::{Message, Person, Status};
+use super::customers::{choose, path};
+use super::site::text;
+use super::world::World;
+use crate::harness::relay::Relay;
+use crate::harness::smsc::Smsc;
+use crate::harness::until;
+use serde_json::{Value as Json, json};
+
+/// One more than the failures that open a circuit breaker.
+const BARRED: usize = 6;
+const VENDOR_STATUS: u32 = 0x411;
+
+pub struct Servers {
+    pub smsc: Smsc,
+    pub relay: Relay,
+    _dir: tempfile::TempDir,
+}
+
+impl Servers {
+    pub fn start() -> Servers {
+        let dir = tempfile::tempdir().unwrap();
+        Servers { smsc: Smsc::start(&json!({})), relay: Relay::start("none", dir.path()), _dir: dir }
+    }
+}
+
+/// Barred numbers in a row hold up no other text. Of the two that leave, one gets a receipt for its first part only.
+pub fn text_bills(world: &mut World) {
+    let own_phone = |one: &Person| one.phone.is_some() && !one.household.is_multiple_of(3);
+    let chosen = choose(world, "get bills over SMPP", BARRED + 2, own_phone);
+    let phones = Vec::from_iter(chosen.iter().filter_map(|one| world.books.people[*one].phone.clone()));
+    let barred = Json::from_iter(phones[..BARRED].iter().map(|phone| (&phone[1..], VENDOR_STATUS)));
+    world.servers.smsc.command("/settings", &json!({"status": barred}));
+    wait_for_bind(world);
+    let before = world.servers.smsc.texts().len();
+    let bills =
+        Vec::from_iter(chosen.iter().zip(&phones).filter_map(|(one, to)| send_bill(world, *one, "smsc", to)));
+    let texts = world.servers.smsc.texts().split_off(before);
+    let reached = Vec::from_iter(texts.iter().map(|one| format!("+{}", one.to)));
+    world.discrepancies.compare("texts after barred numbers", &reached, &phones[BARRED..].to_vec());
+    for ((bill, mut taken), status) in
+        bills.into_iter().skip(BARRED).zip(texts).zip([Status::Sent, Status::Delivered])
+    {
+        if status == Status::Sent {
+            taken.parts.truncate(1);
+        }
+        world.servers.smsc.receipt(&taken, "DELIVRD");
+        world.books.messages.push(Message { text: taken.text, status, ..bill });
+    }
+}
+
+/// The relay answers by the local part. Only `gone` blames the recipient, so only that address is blocked afterwards.
+pub fn mail_bills(world: &mut World) {
+    let local_parts = ["gone", "typo", "denied", "unverified", "good"];
+    let chosen = choose(world, "get bills over SMTP", local_parts.len(), |_| true);
+    for (person, local_part) in chosen.into_iter().zip(local_parts) {
+        let (customer, to) = (format!("c{person}"), format!("{local_part}@h{}.example", world.hour));
+        world.site.client().tag(&customer, &json!({"billing_email": to})).ok();
+        let bill = send_bill(world, person, "relay", &to);
+        let is_taken = world.servers.relay.mails().iter().any(|mail| mail["envelope"][1] == to);
+        world.books.messages.extend(bill.filter(|_| is_taken));
+        let next = world.site.post(&path(person, "/decisions"), &bill_request("relay"));
+        world.discrepancies.compare(
+            format_args!("{to} (taken, blocked) with {next}"),
+            &(is_taken, next["items"][0].is_null()),
+            &(local_part == "good", local_part == "gone"),
+        );
+    }
+}
+
+/// One reply comes over SMPP, and one in the form that Jasmin posts.
+pub fn reply_stop_in_ucs2(world: &mut World) {
+    let chosen = choose(world, "reply STOP in UCS-2", 2, |one| one.phone.is_some());
+    let phones = Vec::from_iter(chosen.iter().filter_map(|one| world.books.people[*one].phone.clone()));
+    wait_for_bind(world);
+    world.servers.smsc.reply(&phones[0][1..], "Стоп");
+    let form = format!("from={}&coding=8&content=%04%21%04%42%04%3E%04%3F", &phones[1][1..]);
+    let headers = [("content-type", "application/x-www-form-urlencoded")];
+    let reply = world.site.client().send("POST", "/v1/channels/jasmin/replies", &headers, form.as_bytes());
+    world.discrepancies.require(reply.status == 200, format_args!("{form}: {reply}"));
+    world.books.stopped.extend(phones);
+}
+
+fn wait_for_bind(world: &World) {
+    until("a bind", || (world.servers.smsc.count("binds") > 0).then_some(()));
+}
+
+fn bill_request(channel: &str) -> Json {
+    json!({"channel": channel, "direction": "outbound", "purpose": "service"})
+}
+
+/// Waits for the first attempt. Returns the entry for the books, in case the server has taken the bill.
+fn send_bill(world: &World, person: usize, channel: &str, to: &str) -> Option<Message> {
+    let mut request = bill_request(channel);
+    request["deliver"] = json!(true);
+    let decision = world.site.post(&path(person, "/decisions"), &request);
+    world.site.cluster.settle().unwrap();
+    let item = &decision["items"][0];
+    world.discrepancies.require(item["offer"] == "bill", format_args!("no bill: {decision}"));
+    Some(Message {
+        contact_id: item["contact_id"].as_str()?.to_owned(),
+        person,
+        to: to.to_owned(),
+        channel: channel.to_owned(),
+        offer: text(&item["offer"]).to_owned(),
+        text: String::new(),
+        is_marketing: false,
+        origin: "request".to_owned(),
+        hour: world.hour,
+        status: Status::Sent,
+    })
+}
