@@ -19,14 +19,11 @@ use crate::Core;
 use crate::error::Problem;
 use actix_web::http::StatusCode;
 use actix_web::web;
-use engine::command::entry::StoredEntry;
 use engine::customer::Customer;
-use engine::customer::snapshot::Snapshot;
 use learning::active::Active;
 use node_api::scan::ScanPage;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Playbook, Rule};
-use std::sync::Arc;
 use storage::{CustomerPage, ScanCursor, StoredCustomer};
 
 /// Reads one page of the store and describes each customer in it. Returns the descriptions, the number of customers, and the cursor of
@@ -89,11 +86,11 @@ pub async fn fold_rows<S: Send + 'static>(
 /// be read: a preflight counts those.
 pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
     let id = CustomerId::new(id)?;
-    let snapshot = Snapshot::check_entry(Arc::clone(&stored.snapshot)).ok()?;
-    match StoredEntry::open(&id, &snapshot) {
-        StoredEntry::Customer(customer) => Some(*customer),
-        StoredEntry::Alias(_) => None,
+    if stored.snapshot.is_empty() {
+        return Some(Customer::new(&id));
     }
+    // Unlike a checked `Snapshot`, this keeps the sections that the check has decoded.
+    Customer::decode(&id, &stored.snapshot).ok()
 }
 
 /// A segment as a rule.
