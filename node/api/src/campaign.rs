@@ -27,7 +27,7 @@ const RUN_BYTES_MAX: usize = 64;
 pub(crate) const SEGMENT_BYTES_MAX: usize = 16 << 10;
 
 /// A campaign to run.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignBody {
     /// Names the run: 1 to 64 letters, digits, dots, dashes or underscores. The same name with the same audience, channel and offers edits

@@ -85,6 +85,7 @@ pub mod preflight;
 pub mod impact;
 pub mod uses;
 pub mod campaign;
+pub mod campaign_draft;
 pub mod schema;
 pub mod node_status;
 pub mod cluster;

@@ -236,7 +236,7 @@ pub const OPERATION: Remedies = &[
         "not_approved",
         "Have somebody else run `rapport playbook approve ID`, then activate it again. What was active before needs no approval.",
     ),
-    ("unknown_draft", "Name a draft that `GET /v1/drafts` lists."),
+    ("unknown_draft", "Name a draft that `GET /v1/drafts` or `GET /v1/campaign-drafts` lists."),
     (
         "draft_conflict",
         "Read the draft again. Remove its conflicting items, or cancel its schedule, as `detail` says.",

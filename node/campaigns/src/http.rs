@@ -101,14 +101,11 @@ pub async fn begin(
         purpose: ask.question.purpose.unwrap_or_default(),
         about: ask.question.about,
     };
+    let cursor = cursor(&body)?;
     let mut run = CampaignRun::new(body.run, question, pace.clone(), now);
     run.title = body.title;
     run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
-    if let Some(after) = &body.after {
-        let place = read_place(after)
-            .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
-        run.cursor = Some(place.as_str().to_owned());
-    }
+    run.cursor = cursor;
     let begun = if query.dry_run {
         run.pace.check().map(|()| run)?
     } else if query.replace && !query.create_only {
@@ -272,6 +269,13 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
         read_segment(segment, active)?;
     }
     Ok(CampaignAsk { question, ..ask })
+}
+
+pub(crate) fn cursor(body: &CampaignBody) -> Result<Option<String>, FieldError> {
+    let Some(after) = &body.after else { return Ok(None) };
+    let place = read_place(after)
+        .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
+    Ok(Some(place.as_str().to_owned()))
 }
 
 fn money_budget(amount: f64, channel: &str, playbook: &Playbook) -> Result<MoneyBudget, FieldError> {

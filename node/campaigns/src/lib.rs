@@ -20,6 +20,7 @@ mod rounding;
 mod pass;
 mod http;
 mod reach;
+mod drafts;
 mod explain;
 mod routes;
 

@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::{explain, http, reach};
+use crate::{drafts, explain, http, reach};
 use node_web::route;
 use node_web::routes::Route;
 
@@ -23,6 +23,21 @@ pub(crate) const ROUTES: &[Route] = &[
              that it has decided and that are not sent yet. archive or unarchive one that has ended.",
         )
         .errors(&[400, 404, 409, 503]),
+    route!(Get, "/v1/campaign-drafts", "listCampaignDrafts", Draft, drafts::list)
+        .summary("List campaign drafts with their settings.")
+        .errors(&[503]),
+    route!(Put, "/v1/campaign-drafts/{id}", "saveCampaignDraft", Draft, drafts::save)
+        .summary("Save a campaign as a draft. A publisher launches it with POST /v1/campaigns, and discards the draft.")
+        .errors(&[400, 413, 503]),
+    route!(Delete, "/v1/campaign-drafts/{id}", "discardCampaignDraft", Draft, drafts::discard)
+        .summary("Discard a campaign draft.")
+        .errors(&[400, 503]),
+    route!(Post, "/v1/campaign-drafts/{id}/submit", "submitCampaignDraft", Draft, drafts::submit)
+        .summary("Submit a campaign draft for approval.")
+        .errors(&[400, 404, 503]),
+    route!(Post, "/v1/campaign-drafts/{id}/reject", "rejectCampaignDraft", Publish, drafts::reject)
+        .summary("Send a campaign draft back to its author.")
+        .errors(&[400, 404, 413, 503]),
     route!(Get, "/v1/customers/{id}/campaigns/{run}", "explainCampaign", SeeCustomer, explain::explain)
         .summary("Explain what a campaign run did with a customer, or why it left the customer out.")
         .errors(&[400, 404, 422, 429, 503]),

@@ -1,9 +1,13 @@
-//! Campaign runs: the list, the wizard that launches one, a page for each, and the calendar.
+//! Campaign runs: the list, the wizard that edits and launches a draft, a page for each run, the comparison and the calendar.
 
 pub mod plan;
+pub mod drafts;
 mod wizard;
+mod steps;
+mod budget;
 mod review;
 mod run;
+mod compare;
 mod calendar;
 
 use crate::formatting::{channel, sentence};
@@ -21,11 +25,16 @@ use node_web::access::rights::Right;
 
 const LIST: &str = "/console/campaigns";
 const NEW: &str = "/console/campaigns/new";
+const COMPARE: &str = "/console/campaigns/compare";
 const CALENDAR: &str = "/console/campaigns/calendar";
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/campaigns", web::get().to(list))
+        .route("/campaigns", web::post().to(drafts::discard))
+        .route("/campaigns/compare", web::get().to(compare::show))
+        .route("/campaigns/id/{run}/budget", web::get().to(budget::show))
+        .route("/campaigns/id/{run}/budget", web::post().to(budget::change))
         .route("/campaigns/new", web::get().to(wizard::open))
         .route("/campaigns/new", web::post().to(wizard::submit))
         .route("/campaigns/calendar", web::get().to(calendar::show))
@@ -70,8 +79,17 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .search("Search campaigns")
         .empty(empty)
         .show(&visit);
-    let body = html! { (header(&visit, "List", "Figures are since each campaign's start.")) (table) };
+    let unlaunched = drafts::load(&visit).await?;
+    let body = html! {
+        (header(&visit, "List", "Figures are since each campaign's start."))
+        @if !unlaunched.is_empty() { (drafts::table(&visit, &unlaunched)) }
+        (table)
+    };
     Ok(visit.page("Campaigns", Place::Campaigns, &body))
+}
+
+async fn load(visit: &Visit, run: &str) -> Result<CampaignAnswer, ApiRefusal> {
+    visit.api.get(&format!("/v1/campaigns/{}", encode(run))).await
 }
 
 /// The newest first. A node without a playbook has none.
@@ -87,7 +105,7 @@ fn header(visit: &Visit, tab: &str, about: &str) -> Markup {
     let new = html! { @if visit.may(Right::Draft) { (ui::link_button(NEW, "New campaign", "primary")) } };
     html! {
         (Header::new("Campaigns").about(about).actions(new))
-        (ui::tabs(&[("List", LIST), ("Calendar", CALENDAR)], tab))
+        (ui::tabs(&[("List", LIST), ("Calendar", CALENDAR), ("Compare", COMPARE)], tab))
     }
 }
 

@@ -80,7 +80,7 @@ pub(crate) fn journey_path(id: &str) -> String {
 }
 
 /// The active playbook, for a reader who may see it.
-fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
+pub(crate) fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet; publish one with `rapport playbook apply DIR`";
     visit.formatter.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())

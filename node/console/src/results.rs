@@ -14,7 +14,7 @@ mod strategy;
 mod what_if;
 mod winner;
 
-pub use lift::lift_card;
+pub use lift::{lift_card, net_value};
 
 use crate::formatting::{decimals, plain, sentence};
 use crate::own_api::ApiRefusal;

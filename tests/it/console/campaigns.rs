@@ -50,7 +50,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.fill("Budget", "a lot");
     browser.press("Next");
     assert!(browser.error_at("Budget").contains("a lot"));
-    browser.fill("Budget", "1000");
+    browser.fill("Budget", "50");
     browser.look_over("campaign-schedule");
     browser.press("Next");
     browser.choose("Control group of this campaign", "20 %");
@@ -76,8 +76,8 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.see("Eleven GB for you");
     assert_eq!(client.get("/v1/campaigns").ok()["campaigns"], json!([]));
 
-    let twice = "const form = document.querySelector('button[value=launch]').form;
-        const body = new URLSearchParams([...new FormData(form), ['do', 'launch']]);
+    let twice = "const form = document.querySelector('[value=launch]').form;
+        const body = new URLSearchParams(new FormData(form));
         return Promise.all([1, 2].map(() => fetch(form.action, {method: 'POST', body}).then(answer => answer.status)))";
     assert_eq!(browser.run(twice), json!([200, 200]));
     browser.press("Schedule campaign");
@@ -117,6 +117,8 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.press("Next");
     client.json("POST", "/v1/holds", &json!({"scope": "channel", "id": "sms", "reason": "test"})).ok();
     browser.press("Launch now");
+    browser.see("No results yet");
+    assert!(!browser.text().contains("can't be shown"));
     browser.press("Pause");
     browser.see("The campaign is paused");
     assert_eq!(show("b-now-b")["state"], "paused");
@@ -166,8 +168,12 @@ fn a_launch_never_edits_another_run_and_a_link_launches_nothing() {
     assert_eq!(client.send("POST", "/v1/campaigns/a/archive", &[], b"").status, 400, "it has not ended");
 
     let page = |path: &str| String::from_utf8_lossy(&client.get(path).body).into_owned();
-    assert!(page("/console/campaigns/new?step=4&name=a&channel=sms").contains("exists already"));
-    assert!(page("/console/campaigns/new?step=4&name=b&channel=sms&do=launch").contains("Launch now"));
+    let review = |name: &str| {
+        client.json("PUT", "/v1/campaign-drafts/d", &json!({"run": name, "channel": "sms"})).ok();
+        page("/console/campaigns/new?draft=d&step=4&do=launch")
+    };
+    assert!(review("a").contains("exists already"));
+    assert!(review("b").contains("Launch now"));
     assert_eq!(client.get("/v1/campaigns/b").status, 404);
     let rounds = page("/console/campaigns/calendar?month=2100-02").matches("/campaigns/id/a\"").count();
     assert_eq!(rounds, 4, "the Fridays of February");

@@ -1,15 +1,16 @@
 //! A campaign's settings: read from the wizard's form, written back into one, and put into words.
 
+use super::budget;
 use crate::audience;
 use crate::form::{Form, id_from};
 use crate::formatting::{channel, grouped, many, percent, plain, sentence};
-use crate::rules;
 use crate::visit::Visit;
+use crate::{numbers, rules};
 use compiler::compile::span_minutes;
 use engine::decision::holdout::Marketing;
 use engine::decision::protection::is_service;
 use maud::{Markup, html};
-use node_api::campaign::{CampaignAnswer, CampaignBody};
+use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_api::limits::NAME_BYTES_MAX;
 use node_api::time::Time;
 use playbook::arms::BUCKETS;
@@ -20,13 +21,12 @@ use playbook::{Name, Playbook, Timestamp};
 
 /// The API's limit for a run's rate.
 const RATE_MAX: u64 = 100_000;
-/// The default size of a campaign's own control group.
-pub const CONTROL_PERCENT: u64 = 10;
 
 /// What a launch does.
-#[derive(Default)]
 pub struct Plan {
     pub body: CampaignBody,
+    /// Whether it changes the existing run `body.run`.
+    pub is_change: bool,
 }
 
 impl Plan {
@@ -36,14 +36,18 @@ impl Plan {
         if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
             form.fail("name", format!("Use one line of at most {NAME_BYTES_MAX} bytes."));
         }
-        if runs.iter().any(|run| super::title(run).to_lowercase() == name.to_lowercase()) {
+        let mut others = runs.iter().filter(|run| !self.is_change || run.run != self.body.run);
+        if others.any(|run| super::title(run).to_lowercase() == name.to_lowercase()) {
             form.fail("name", "A campaign with this name exists already. Choose another name.");
         }
         // Runs and calendar periods share the names of their reports.
         let is_taken = |id: &str| {
             runs.iter().any(|run| run.run == id) || playbook.calendar.iter().any(|one| *one.id == *id)
         };
-        (self.body.run, self.body.title) = (id_from(name, is_taken), Some(name.to_owned()));
+        if !self.is_change {
+            self.body.run = id_from(name, is_taken);
+        }
+        self.body.title = Some(name.to_owned());
         (self.body.audience, self.body.segment) = (given(form, "audience"), given(form, "rule"));
         if self.body.audience.as_ref().is_some_and(|id| !playbook.audiences.contains_key(id)) {
             form.fail("audience", "This audience no longer exists. Choose another.");
@@ -52,6 +56,8 @@ impl Plan {
 
     pub fn read_content(&mut self, form: &Form, playbook: &Playbook) {
         let body = &mut self.body;
+        // The form has no field for the purpose. It follows the offers, or stays as the API has set it.
+        let own_purpose = body.purpose.take().filter(|_| body.offers.is_none() && body.use_case.is_none());
         let find = |typed: &str| {
             let found =
                 playbook.offer(typed).or_else(|| playbook.offers.iter().find(|one| *one.title == *typed));
@@ -76,12 +82,13 @@ impl Plan {
             if playbook.journeys.get(id).is_none() {
                 form.fail("journey", "This journey no longer exists. Choose another.");
             }
+            (body.channel, body.budget, body.budget_amount, body.best_first) = (None, None, None, None);
             return;
         }
         let by = form.text("channel");
         body.channel = Some(by.into());
         let purpose = named_offers(body, playbook).next().map(|offer| offer.purpose.clone());
-        body.purpose = purpose.or_else(|| given(form, "purpose"));
+        body.purpose = purpose.or(own_purpose);
         let takes =
             |offer: &Offer| offer.channels.is_empty() || offer.channels.iter().any(|one| **one == *by);
         if !channels(playbook).contains(&by) {
@@ -123,20 +130,17 @@ impl Plan {
         }
         body.rate = rate.and_then(|rate| rate.try_into().ok());
         if body.journey.is_none() {
-            (body.budget, body.best_first) = (form.whole("budget"), form.has("best_first").then_some(true));
-        }
-        if body.budget == Some(0) || (body.best_first.is_some() && !form.has("budget")) {
-            form.fail("budget", "Enter a budget of 1 or more.");
+            body.best_first = form.has("best_first").then_some(true);
+            budget::read(form, playbook, body);
         }
     }
 
     pub fn read_control(&mut self, form: &Form, playbook: &Playbook) {
-        let percent =
-            if self.is_service(playbook) { 0 } else { form.whole("control").unwrap_or(CONTROL_PERCENT) };
-        if percent > 50 {
+        let share = if self.is_service(playbook) { 0.0 } else { form.text("control").parse().unwrap_or(0.0) };
+        if !(0.0..=0.5).contains(&share) {
             form.fail("control", "Hold out at most half of the customers.");
         }
-        self.body.control_share = (percent > 0).then(|| percent as f64 / 100.0);
+        self.body.control_share = (share > 0.0).then_some(share);
     }
 
     /// Whether it sends service messages, which reach every control group.
@@ -182,13 +186,6 @@ pub fn channels(playbook: &Playbook) -> Vec<&str> {
     sending.map(|(id, _)| &**id).chain(preferred).collect()
 }
 
-/// The price of a message part. For the preferred channel, the highest.
-pub fn part_cost(playbook: &Playbook, by: &str) -> Option<f64> {
-    let costs = playbook.results.contact_costs.iter();
-    let costs = costs.filter(|(id, _)| ***id == *by || (by == PREFERRED && playbook.adapter(id).is_some()));
-    costs.map(|(_, cost)| *cost).reduce(f64::max)
-}
-
 fn named_offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     let is_named = |offer: &&Offer| {
         body.offers.as_ref().is_some_and(|ids| ids.contains(&offer.id))
@@ -232,25 +229,31 @@ pub fn body_of(run: &CampaignAnswer) -> CampaignBody {
     }
 }
 
-/// The wizard's form for a duplicate, which gets its own start and end.
-pub fn copy_of(run: &CampaignAnswer) -> Form {
+/// The wizard's form with these settings.
+pub fn form_of(body: &CampaignBody, playbook: &Playbook) -> Form {
+    let local = |text: &String| match Timestamp::parse(text) {
+        Some(at) => playbook.tenant.zone.to_datetime(at.to_jiff()).strftime("%Y-%m-%dT%H:%M").to_string(),
+        None => text.clone(),
+    };
     let mut form = Form::of(&[
-        ("name", &format!("{} (copy)", super::title(run))),
-        ("audience", run.audience.as_deref().unwrap_or_default()),
-        ("rule", run.segment.as_deref().unwrap_or_default()),
-        ("use_case", run.use_case.as_deref().unwrap_or_default()),
-        ("journey", run.journey.as_deref().unwrap_or_default()),
-        ("channel", &run.channel),
-        ("purpose", if run.offers.is_none() { &run.purpose } else { "" }),
-        ("every", run.every.as_deref().unwrap_or_default()),
-        ("hours", &run.hours.join(", ")),
-        ("rate", &run.rate.to_string()),
-        ("budget", &run.budget.map(|parts| parts.to_string()).unwrap_or_default()),
-        ("control", &(run.control_share * 100.0).round().to_string()),
-        ("best_first", if run.best_first { "true" } else { "" }),
+        ("name", body.title.as_deref().unwrap_or(&body.run)),
+        ("audience", body.audience.as_deref().unwrap_or_default()),
+        ("rule", body.segment.as_deref().unwrap_or_default()),
+        ("use_case", body.use_case.as_deref().unwrap_or_default()),
+        ("journey", body.journey.as_deref().unwrap_or_default()),
+        ("channel", body.channel.as_deref().unwrap_or_default()),
+        ("start", &body.start.as_ref().map(local).unwrap_or_default()),
+        ("end", &body.end.as_ref().map(local).unwrap_or_default()),
+        ("every", body.every.as_deref().unwrap_or_default()),
+        ("hours", &body.hours.as_deref().unwrap_or_default().join(", ")),
+        ("rate", &body.rate.map(|rate| rate.to_string()).unwrap_or_default()),
+        ("budget", &body.budget.map(|parts| parts.to_string()).unwrap_or_default()),
+        ("amount", &body.budget_amount.map(numbers::editable).unwrap_or_default()),
+        ("control", &body.control_share.unwrap_or(0.0).to_string()),
+        ("best_first", if body.best_first == Some(true) { "true" } else { "" }),
     ]);
-    run.offers.iter().flatten().for_each(|id| form.add("offer", id));
-    run.days.iter().for_each(|day| form.add("days", day));
+    body.offers.iter().flatten().for_each(|id| form.add("offer", id));
+    body.days.iter().flatten().for_each(|day| form.add("days", day));
     form
 }
 
@@ -265,7 +268,7 @@ pub fn content(visit: &Visit, body: &CampaignBody) -> String {
 }
 
 /// A request in words. The review shows the very request that it then sends.
-pub fn summary(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
+pub fn settings(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
     let zone = visit.formatter.now().time_zone();
     let time = |text: &String| {
         let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned(zone.clone());
@@ -273,12 +276,13 @@ pub fn summary(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)
     };
     let days = body.days.iter().flatten().map(|day| sentence(day));
     let window = days.chain(body.hours.iter().flatten().cloned()).collect::<Vec<_>>().join(", ");
+    let order = if body.best_first == Some(true) { ", most valuable customers first" } else { "" };
+    let amount = body.budget_amount.map(|amount| visit.formatter.money(amount) + order);
     let budget = |parts: u64| {
         let cost =
             visit.formatter.playbook().and_then(|playbook| part_cost(playbook, body.channel.as_deref()?));
         let money =
             cost.map(|cost| format!(" ({})", visit.formatter.money(cost * parts as f64))).unwrap_or_default();
-        let order = if body.best_first == Some(true) { ", most valuable customers first" } else { "" };
         format!("{}{money}{order}", many(parts, "message part"))
     };
     let everybody = body.segment.is_none().then(|| "All customers".to_owned());
@@ -293,11 +297,18 @@ pub fn summary(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)
         ("End", body.end.as_ref().and_then(time)),
         ("Repeats", body.every.as_ref().map(|every| format!("Every {every}"))),
         ("Sending times", Some(window).filter(|window| !window.is_empty())),
-        ("Budget", body.budget.map(budget).or(no_limit)),
+        ("Budget", body.budget.map(budget).or(amount).or(no_limit)),
         ("Speed", body.rate.map(|rate| format!("Up to {} customers a second", grouped(rate.into())))),
     ];
+    let control = visit.formatter.playbook().map(|playbook| {
+        (
+            "Control group",
+            describe_holdouts(&holdouts(body, playbook, (visit.core.clock)()), body.control_share),
+        )
+    });
     rows.into_iter()
         .filter_map(|(label, text)| Some((label, text?)))
         .map(|(label, text)| (label, html! { bdi { (text) } }))
+        .chain(control)
         .collect()
 }

@@ -1,11 +1,11 @@
-//! The review of a campaign, and its launch.
+//! The review of a campaign, where it is submitted, rejected or launched.
 //!
 //! The launch form has no visible fields, and carries a digest of what the review showed. If that has changed since, such as a text or
 //! an audience's rule, the review is shown again instead.
 
 use super::plan::{self, Plan};
-use super::wizard::{self, REVIEW};
-use super::{NEW, path};
+use super::wizard::{REVIEW, Wizard};
+use super::{LIST, budget, drafts, path};
 use crate::audience::reach::{self, Sample};
 use crate::form::Form;
 use crate::formatting::{grouped, sentence};
@@ -15,10 +15,12 @@ use crate::playbook::message;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
+use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignQuery, ReachBody};
 use node_api::message_test::{MessagePreview, MessagePreviewAnswer};
-use node_api::url::{encode, with_query};
+use node_api::proposal::RefusalBody;
+use node_api::url::with_query;
 use node_web::access::rights::Right;
 use node_web::personal_rows::digest;
 use playbook::Playbook;
@@ -26,19 +28,10 @@ use playbook::audiences::Audience;
 use playbook::channels::PREFERRED;
 use serde_json::json;
 
-pub(super) async fn respond(
-    visit: &Visit,
-    form: &Form,
-    playbook: &Playbook,
-    plan: &Plan,
-) -> Result<HttpResponse, ApiRefusal> {
-    let (body, now) = (&plan.body, (visit.core.clock)());
-    let mut summary = plan::summary(visit, body);
-    summary.push((
-        "Control group",
-        plan::describe_holdouts(&plan::holdouts(body, playbook, now), body.control_share),
-    ));
-    let summary = ui::facts(&summary);
+pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+    let (visit, playbook, plan) = (wizard.visit, wizard.playbook, &wizard.plan);
+    let body = &plan.body;
+    let summary = ui::facts(&plan::settings(visit, body));
     let channel = body.channel.clone().filter(|by| **by != *PREFERRED);
     let preview = |offer| MessagePreview { offer, channel: channel.clone(), ..MessagePreview::default() };
     let mut texts: Vec<MessagePreviewAnswer> = Vec::new();
@@ -50,21 +43,10 @@ pub(super) async fn respond(
         _ => "",
     };
     let shown = digest(&json!([body, summary.0, texts, audience]).to_string());
-    if form.text("do") == "launch" {
-        if form.text("reviewed") != shown {
-            form.fail(
-                "",
-                "Nothing was launched: the campaign has changed since you reviewed it. Review it again.",
-            );
-        } else if let Err(why) =
-            begin(visit, plan, CampaignQuery { dry_run: false, create_only: true, replace: false }).await
-        {
-            form.refuse(&why, &[]);
-        } else {
-            let message =
-                if body.start.is_some() { "The campaign is scheduled." } else { "The campaign is launched." };
-            return Ok(visit.done(&path(&body.run), message));
-        }
+    match Box::pin(act(wizard, form, &shown)).await {
+        Ok(Some(done)) => return Ok(done),
+        Ok(None) => {}
+        Err(why) => form.refuse(&why, &[("reason", "reason")]),
     }
     let question = ReachBody {
         segment: body.segment.clone(),
@@ -83,10 +65,8 @@ pub(super) async fn respond(
         }
     };
     let warnings = warnings(visit, plan).await;
-    let carried = html! { (visit.form_fields()) (wizard::answers(form, &[])) };
-    let link = wizard::pairs(form, &[]).fold(format!("{NEW}?step={REVIEW}"), |link, (name, value)| {
-        format!("{link}&{name}={}", encode(value))
-    });
+    let action = drafts::step_path(&wizard.id, REVIEW);
+    let current = wizard.runs.iter().find(|run| plan.is_change && run.run == body.run);
     let page = html! {
         (warnings)
         @match &sample {
@@ -96,29 +76,86 @@ pub(super) async fn respond(
         div.halves.review {
             div {
                 (ui::card("Summary", &summary))
+                @if let Some(run) = current { (ui::card("Settings until now", ui::facts(&plan::settings(visit, &plan::body_of(run))))) }
                 @if let (Ok(sample), None) = (&sample, &body.journey) { (ui::card("Reach", reach::panel(visit, sample))) }
             }
-            form method="post" action=(NEW) {
-                (carried) input type="hidden" name="step" value=(REVIEW);
+            form method="post" action=(action) {
+                (visit.form_fields())
                 (ui::card("Message", html! { (messages) @for other in texts.iter().skip(1) { (message::bubbles(visit, other)) } }))
             }
         }
+        (buttons(wizard, form, &shown))
+    };
+    Ok(wizard.page(form, &page))
+}
+
+fn buttons(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Markup {
+    let (visit, action) = (wizard.visit, drafts::step_path(&wizard.id, REVIEW));
+    let is_submitted = wizard.draft.as_ref().is_some_and(|draft| draft.submitted);
+    let launch = match (is_submitted, wizard.plan.body.start.is_some()) {
+        (true, true) => "Approve and schedule",
+        (true, false) => "Approve and launch",
+        (false, true) => "Schedule campaign",
+        (false, false) => "Launch now",
+    };
+    let may_launch = visit.may(Right::Publish);
+    html! {
         div.actions {
-            form method="post" action=(NEW) { (carried) button name="step" value=(REVIEW - 1) { "Back" } }
-            @if visit.may(Right::Publish) {
-                form method="post" action=(NEW) {
-                    (carried)
-                    input type="hidden" name="step" value=(REVIEW);
-                    input type="hidden" name="run" value=(body.run);
-                    input type="hidden" name="reviewed" value=(shown);
-                    button.primary name="do" value="launch" { @if body.start.is_some() { "Schedule campaign" } @else { "Launch now" } }
-                }
-            } @else {
-                span { "A publisher launches campaigns. Send them " a href=(link) { "the link to this review" } "." }
+            (ui::link_button(&drafts::step_path(&wizard.id, REVIEW - 1), "Back", ""))
+            @if may_launch { (visit.button(&action, launch, "primary", &[("do", "launch"), ("reviewed", shown)])) }
+            @if !is_submitted {
+                (visit.button(&action, "Submit for approval", if may_launch { "" } else { "primary" }, &[("do", "submit")]))
             }
         }
-    };
-    Ok(wizard::page(visit, form, REVIEW, &page))
+        @if is_submitted && may_launch {
+            form.with-button.narrow method="post" action=(action) {
+                (visit.form_fields())
+                (form.field("reason", "Reason for rejecting").required().text())
+                button.danger name="do" value="reject" { "Reject" }
+            }
+        }
+    }
+}
+
+/// Carries out the button that was pressed. `None`: the review is shown.
+async fn act(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Result<Option<HttpResponse>, ApiRefusal> {
+    let (visit, plan, draft) = (wizard.visit, &wizard.plan, drafts::api_path(&wizard.id));
+    Ok(match form.text("do") {
+        "launch" if form.text("reviewed") != shown => {
+            form.fail(
+                "",
+                "Nothing was launched: the campaign has changed since you reviewed it. Review it again.",
+            );
+            None
+        }
+        "launch" => {
+            begin(
+                visit,
+                plan,
+                CampaignQuery { dry_run: false, create_only: !plan.is_change, replace: plan.is_change },
+            )
+            .await?;
+            let message = match visit.api.send(Method::DELETE, &draft, &()).await {
+                Err(_) => {
+                    "The campaign is launched, but its draft could not be removed. Discard it in the list."
+                }
+                Ok(()) if plan.body.start.is_some() => "The campaign is scheduled.",
+                Ok(()) => "The campaign is launched.",
+            };
+            Some(visit.done(&path(&plan.body.run), message))
+        }
+        "submit" => {
+            wizard.save().await?;
+            visit.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
+            Some(visit.done(LIST, "The campaign is submitted. A publisher finds it under Approvals."))
+        }
+        "reject" => {
+            let body = RefusalBody { reason: form.text("reason").into() };
+            visit.api.send(Method::POST, &format!("{draft}/reject"), &body).await?;
+            Some(visit.done(LIST, "The campaign is sent back to its author."))
+        }
+        _ => None,
+    })
 }
 
 async fn begin(visit: &Visit, plan: &Plan, query: CampaignQuery) -> Result<CampaignAnswer, ApiRefusal> {
@@ -156,22 +193,23 @@ fn forecast(
 ) -> Markup {
     let (found, body) = (&sample.found, &plan.body);
     let audience = ui::figure("Audience", sample.audience(), "customers");
-    let Some(by) = body.channel.as_ref().filter(|_| sample.is_scalable()) else {
+    if body.channel.is_none() || !sample.is_scalable() {
         return html! { div.figures { (audience) } };
-    };
+    }
     // Quiet hours only defer a message. The sample does not count its parts, so the longest text stands in.
     let deferred = found.out.get("quiet_hours").copied().unwrap_or(0);
     let longest =
         texts.iter().flat_map(|text| &text.messages).filter(|one| one.is_sent).map(|one| one.parts).max();
     let parts = found.parts.max(found.gets_now) + deferred * u64::from(longest.unwrap_or(1));
     let treated = |seen: u64| sample.scaled(seen) as f64 * (1.0 - body.control_share.unwrap_or(0.0));
-    let (wanted, budget) = (treated(parts), body.budget.map_or(f64::INFINITY, |parts| parts as f64));
+    let price = budget::price(playbook, body);
+    let bought = body.budget_amount.zip(price).map_or(f64::INFINITY, |(amount, price)| amount / price);
+    let (wanted, budget) = (treated(parts), body.budget.map_or(bought, |parts| parts as f64));
     let paid = wanted.min(budget);
     let messages = treated(found.gets_now + deferred) * paid / wanted.max(1.0);
     let about = if sample.is_all() && body.control_share.is_none() { "" } else { "about " };
     let count = |count: f64| format!("{about}{}", grouped(count.round() as u64));
-    let cost =
-        plan::part_cost(playbook, by).map(|cost| format!("{about}{}", visit.formatter.money(cost * paid)));
+    let cost = price.map(|cost| format!("{about}{}", visit.formatter.money(cost * paid)));
     let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
     html! {
         div.figures {

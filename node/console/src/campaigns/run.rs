@@ -1,6 +1,7 @@
 //! The page of one campaign run, and what can be done to it.
 
-use super::{LIST, NEW, path, plan, status, title};
+use super::wizard::SCHEDULE;
+use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, title};
 use crate::chart;
 use crate::deliveries;
 use crate::formatting::{grouped, many, percent, sentence};
@@ -27,19 +28,15 @@ const LEGACY: &str = "Legacy counts: this campaign began before messages recorde
 
 /// `GET /console/campaigns/id/{run}`
 pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let run: CampaignAnswer = visit.api.get(&format!("/v1/campaigns/{}", encode(&id))).await?;
+    let run = load(&visit, &id).await?;
+    let changes = if is_editable(&run) { drafts::load(&visit).await? } else { Vec::new() };
     let (mut totals, lift) = join(
         recent::of_runs(&visit, std::slice::from_ref(&run)),
         results::lift_card(&visit, "campaign", &id),
     )
     .await;
     let totals = totals.remove(&run.run).unwrap_or_default();
-    let request = plan::body_of(&run);
-    let mut settings = plan::summary(&visit, &request);
-    if let Some(playbook) = visit.formatter.playbook() {
-        let holdouts = plan::holdouts(&request, playbook, (visit.core.clock)());
-        settings.push(("Control group", plan::describe_holdouts(&holdouts, request.control_share)));
-    }
+    let settings = plan::settings(&visit, &plan::body_of(&run));
     let mut reasons = Vec::from_iter(&run.counts.reasons);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let bar = |(code, count): (&String, &u64)| (sentence(&reason(code)), *count as f64, grouped(*count));
@@ -66,6 +63,9 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (PAGES) "/operations" } { "Operations" } ", so the campaign waits." }))
             }
+            @if let Some(draft) = changes.iter().find(|draft| draft.id == run.run) {
+                (ui::notice(Tone::Info, html! { "There are " a href=(drafts::path(draft)) { "changes" } " that are not in effect yet." }))
+            }
             @if run.legacy { (ui::notice(Tone::Warn, LEGACY)) }
             (figures(&visit, &run, &totals))
             div.columns {
@@ -73,9 +73,9 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
                     @if run.counts.asked == 0 {
                         (ui::card("", ui::empty("No results yet", "The funnel and the effect appear once customers have been evaluated.", "")))
                     } @else {
+                        (lift)
                         @if !run.legacy { (ui::card("Funnel", funnel(&run))) }
                         (deliveries::unsent_card(&run.messages))
-                        (lift)
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
                 }
@@ -111,6 +111,7 @@ fn figures(visit: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
             Some(budget) => {
                 (ui::progress("Budget used", counts.parts as f64, budget as f64))
                 (grouped(counts.parts)) " of " (many(budget, "message part"))
+                @if let Some(amount) = run.budget_amount { ", for " (visit.formatter.money(amount)) }
             }
             None => "Messages and accepted offers",
         }
@@ -132,10 +133,21 @@ fn button(visit: &Visit, run: &CampaignAnswer, verb: &str, label: &str, class: &
     html! { @if visit.may(Right::Publish) { (visit.button(&path(&run.run), label, class, &[("do", verb)])) } }
 }
 
+fn is_editable(run: &CampaignAnswer) -> bool {
+    run.state != "ended" && run.job.is_none() && run.round == 1 && run.counts.walked == 0
+}
+
 fn actions(visit: &Visit, run: &CampaignAnswer) -> Markup {
     let is_open = run.state != "ended";
     let may_have_unsent = run.counts.deferred > 0 || run.waiting > 0;
     html! {
+        @if is_editable(run) && visit.may(Right::Draft) {
+            (ui::link_button(&drafts::step_path(&run.run, 0), "Edit", ""))
+            (ui::link_button(&drafts::step_path(&run.run, SCHEDULE), "Reschedule", ""))
+        } @else if visit.may(Right::Publish) && run.journey.is_none() && (is_open || run.resumable) {
+            @let (label, class) = if run.resumable { ("Raise budget", "primary") } else { ("Change budget", "") };
+            (ui::link_button(&format!("{}/budget", path(&run.run)), label, class))
+        }
         @if run.state == "paused" { (button(visit, run, "resume", "Resume", "primary")) }
         @else if is_open { (button(visit, run, "pause", "Pause", "")) }
         @if !run.cancelled && (is_open || may_have_unsent) {
@@ -148,6 +160,7 @@ fn actions(visit: &Visit, run: &CampaignAnswer) -> Markup {
 pub(super) fn list_actions(visit: &Visit, run: &CampaignAnswer) -> Markup {
     html! {
         @if visit.may(Right::Draft) { (ui::link_button(&format!("{NEW}?from={}", encode(&run.run)), "Duplicate", "")) }
+        @if run.counts.asked > 0 { (ui::link_button(&format!("{COMPARE}?first={}", encode(&run.run)), "Compare", "")) }
         @if run.archived { (button(visit, run, "unarchive", "Restore", "")) }
         @else if run.state == "ended" { (button(visit, run, "archive", "Archive", "")) }
     }

@@ -1,244 +1,203 @@
-//! The steps that lead to a campaign's review. The form carries all answers from step to step; nothing is stored before the launch.
+//! The way from a campaign's first step to its review. Each step saves its own fields into the draft, which the address names.
 
 use super::plan::{self, Plan};
-use super::{LIST, NEW, all_runs, review};
-use crate::audience;
+use super::{LIST, NEW, all_runs, drafts, load, review, steps, title};
 use crate::form::Form;
-use crate::formatting::{channel, decimals, plain, sentence};
-use crate::layout::Place;
+use crate::layout::{Place, lead_to};
 use crate::own_api::ApiRefusal;
 use crate::rules::RuleField;
-use crate::ui::{self, Header};
+use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpResponse, web};
-use compiler::compile::DAYS;
 use maud::{Markup, html};
+use node_api::campaign::{CampaignAnswer, CampaignBody};
+use node_api::campaign_draft::CampaignDraft;
 use node_api::url::encode;
 use node_web::access::rights::Right;
+use node_web::access::token::new_secret;
 use node_web::error::Problem;
+use node_web::personal_rows::digest;
 use playbook::Playbook;
 use playbook::channels::PREFERRED;
-use playbook::offer::{Offer, OfferKind};
 
+pub(super) const SCHEDULE: usize = 2;
 pub(super) const REVIEW: usize = 4;
-/// Each step with its fields. The others travel as hidden inputs.
-const STEPS: [(&str, &[&str]); REVIEW + 1] = [
-    ("Audience", &["name", "audience", "rule"]),
-    ("Offer and channel", &["offer", "use_case", "journey", "channel"]),
-    ("Schedule and budget", &["start", "end", "every", "hours", "days", "budget", "best_first", "rate"]),
-    ("Control group", &["control"]),
-    ("Review", &[]),
-];
-/// With more offers than this, one is typed instead of chosen.
-const LISTED_MAX: usize = 500;
+const STEPS: [&str; REVIEW + 1] =
+    ["Audience", "Offer and channel", "Schedule and budget", "Control group", "Review"];
+/// The default size of a campaign's own control group.
+const CONTROL_SHARE: f64 = 0.1;
 
-/// `GET /console/campaigns/new`: empty, a duplicate of the run `from`, or with the answers in the query.
+/// A campaign that is being edited.
+pub(super) struct Wizard<'a> {
+    pub visit: &'a Visit,
+    pub playbook: &'a Playbook,
+    /// The draft's id.
+    pub id: String,
+    /// `None` until a step is saved.
+    pub draft: Option<CampaignDraft>,
+    pub plan: Plan,
+    pub runs: Vec<CampaignAnswer>,
+    step: usize,
+}
+
+/// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or empty.
 pub(super) async fn open(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let mut form = visit.query();
-    if form.has("from") {
-        form = plan::copy_of(&visit.api.get(&format!("/v1/campaigns/{}", encode(form.text("from")))).await?);
-    }
-    // A link must neither launch nor send a test message.
-    form.set("do", "");
-    advance(&visit, form).await
-}
-
-/// `POST /console/campaigns/new`
-pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    let form = visit.read_form(payload).await?;
-    advance(&visit, form).await
-}
-
-/// Checks the steps before the one that is asked for, and shows that one, or else the first with an error.
-async fn advance(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Draft)?;
-    let missing =
-        || Problem::new(StatusCode::CONFLICT, "no_playbook", "publish a playbook with an offer first");
-    let (playbook, now) = (visit.formatter.playbook().ok_or_else(missing)?, (visit.core.clock)());
-    if !form.has("channel") {
-        // The first step's reach needs one.
-        let channels = plan::channels(playbook);
-        let usual = [PREFERRED, "sms"].into_iter().find(|id| channels.contains(id));
-        form.set("channel", usual.or(channels.first().copied()).unwrap_or_default());
+    if !visit.query().has("draft") {
+        // With the id in the address, the browser's Back button returns to this draft instead of starting another.
+        let id = digest(&new_secret().map_err(|why| ApiRefusal::ours(&why))?);
+        return Ok(lead_to(
+            format!("{NEW}?draft={id}&{}", visit.request.query_string()).trim_end_matches('&'),
+        ));
     }
-    let rule = RuleField::read(visit, "rule", &form);
-    let wanted = match rule.rule() {
-        Ok(text) if !rule.is_editing() => {
-            form.set("rule", text.unwrap_or_default());
-            form.text("step").parse().unwrap_or(0).min(REVIEW)
+    let mut wizard = Box::pin(Wizard::load(&visit)).await?;
+    Box::pin(wizard.show(&Form::default())).await
+}
+
+/// `POST` to the same address.
+pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    visit.require(Right::Draft)?;
+    let form = visit.read_form(payload).await?;
+    let mut wizard = Box::pin(Wizard::load(&visit)).await?;
+    if wizard.step == REVIEW || wizard.is_gone() {
+        Box::pin(wizard.show(&form)).await
+    } else {
+        Ok(Box::pin(wizard.save_step(form)).await)
+    }
+}
+
+impl<'a> Wizard<'a> {
+    pub fn page(&self, form: &Form, body: &Markup) -> HttpResponse {
+        let title = if self.plan.is_change { "Edit campaign" } else { "New campaign" };
+        let mut header = Header::new(title).back("Campaigns", LIST);
+        if let Some(name) = &self.plan.body.title {
+            header = header.about(html! { bdi { (name) } });
         }
-        _ => 0,
-    };
-    let is_launch = wanted == REVIEW && form.text("do") == "launch";
-    let mut runs = if wanted == 0 { Vec::new() } else { all_runs(visit).await? };
-    // A second click finds the first one's run. The API accepts the same request again, and no other.
-    runs.retain(|run| !is_launch || run.run != form.text("run"));
-    let (mut plan, mut step) = (Plan::default(), 0);
-    while step < wanted {
+        if let Some((status, tone)) = self.draft.as_ref().map(drafts::status) {
+            header = header.badge(ui::badge(status, tone));
+        }
+        let body = html! {
+            (header)
+            @if let Some(rejection) = self.draft.as_ref().and_then(|draft| draft.rejection.as_ref()) {
+                (ui::notice(Tone::Warn, html! { "Rejected by " bdi { (rejection.who) } ": " bdi { (rejection.reason) } }))
+            }
+            (ui::stepper(&STEPS, self.step))
+            (form.errors())
+            (body)
+        };
+        self.visit.form_page(title, Place::Campaigns, &body, form)
+    }
+
+    pub async fn save(&self) -> Result<(), ApiRefusal> {
+        self.visit.api.send(Method::PUT, &drafts::api_path(&self.id), &self.plan.body).await
+    }
+
+    async fn load(visit: &'a Visit) -> Result<Self, ApiRefusal> {
+        let missing =
+            || Problem::new(StatusCode::CONFLICT, "no_playbook", "publish a playbook with an offer first");
+        let (playbook, query) = (visit.formatter.playbook().ok_or_else(missing)?, visit.query());
+        let (id, runs) = (query.text("draft").to_owned(), all_runs(visit).await?);
+        let draft = drafts::load(visit).await?.into_iter().find(|draft| draft.id == id);
+        let run = runs.iter().find(|run| run.run == id);
+        let body = match (&draft, run) {
+            (Some(draft), _) => draft.campaign.clone(),
+            (_, Some(run)) => plan::body_of(run),
+            _ if query.has("from") => {
+                let original = load(visit, query.text("from")).await?;
+                let title = Some(format!("{} (copy)", title(&original)));
+                CampaignBody { title, start: None, end: None, ..plan::body_of(&original) }
+            }
+            _ => {
+                let channels = plan::channels(playbook);
+                let usual = [PREFERRED, "sms"].into_iter().find(|id| channels.contains(id));
+                let channel = Some(usual.or(channels.first().copied()).unwrap_or(PREFERRED).into());
+                CampaignBody { channel, control_share: Some(CONTROL_SHARE), ..CampaignBody::default() }
+            }
+        };
+        let plan = Plan { is_change: run.is_some_and(|run| run.run == body.run), body };
+        let step = query.text("step").parse().unwrap_or(0).min(REVIEW);
+        Ok(Wizard { visit, playbook, id, draft, plan, runs, step })
+    }
+
+    fn is_gone(&self) -> bool {
+        self.step > 0 && self.draft.is_none() && !self.plan.is_change
+    }
+
+    /// Shows the requested step, or an earlier one that time or a publication has made invalid.
+    async fn show(&mut self, submitted: &Form) -> Result<HttpResponse, ApiRefusal> {
+        if self.is_gone() {
+            let list = ui::link_button(LIST, "Go to campaigns", "primary");
+            let gone =
+                ui::card("", ui::empty("This draft is closed", "It has been launched or discarded.", list));
+            return Ok(self.visit.page(
+                "New campaign",
+                Place::Campaigns,
+                &html! { (Header::new("New campaign")) (gone) },
+            ));
+        }
+        let form = plan::form_of(&self.plan.body, self.playbook);
+        let wanted = self.step;
+        self.step = (0..wanted).find(|step| !self.read(*step, &form)).unwrap_or(wanted);
+        if self.step == REVIEW {
+            return review::respond(self, submitted).await;
+        }
+        Ok(self.step_page(&form).await)
+    }
+
+    async fn save_step(&mut self, mut form: Form) -> HttpResponse {
+        if self.step == 0 {
+            let rule = RuleField::read(self.visit, "rule", &form);
+            match rule.rule() {
+                Ok(text) if !rule.is_editing() => form.set("rule", text.unwrap_or_default()),
+                _ => return self.step_page(&form).await,
+            }
+        }
+        if self.read(self.step, &form) {
+            match (self.save().await, form.text("go")) {
+                (Err(why), _) => form.refuse(&why, &[]),
+                (_, "close") => return self.visit.done(LIST, "The draft is saved."),
+                (_, "back") => return lead_to(&drafts::step_path(&self.id, self.step.saturating_sub(1))),
+                _ => return lead_to(&drafts::step_path(&self.id, self.step + 1)),
+            }
+        }
+        self.step_page(&form).await
+    }
+
+    /// Applies one step's fields, and returns whether they are valid.
+    fn read(&mut self, step: usize, form: &Form) -> bool {
         match step {
-            0 => plan.read_audience(&form, playbook, &runs),
-            1 => plan.read_content(&form, playbook),
-            2 => plan.read_schedule(&form, playbook, now),
-            _ => plan.read_control(&form, playbook),
+            0 => self.plan.read_audience(form, self.playbook, &self.runs),
+            1 => self.plan.read_content(form, self.playbook),
+            SCHEDULE => self.plan.read_schedule(form, self.playbook, (self.visit.core.clock)()),
+            _ => self.plan.read_control(form, self.playbook),
         }
-        if !form.is_valid() {
-            break;
-        }
-        step += 1;
+        form.is_valid()
     }
-    let fields = match step {
-        0 => audience_step(visit, &form, &rule).await,
-        1 => content_step(visit, &form, playbook),
-        2 => schedule_step(&form, playbook, &plan),
-        3 => control_step(visit, &mut form, playbook, &plan),
-        _ => return review::respond(visit, &form, playbook, &plan).await,
-    };
-    let body = html! {
-        form.narrow method="post" action=(NEW) {
-            // The button that Enter presses.
-            button hidden name="step" value=(step + 1) {}
-            (visit.form_fields())
-            (answers(&form, STEPS[step].1))
-            (fields)
-            div.actions {
-                @if step > 0 { button name="step" value=(step - 1) formnovalidate { "Back" } }
-                button.primary name="step" value=(step + 1) { "Next" }
+
+    async fn step_page(&self, form: &Form) -> HttpResponse {
+        let (visit, playbook) = (self.visit, self.playbook);
+        let fields = match self.step {
+            0 => steps::audience_step(visit, form, &RuleField::read(visit, "rule", form)).await,
+            1 => steps::content_step(visit, form, playbook),
+            SCHEDULE => steps::schedule_step(form, playbook, &self.plan),
+            _ => steps::control_step(visit, form, playbook, &self.plan),
+        };
+        let action =
+            format!("{}&from={}", drafts::step_path(&self.id, self.step), encode(visit.query().text("from")));
+        let body = html! {
+            form.narrow method="post" action=(action) {
+                // The button that Enter presses.
+                button hidden name="go" value="next" {}
+                (visit.form_fields())
+                (fields)
+                div.actions {
+                    @if self.step > 0 { button name="go" value="back" { "Back" } }
+                    button.primary name="go" value="next" { "Next" }
+                    button name="go" value="close" { "Save and close" }
+                }
             }
-        }
-    };
-    Ok(page(visit, &form, step, &body))
-}
-
-pub(super) fn page(visit: &Visit, form: &Form, step: usize, body: &Markup) -> HttpResponse {
-    let header = Header::new("New campaign").back("Campaigns", LIST);
-    let body = html! {
-        (if step > 0 { header.about(html! { bdi { (form.text("name")) } }) } else { header })
-        (ui::stepper(&STEPS.map(|(label, _)| label), step))
-        (form.errors())
-        (body)
-    };
-    visit.form_page("New campaign", Place::Campaigns, &body, form)
-}
-
-/// The answers of all steps but those in `except`.
-pub(super) fn pairs<'a>(form: &'a Form, except: &'a [&str]) -> impl Iterator<Item = &'a (String, String)> {
-    let is_answer = |name: &str| name == "purpose" || STEPS.iter().any(|(_, fields)| fields.contains(&name));
-    let pairs = form.pairs().iter().filter(|(_, value)| !value.is_empty());
-    pairs.filter(move |(name, _)| is_answer(name) && !except.contains(&name.as_str()))
-}
-
-pub(super) fn answers(form: &Form, except: &[&str]) -> Markup {
-    html! { @for (name, value) in pairs(form, except) { input type="hidden" name=(name) value=(value); } }
-}
-
-/// A select's options after an empty one. The chosen value stays among them, so that no browser replaces it unnoticed.
-fn options(
-    none: &str,
-    chosen: &str,
-    others: impl Iterator<Item = (String, String)>,
-) -> Vec<(String, String)> {
-    let mut all: Vec<_> = [(String::new(), none.to_owned())].into_iter().chain(others).collect();
-    if all.iter().all(|(value, _)| value != chosen) {
-        all.push((chosen.to_owned(), sentence(&plain(chosen))));
+        };
+        self.page(form, &body)
     }
-    all
-}
-
-async fn audience_step(visit: &Visit, form: &Form, rule: &RuleField) -> Markup {
-    let audiences = options("All customers", form.text("audience"), audience::choices(visit).into_iter());
-    let conditions = rule.show_with_reach(visit, "Further conditions").await;
-    let fields = html! {
-        div.fields {
-            (form.field("name", "Name").placeholder("Friday weekend push").required().text())
-            (form.field("audience", "Audience").select(audiences))
-        }
-        (conditions)
-    };
-    ui::card("Who is it for?", fields)
-}
-
-fn content_step(visit: &Visit, form: &Form, playbook: &Playbook) -> Markup {
-    let (channels, now) = (plan::channels(playbook), (visit.core.clock)());
-    let can_be_sent = |offer: &&Offer| {
-        let has_channel =
-            offer.channels.is_empty() || offer.channels.iter().any(|one| channels.contains(&&**one));
-        has_channel && offer.kind != OfferKind::Nothing && offer.valid.to().is_none_or(|end| end > now)
-    };
-    let offers = playbook.offers.iter().filter(can_be_sent).take(LISTED_MAX + 1);
-    let mut offers: Vec<_> = offers.map(|one| (one.id.to_string(), one.title.to_string())).collect();
-    offers.sort_by(|one, other| one.1.cmp(&other.1));
-    let named = |id: &str| (id.to_owned(), sentence(&plain(id)));
-    let use_cases =
-        options("None", form.text("use_case"), playbook.use_cases.iter().map(|one| named(&one.id)));
-    let journeys = options("None", form.text("journey"), playbook.journeys.iter().map(|one| named(&one.id)));
-    let (offer, chosen) = (form.field("offer", "Offer"), form.all("offer"));
-    let fields = html! {
-        @if chosen.len() > 1 { (offer.checks(chosen.iter().map(|id| (id, visit.formatter.offer(id))))) }
-        @else if offers.len() > LISTED_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
-        @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
-        (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, sentence(&channel(id))))))
-        details open[form.has("use_case") || form.has("journey")] {
-            summary { "Instead of an offer" }
-            div.fields {
-                (form.field("use_case", "Use case").hint("Each customer gets its best offer.").select(use_cases))
-                (form.field("journey", "Journey").hint("It sends its own messages.").select(journeys))
-            }
-        }
-    };
-    ui::card("What do they get?", fields)
-}
-
-fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
-    let zone = playbook.tenant.zone.iana_name().unwrap_or("UTC");
-    let (start_hint, currency) =
-        (format!("{zone} time. Leave it empty to start at launch."), &playbook.tenant.currency);
-    let intervals =
-        ["day", "7 days", "14 days", "month", "3 months"].map(|it| (it.to_owned(), format!("Every {it}")));
-    let intervals = options("Does not repeat", form.text("every"), intervals.into_iter());
-    let cost = plan.body.channel.as_ref().and_then(|by| plan::part_cost(playbook, by));
-    let cost = cost.map(|cost| format!(" 1,000 parts cost {currency} {}.", decimals(cost * 1_000.0, 2)));
-    let budget_hint = format!(
-        "A message is one part; a long SMS is several.{} Leave it empty for no limit.",
-        cost.unwrap_or_default()
-    );
-    let schedule = html! {
-        div.fields {
-            (form.field("start", "Start").hint(&start_hint).input("datetime-local"))
-            (form.field("end", "End").hint("Optional. Whoever has not been reached by then gets nothing.").input("datetime-local"))
-            (form.field("every", "Repeat").select(intervals))
-        }
-        details open[["hours", "days", "rate"].iter().any(|name| form.has(name))] {
-            summary { "Sending times and speed" }
-            (form.field("days", "Days").hint("None chosen: every day.").checks(DAYS.map(|(day, _)| (day, sentence(day)))))
-            div.fields {
-                (form.field("hours", "Hours").placeholder("09:00-18:00").hint("Quiet hours apply anyway.").text())
-                (form.field("rate", "Speed").placeholder("100").unit("customers a second").number())
-            }
-        }
-    };
-    let budget = html! {
-        (form.field("budget", "Budget").unit("message parts").hint(&budget_hint).number())
-        (form.field("best_first", "Spend it on the most valuable customers first").check())
-    };
-    html! {
-        (ui::card("When does it run?", schedule))
-        @if plan.body.journey.is_none() { (ui::card("How much may it spend?", budget)) }
-    }
-}
-
-fn control_step(visit: &Visit, form: &mut Form, playbook: &Playbook, plan: &Plan) -> Markup {
-    let now = (visit.core.clock)();
-    if !form.has("control") {
-        form.set("control", plan::CONTROL_PERCENT);
-    }
-    let sizes = [("0", "None"), ("5", "5 %"), ("10", "10 %"), ("20", "20 %")];
-    let hint = "They get nothing from this campaign, in any round. Other marketing still reaches them.";
-    let fields = html! {
-        p.quiet { "A control group is a random share of customers who are left out. Comparing with it shows what the campaign adds." }
-        (ui::facts(&[("Existing control groups", plan::describe_holdouts(&plan::holdouts(&plan.body, playbook, now), None))]))
-        @if plan.is_service(playbook) { p.quiet { "Service messages reach everybody." } }
-        @else { (form.field("control", "Control group of this campaign").hint(hint).radios(sizes)) }
-    };
-    ui::card("Who is left out, to measure the effect?", fields)
 }

@@ -3,6 +3,7 @@
 use super::change::{self, Change};
 use super::versions::{self, State, Version};
 use super::{drafts, impact, partner, proposal, review};
+use crate::campaigns;
 use crate::form::Form;
 use crate::formatting::{plain, sentence};
 use crate::layout::{Place, refusal};
@@ -27,7 +28,7 @@ use node_web::error::Problem;
 use node_web::page_session::PAGES;
 use playbook::Name;
 
-/// A row of the inbox: a draft, a partner's proposal, or a version that was submitted through the API.
+/// A row of the inbox: a draft, a campaign, a partner's proposal, or a version that was submitted through the API.
 struct Entry {
     title: String,
     kind: &'static str,
@@ -52,7 +53,11 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let inbox = table("waiting", &waiting)
         .title("Waiting for approval")
         .status("Status", |one| one.status)
-        .empty(ui::empty("Nothing is waiting", "Submitted drafts and partners' proposals appear here.", ""));
+        .empty(ui::empty(
+            "Nothing is waiting",
+            "Submitted drafts, campaigns and partners' proposals appear here.",
+            "",
+        ));
     let refused = table("rejected", &rejected)
         .title("Rejected")
         .column("Reason", |one| Cell::text(one.rejection.as_deref().unwrap_or_default()));
@@ -108,6 +113,16 @@ async fn entries(visit: &Visit) -> Result<Vec<Entry>, ApiRefusal> {
         author: one.entry.handed_in_by.as_deref().unwrap_or_default().to_owned(),
         at: one.entry.submitted_at.or(Some(one.entry.stored_at)),
         rejection: one.entry.rejection.map(|it| it.reason),
+    }));
+    let unlaunched = campaigns::drafts::load(visit).await?.into_iter();
+    entries.extend(unlaunched.filter(|one| one.submitted || one.rejection.is_some()).map(|one| Entry {
+        title: campaigns::drafts::title(&one).to_owned(),
+        kind: "Campaign",
+        path: campaigns::drafts::path(&one),
+        status: campaigns::drafts::status(&one),
+        author: one.author,
+        at: Some(one.updated_at),
+        rejection: one.rejection.map(|it| it.reason),
     }));
     entries.sort_by_key(|one| std::cmp::Reverse(one.at.map(|at| at.0)));
     Ok(entries)

@@ -157,6 +157,20 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
     }
 }
 
+/// A run's net value and its verdict, in one line.
+pub async fn net_value(visit: &Visit, run: &str) -> Markup {
+    let report = match report_of(visit, "campaign", run, &Period::default()).await {
+        Err(why) if why.status != 404 => return refusal("The net value", &why),
+        report => report.ok().filter(|report| !report.covers_all_marketing),
+    };
+    let treated = report.iter().flat_map(|report| &report.groups).find(|group| group.id == OPTIMISED);
+    let Some(net) = treated.and_then(|group| group.net_value.as_ref()) else {
+        return html! { "Not measured" };
+    };
+    let (status, tone) = Verdict::of_net(net).map_or((COSTS_ONLY, Tone::Neutral), Verdict::status);
+    html! { (money(visit, net.total)) " " (ui::badge(status, tone)) }
+}
+
 /// A report's treated customers, and how far their messages came. Stages that nobody reached are left out.
 pub(super) fn funnel_of(report: &ResultsAnswer) -> Markup {
     let count = |stage: &str| events(report, stage);

@@ -43,6 +43,26 @@ journeys:
 /// Fields that stand in the place of others.
 pub const NEVER_SENT: &[&str] = &["data_base64"];
 
+const OF_A_CAMPAIGN: &[&str] = &[
+    "control_share",
+    "budget_amount",
+    "title",
+    "segment",
+    "purpose",
+    "offers",
+    "use_case",
+    "rate",
+    "start",
+    "end",
+    "every",
+    "budget",
+    "hours",
+    "days",
+    "after",
+    "best_first",
+    "audience",
+    "journey",
+];
 const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate"];
 
 /// How a body is sent.
@@ -483,36 +503,14 @@ pub fn all(client: &Client) -> Vec<Body> {
             &["segment", "customers"],
         ),
         object("showPlaybookImpact", "POST", "/v1/playbooks/impact".into(), json!({"files": [file]}), &[]),
+        object("beginCampaign", "POST", "/v1/campaigns".into(), campaign(), OF_A_CAMPAIGN),
+        object("saveCampaignDraft", "PUT", "/v1/campaign-drafts/d".into(), campaign(), OF_A_CAMPAIGN),
         object(
-            "beginCampaign",
+            "rejectCampaignDraft",
             "POST",
-            "/v1/campaigns".into(),
-            json!({
-                "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
-                "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
-                "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
-                "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null
-            }),
-            &[
-                "control_share",
-                "budget_amount",
-                "title",
-                "segment",
-                "purpose",
-                "offers",
-                "use_case",
-                "rate",
-                "start",
-                "end",
-                "every",
-                "budget",
-                "hours",
-                "days",
-                "after",
-                "best_first",
-                "audience",
-                "journey",
-            ],
+            "/v1/campaign-drafts/d/reject".into(),
+            json!({"reason": "Too early"}),
+            &[],
         ),
         object(
             "countReach",
@@ -624,4 +622,13 @@ pub fn all(client: &Client) -> Vec<Body> {
             &["by"],
         ),
     ]
+}
+
+fn campaign() -> Json {
+    json!({
+        "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
+        "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
+        "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
+        "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null
+    })
 }

@@ -91,3 +91,25 @@ fn all_settings_can_be_replaced_until_the_start() {
     assert_eq!(replace(&json!({"run": "weekly"}))["code"], "run_under_way");
     tenant.stop();
 }
+
+#[test]
+fn a_draft_sends_nothing_and_a_change_withdraws_it_from_approval() {
+    const DRAFT: &str = "/v1/campaign-drafts/d";
+    let tenant = with_customers(DAY, 1);
+    let save = |budget: u64| {
+        tenant.client().json("PUT", DRAFT, &Tenant::body("spring", &json!({"budget": budget}))).json()
+    };
+    let submit = || tenant.client().json("POST", &format!("{DRAFT}/submit"), &json!({})).json();
+    assert_eq!(
+        [save(5), submit(), save(5), save(6)].map(|draft| draft["submitted"] == true),
+        [false, true, true, false]
+    );
+    tenant.post(&format!("{DRAFT}/reject"), &json!({"reason": "Too small"}));
+    assert_eq!(save(7)["rejection"]["reason"], "Too small");
+    assert_eq!(submit()["rejection"], Json::Null);
+    assert_eq!(tenant.client().get("/v1/campaign-drafts").json()["drafts"][0]["campaign"]["budget"], 7);
+    assert_eq!(tenant.show("spring")["code"], "unknown_run");
+    assert_eq!(tenant.client().send("DELETE", DRAFT, &[], b"").json()["drafts"], json!([]));
+    assert_eq!(submit()["code"], "unknown_draft");
+    tenant.stop();
+}

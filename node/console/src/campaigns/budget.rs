@@ -1,0 +1,111 @@
+//! A campaign's budget: its fields, and the page that changes it after the start.
+
+use super::{load, path, plan, title};
+use crate::form::Form;
+use crate::formatting::{many, written};
+use crate::layout::Place;
+use crate::own_api::ApiRefusal;
+use crate::playbook::active;
+use crate::ui::{self, Header};
+use crate::visit::Visit;
+use actix_web::{HttpResponse, web};
+use maud::{Markup, html};
+use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
+use node_web::access::rights::Right;
+use playbook::Playbook;
+
+/// In money if the channel has a price, and otherwise in parts. A budget that was set in the other unit stays visible.
+pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> Markup {
+    let (price, currency) = (price(playbook, body), &playbook.tenant.currency);
+    let hint = format!(
+        "For messages. 1,000 message parts cost {currency} {}.",
+        written(price.unwrap_or(0.0) * 1_000.0)
+    );
+    html! {
+        @if price.is_some() || form.has("amount") { (form.field("amount", "Budget").unit(currency).hint(&hint).number()) }
+        @if price.is_none() || form.has("budget") {
+            (form.field("budget", "Budget in message parts").hint("A message is one part; a long SMS is several.").number())
+        }
+    }
+}
+
+pub(super) fn read(form: &Form, playbook: &Playbook, body: &mut CampaignBody) {
+    (body.budget, body.budget_amount) = (form.whole("budget"), form.number("amount"));
+    match (body.budget, body.budget_amount, price(playbook, body)) {
+        (_, Some(_), None) => {
+            form.fail("amount", "This channel has no price. Set the budget in message parts.")
+        }
+        (Some(_), Some(_), _) => {
+            form.fail("budget", "Set the budget in money or in parts, and leave the other empty.")
+        }
+        (_, Some(amount), Some(price)) if amount < price => {
+            form.fail("amount", "This does not pay for one message.")
+        }
+        (Some(0), ..) => form.fail("budget", "Enter a budget of 1 or more."),
+        (None, None, _) if body.best_first.is_some() => form.fail("best_first", "This needs a budget."),
+        _ => {}
+    }
+}
+
+pub(super) fn price(playbook: &Playbook, body: &CampaignBody) -> Option<f64> {
+    part_cost(playbook, body.channel.as_deref()?)
+}
+
+/// `GET /console/campaigns/id/{run}/budget`
+pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    visit.require(Right::Publish)?;
+    let run = load(&visit, &id).await?;
+    page(&visit, &run, &plan::form_of(&plan::body_of(&run), active(&visit)?))
+}
+
+/// `POST` to the same address.
+pub(super) async fn change(
+    visit: Visit,
+    id: web::Path<String>,
+    payload: web::Payload,
+) -> Result<HttpResponse, ApiRefusal> {
+    let (form, run) = (visit.read_form(payload).await?, load(&visit, &id).await?);
+    // These identify the run. The API keeps every setting that is left out.
+    let CampaignBody { segment, audience, channel, purpose, offers, use_case, .. } = plan::body_of(&run);
+    let mut body = CampaignBody {
+        run: id.to_string(),
+        segment,
+        audience,
+        channel,
+        purpose,
+        offers,
+        use_case,
+        ..CampaignBody::default()
+    };
+    read(&form, active(&visit)?, &mut body);
+    if !form.has("budget") && !form.has("amount") {
+        form.fail("", "Enter a budget.");
+    }
+    if form.is_valid() {
+        match visit.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
+            Ok(_) => return Ok(visit.done(&path(&id), "The budget is saved.")),
+            Err(why) if run.resumable && why.answer.code == "run_over" => {
+                form.fail("", "Enter more than the budget that is spent.")
+            }
+            Err(why) => form.refuse(&why, &[]),
+        }
+    }
+    page(&visit, &run, &form)
+}
+
+fn page(visit: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+    let (fields, back) = (fields(form, active(visit)?, &plan::body_of(run)), path(&run.run));
+    let body = html! {
+        (Header::new("Change budget").back(&title(run), &back))
+        form.card.narrow method="post" action=(visit.request.path()) {
+            (visit.form_fields()) (form.errors())
+            p {
+                "Enter the new total, including the " (many(run.counts.parts, "message part")) " used so far."
+                @if run.resumable { " The campaign then continues with the customers that it has not reached." }
+            }
+            (fields)
+            div.actions { button.primary { "Save budget" } (ui::link_button(&back, "Cancel", "")) }
+        }
+    };
+    Ok(visit.form_page("Change budget", Place::Campaigns, &body, form))
+}

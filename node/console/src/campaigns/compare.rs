@@ -1,0 +1,97 @@
+//! Two campaigns side by side.
+
+use super::steps::options;
+use super::{all_runs, header, path, plan, status, title};
+use crate::formatting::{grouped, percent};
+use crate::layout::Place;
+use crate::own_api::ApiRefusal;
+use crate::results::{self, recent};
+use crate::ui;
+use crate::visit::Visit;
+use actix_web::HttpResponse;
+use maud::{Markup, html};
+use node_api::campaign::CampaignAnswer;
+
+/// `GET /console/campaigns/compare?first=RUN&second=RUN`
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let (runs, query) = (all_runs(&visit).await?, visit.query());
+    let comparison = match ["first", "second"].map(|name| runs.iter().find(|run| run.run == query.text(name)))
+    {
+        [Some(first), Some(second)] => {
+            let columns = [Box::pin(column(&visit, first)).await, Box::pin(column(&visit, second)).await];
+            ui::card("", table([first, second], &columns))
+        }
+        _ => ui::card(
+            "",
+            ui::empty("Choose two campaigns", "Their results and settings appear side by side.", ""),
+        ),
+    };
+    let choices = || options("Choose a campaign", "", runs.iter().map(|run| (run.run.clone(), title(run))));
+    let body = html! {
+        (header(&visit, "Compare", "Figures are since each campaign's start."))
+        form.with-button.narrow {
+            (query.field("first", "First campaign").select(choices()))
+            (query.field("second", "Second campaign").select(choices()))
+            button { "Show" }
+        }
+        (comparison)
+    };
+    Ok(visit.page("Compare campaigns", Place::Campaigns, &body))
+}
+
+type Column = Vec<(&'static str, Markup)>;
+
+async fn column(visit: &Visit, run: &CampaignAnswer) -> Column {
+    let figures =
+        recent::of_runs(visit, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
+    let text = |text: Option<String>| html! { (text.as_deref().unwrap_or("–")) };
+    let each = (figures.accepted > 0).then(|| figures.cost / figures.accepted as f64);
+    let (state, tone) = status(run);
+    let mut rows = vec![
+        (
+            "Status",
+            html! { (ui::badge(state, tone)) @if run.rounded { " Rounded figures" } @if run.legacy { " Legacy counts" } },
+        ),
+        ("Net incremental value", results::net_value(visit, &run.run).await),
+        ("Evaluated", html! { (grouped(run.counts.asked)) }),
+        ("Sent", html! { (grouped(figures.sent)) }),
+        ("Accepted", html! { (grouped(figures.accepted)) }),
+        ("Acceptance rate", text(figures.rate.map(percent))),
+        ("Cost", html! { (visit.formatter.money(figures.cost)) }),
+        ("Cost per acceptance", text(each.map(|cost| visit.formatter.money(cost)))),
+    ];
+    rows.extend(plan::settings(visit, &plan::body_of(run)));
+    rows
+}
+
+fn table(runs: [&CampaignAnswer; 2], columns: &[Column; 2]) -> Markup {
+    let only_second = columns[1].iter().filter(|row| columns[0].iter().all(|other| other.0 != row.0));
+    html! {
+        h2 { (conclusion(runs)) }
+        p.quiet { "Their audiences and dates may differ, so only an experiment shows what causes a difference." }
+        table.comparison {
+            thead { tr { td {} @for run in runs { th scope="col" { a href=(path(&run.run)) { bdi { (title(run)) } } } } } }
+            tbody { @for (label, _) in columns[0].iter().chain(only_second) { tr {
+                th scope="row" { (label) }
+                @for column in columns {
+                    td { @if let Some((_, value)) = column.iter().find(|row| row.0 == *label) { (value) } @else { "–" } }
+                }
+            } } }
+        }
+    }
+}
+
+/// Names a leader only if the intervals of the two rates do not overlap.
+fn conclusion(runs: [&CampaignAnswer; 2]) -> Markup {
+    let [Some(first), Some(second)] = runs.map(|run| run.messages.acceptance_rate().filter(|_| !run.legacy))
+    else {
+        return html! { "One of them has no acceptance rate yet." };
+    };
+    let (leader, high, low) =
+        if first.rate > second.rate { (runs[0], first, second) } else { (runs[1], second, first) };
+    html! {
+        @if high.low > low.high {
+            bdi { (title(leader)) } " is accepted more often: " (percent(high.rate)) " against " (percent(low.rate)) "."
+        } @else { "Neither is clearly accepted more often." }
+    }
+}
