@@ -100,6 +100,9 @@ impl RunExplanation {
 pub struct JourneyMessages {
     /// The message and offer steps of the active version, in its order.
     pub steps: Vec<StepMessages>,
+    /// How often customers have reached each step, of any kind. Control groups and repeated entries count too.
+    #[serde(default)]
+    pub reached: std::collections::BTreeMap<Name, u64>,
 }
 
 /// The messages of one journey step.

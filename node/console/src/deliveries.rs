@@ -2,6 +2,7 @@
 
 use crate::formatting::{grouped, plain, sentence};
 use crate::layout::refusal;
+use crate::own_api::ApiRefusal;
 use crate::table::{Cell, Table};
 use crate::ui;
 use crate::visit::Visit;
@@ -31,7 +32,7 @@ pub async fn customer_lookup(visit: &Visit, run: &str) -> Markup {
         section.card #why-not {
             h2 { "Why did a customer not get it?" }
             form action={ (visit.request.path()) "#why-not" } {
-                label for="why" { "Customer ID" }
+                label for="why" { "Customer ID or phone number" }
                 div.ask { input #why name="customer" value=(id) required maxlength="128"; button { "Explain" } }
             }
             @if let Some(Err(why)) = &answer { (refusal("The explanation", why)) }
@@ -45,21 +46,23 @@ pub async fn customer_lookup(visit: &Visit, run: &str) -> Markup {
     }
 }
 
-/// The messages of each step of a journey.
-pub async fn steps_table(visit: &Visit, journey: &str) -> Markup {
-    if !visit.may(Right::Report) {
-        return html! {};
-    }
+/// The counts of a journey's steps; `None` for a role that may not read reports.
+pub async fn of_journey(visit: &Visit, journey: &str) -> Option<Result<JourneyMessages, ApiRefusal>> {
     let path = format!("/v1/journeys/{}/messages", encode(journey));
-    let steps = match visit.api.get::<JourneyMessages>(&path).await {
-        Ok(answer) => answer.steps,
-        Err(why) => return refusal("The number of messages", &why),
+    if visit.may(Right::Report) { Some(visit.api.get(&path).await) } else { None }
+}
+
+/// The messages of each step of a journey.
+pub fn steps_table(visit: &Visit, counted: &Result<JourneyMessages, ApiRefusal>) -> Markup {
+    let steps = match counted {
+        Ok(answer) => &answer.steps,
+        Err(why) => return refusal("The number of messages", why),
     };
     let reasons = |messages: &MessageTotals| {
         let counted = messages.unsent_reasons().into_iter();
         Vec::from_iter(counted.map(|(why, count)| format!("{} {why}", grouped(count)))).join(" · ")
     };
-    Table::new("messages", &steps)
+    Table::new("messages", steps)
         .title("Messages by step")
         .column("Step", |one| Cell::text(sentence(&plain(&one.step))).note(reasons(&one.messages)))
         .column("Withheld", |one| Cell::count(one.messages.withheld.values().sum()))

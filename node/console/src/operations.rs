@@ -4,7 +4,7 @@ mod nodes;
 mod messages;
 mod changes;
 mod events;
-mod pauses;
+pub mod pauses;
 
 use crate::formatting::sentence;
 use crate::layout::{Place, refusal};

@@ -149,6 +149,8 @@ pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
 pub(crate) enum JourneyEvent<'a> {
     /// It came to the step at which it stands; the first one is its entry.
     Step,
+    /// It stays at its step, in another version of the journey.
+    Migrated,
     Goal(&'a Name),
     End(&'a Name),
 }
@@ -156,7 +158,7 @@ pub(crate) enum JourneyEvent<'a> {
 pub(crate) fn of_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at: Timestamp) -> Fact {
     let (what, goal, reason) = match event {
         JourneyEvent::Step if instance.step_count <= 1 => ("entered", None, None),
-        JourneyEvent::Step => ("step", None, None),
+        JourneyEvent::Step | JourneyEvent::Migrated => ("step", None, None),
         JourneyEvent::Goal(goal) => ("goal", Some(goal), None),
         JourneyEvent::End(reason) => ("ended", None, Some(reason)),
     };
@@ -164,6 +166,7 @@ pub(crate) fn of_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at
         .with("journey", &instance.journey)
         .with("event", what)
         .with("step", &instance.step)
+        .with_some("migrated", matches!(event, JourneyEvent::Migrated).then_some(true))
         .with_some("goal", goal)
         .with_some("reason", reason);
     let personal = FactFields::new().with_some("key", instance.key.as_ref());

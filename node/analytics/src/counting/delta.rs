@@ -5,7 +5,7 @@ use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
 use crate::results::counts::{Activity, CountedBody};
-use crate::results::rows::{GroupsByDay, Total, groups_partition};
+use crate::results::rows::{Arrivals, GroupsByDay, Total, groups_partition};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
 use node_api::origin::MessageTotals;
@@ -40,6 +40,9 @@ pub struct Delta {
     /// By the key of the origin.
     #[serde(default)]
     pub(super) origins: BTreeMap<String, MessageTotals>,
+    /// By journey.
+    #[serde(default)]
+    pub(super) arrivals: BTreeMap<String, Arrivals>,
     /// By hours since 1970.
     pub(super) sample: BTreeMap<i64, HourCounts>,
     pub(super) has_gap: bool,
@@ -68,6 +71,9 @@ impl Delta {
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);
             }
+            if let Some((journey, step)) = fact.body.arrival(&fact.kind) {
+                *self.arrivals.entry(journey.to_string()).or_default().entry(step.clone()).or_default() += 1;
+            }
             let totals = fact.body.totals(&fact.kind);
             if totals != MessageTotals::default() {
                 fact.body.origin_keys().for_each(|key| self.origins.entry(key).or_default().absorb(&totals));
@@ -87,6 +93,7 @@ impl Delta {
         self.groups.add_all(&other.groups);
         self.days.add_all(&other.days);
         self.origins.add_all(&other.origins);
+        self.arrivals.add_all(&other.arrivals);
         self.sample.add_all(&other.sample);
         self.outcomes.merge(&other.outcomes);
         self.has_gap |= other.has_gap;

@@ -8,7 +8,7 @@ use super::delta::{Delta, Stretch, inbox};
 use super::progress::{ANY_AGE, Progress, decode, for_each_row, unreadable};
 use super::upgrade;
 use crate::learner::sample;
-use crate::results::rows::{ACTIVITY_KEY, Total, activity_partition};
+use crate::results::rows::{ACTIVITY_KEY, ARRIVALS, Total, activity_partition};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeCounts;
 use node_runtime::store::kv::{Document, Revision};
@@ -175,6 +175,9 @@ impl Merger {
         let origins =
             delta.origins.iter().map(|(key, sums)| (origin_totals::PARTITION.to_owned(), key.clone(), sums));
         round.add(origins.collect()).await?;
+        let arrivals =
+            delta.arrivals.iter().map(|(journey, sums)| (ARRIVALS.to_owned(), journey.clone(), sums));
+        round.add(arrivals.collect()).await?;
         let hours =
             delta.sample.iter().map(|(hour, sums)| (sample::HOURS.to_owned(), sample::hour_key(*hour), sums));
         Round { expires_at_ms: now.ms() + sample::KEPT_MS, ..round }.add(hours.collect()).await?;

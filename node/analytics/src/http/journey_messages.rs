@@ -1,5 +1,6 @@
-//! The message totals of a journey's steps.
+//! The arrivals and message totals of a journey's steps.
 
+use crate::results::rows::read_arrivals;
 use actix_web::web;
 use futures_util::future::try_join_all;
 use node_api::delivery::{JourneyMessages, StepMessages};
@@ -26,5 +27,5 @@ pub async fn show(core: web::Data<Core>, JourneyPath(id): JourneyPath) -> ApiRes
     let sending =
         journey.steps.iter().filter(|step| matches!(step.action, Action::Message(_) | Action::Offer(_)));
     let steps = try_join_all(sending.map(|step| read(Name::clone(&step.id)))).await?;
-    Ok(reply::json(&JourneyMessages { steps }))
+    Ok(reply::json(&JourneyMessages { steps, reached: read_arrivals(&*core.store, &id).await? }))
 }

@@ -49,12 +49,23 @@ pub struct CountedBody {
     reached: Option<Vec<Name>>,
     by: Option<Name>,
     reason_code: Option<Name>,
+    event: Option<Name>,
+    journey: Option<Name>,
+    step: Option<Name>,
+    migrated: bool,
 }
 
 impl CountedBody {
     /// Whether a fact of this kind records that a consent was withdrawn.
     pub fn is_withdrawal(&self, kind: &str) -> bool {
         kind == "consent" && self.state.as_deref() == Some("withdrawn")
+    }
+
+    /// The journey and the step that a fact of this kind records an arrival at.
+    pub fn arrival(&self, kind: &str) -> Option<(&Name, &Name)> {
+        let is_arrival =
+            kind == "journey" && matches!(self.event.as_deref(), Some("entered" | "step")) && !self.migrated;
+        self.journey.as_ref().zip(self.step.as_ref()).filter(|_| is_arrival)
     }
 
     /// The keys of the lifetime totals that it adds to: its origin's, and that of the run that entered its journey.

@@ -22,6 +22,12 @@ pub(crate) trait Total: Default {
     fn add_all(&mut self, other: &Self);
 }
 
+impl Total for u64 {
+    fn add_all(&mut self, other: &Self) {
+        *self += other;
+    }
+}
+
 impl Total for GroupCounts {
     fn add_all(&mut self, other: &Self) {
         self.absorb(other);
@@ -46,6 +52,16 @@ impl<K: Ord + Clone, T: Total> Total for BTreeMap<K, T> {
     fn add_all(&mut self, other: &Self) {
         other.iter().for_each(|(key, sums)| self.entry(key.clone()).or_default().add_all(sums));
     }
+}
+
+/// How often customers have reached each step of a journey.
+pub type Arrivals = BTreeMap<playbook::Name, u64>;
+/// The partition with one row of them for each journey.
+pub(crate) const ARRIVALS: &str = "reports/steps";
+
+pub(crate) async fn read_arrivals(store: &dyn Store, journey: &str) -> Result<Arrivals, StoreError> {
+    let row = store.rows(RowRange::one(ARRIVALS, journey), ANY_AGE).await?.pop();
+    Ok(row.as_ref().map(decode).transpose()?.unwrap_or_default())
 }
 
 /// What was counted of something in a span of days.

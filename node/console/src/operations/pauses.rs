@@ -4,6 +4,7 @@ use crate::form::Form;
 use crate::formatting::{channel, plain};
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
+use crate::playbook::journey_path;
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::http::Method;
@@ -12,12 +13,13 @@ use maud::{Markup, html};
 use node_api::hold::{HoldBody, HoldsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
+use playbook::base::hold::{Hold, HoldScope};
 
 pub const PATH: &str = "/console/operations/pause";
 
 pub async fn ask(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Hold)?;
-    Ok(page(&visit, &Form::default()))
+    Ok(page(&visit, &visit.query()))
 }
 
 pub async fn pause(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
@@ -28,7 +30,7 @@ pub async fn pause(visit: Visit, payload: web::Payload) -> Result<HttpResponse, 
         Ok(scope) if form.is_valid() => {
             let (id, by) = ((!id.is_empty()).then(|| id.into()), Some(visit.caller.name().into()));
             match visit.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
-                Ok(()) => return Ok(visit.done(super::PATH, "The pause is in effect.")),
+                Ok(()) => return Ok(visit.done(&origin(&form), "The pause is in effect.")),
                 Err(why) => form.refuse(&why, &[("reason", "reason")]),
             }
         }
@@ -41,7 +43,29 @@ pub async fn pause(visit: Visit, payload: web::Payload) -> Result<HttpResponse, 
 pub async fn resume(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     let form = visit.read_form(payload).await?;
     visit.api.send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &()).await?;
-    Ok(visit.done(super::PATH, "Sending has resumed."))
+    Ok(visit.done(&origin(&form), "Sending has resumed."))
+}
+
+/// The pause of this journey alone.
+pub fn of_journey(visit: &Visit, id: &str) -> Option<Hold> {
+    let holds = visit.core.node.holds();
+    holds.iter().find(|hold| hold.scope == HoldScope::Journey && *hold.subject == *id).cloned()
+}
+
+/// Pauses or resumes a journey, and returns to its page.
+pub fn journey_button(visit: &Visit, id: &str) -> Markup {
+    match of_journey(visit, id) {
+        Some(hold) if visit.may(Right::Release) => visit.button(
+            "/console/operations/resume",
+            "Resume",
+            "",
+            &[("hold", hold.id().as_str()), ("journey", id)],
+        ),
+        None if visit.may(Right::Hold) => {
+            ui::link_button(&format!("{PATH}?what=journey:{0}&journey={0}", encode(id)), "Pause", "")
+        }
+        _ => html! {},
+    }
 }
 
 /// The pauses in effect.
@@ -75,12 +99,18 @@ fn page(visit: &Visit, form: &Form) -> HttpResponse {
         (Header::new("Pause sending").back("Operations", super::PATH).about(about))
         form.card.narrow method="post" action=(PATH) {
             (visit.form_fields()) (form.errors())
+            input type="hidden" name="journey" value=(form.text("journey"));
             (form.field("what", "What to pause").select(options))
             (form.field("reason", "Reason").hint("Shown to the publisher or operator who resumes sending.").required().text())
-            div.actions { button.primary.danger { "Pause sending" } (ui::link_button(super::PATH, "Cancel", "")) }
+            div.actions { button.primary.danger { "Pause sending" } (ui::link_button(&origin(form), "Cancel", "")) }
         }
     };
     visit.form_page("Pause sending", Place::Operations, &body, form)
+}
+
+/// The page from which the form was opened.
+fn origin(form: &Form) -> String {
+    if form.has("journey") { journey_path(form.text("journey")) } else { super::PATH.to_owned() }
 }
 
 fn subject(scope: &str, id: &str) -> String {

@@ -13,6 +13,7 @@ use super::{active, edit, journey_path};
 use crate::form::Form;
 use crate::formatting::{many, plain, sentence};
 use crate::layout::{Place, refusal};
+use crate::operations::pauses;
 use crate::own_api::ApiRefusal;
 use crate::results::recent::{self, Listed};
 use crate::sample::scan;
@@ -71,7 +72,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .column("Journey", |one| {
             Cell::link(sentence(&plain(&one.id)), journey_path(&one.id)).note(trigger(one))
         })
-        .status("Status", |one| status(one))
+        .status("Status", |one| status(&visit, one))
         .column("Steps", |one| Cell::count(one.steps.len() as u64))
         .empty(ui::empty(
             "No journeys yet",
@@ -104,8 +105,12 @@ pub(super) fn describe_step(visit: &Visit, journey: &str, step: &str) -> Option<
     Some(steps::describe(visit, &item["steps"][steps::position(&item, step)?]))
 }
 
-fn status(journey: &Journey) -> (&'static str, Tone) {
-    if journey.is_archived { ("Archived", Tone::Neutral) } else { ("Active", Tone::Good) }
+fn status(visit: &Visit, journey: &Journey) -> (&'static str, Tone) {
+    match (journey.is_archived, pauses::of_journey(visit, &journey.id)) {
+        (true, _) => ("Archived", Tone::Neutral),
+        (_, Some(_)) => ("Paused", Tone::Warn),
+        _ => ("Active", Tone::Good),
+    }
 }
 
 fn trigger(journey: &Journey) -> String {
@@ -129,26 +134,35 @@ async fn run(visit: Visit, id: web::Path<String>, payload: web::Payload) -> Resu
 
 async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiRefusal> {
     let (journey, playbook) = (find(visit, id)?, active(visit)?);
-    let (title, path, state) = (sentence(&plain(id)), journey_path(id), status(&journey));
+    let (title, path, state) = (sentence(&plain(id)), journey_path(id), status(visit, &journey));
     let item = compiled::item(playbook, &journey);
     let mut dry_run = DryRun::new(visit, playbook, &item, form);
     if form.text("do") == "run" {
         dry_run.run(form, id, &[]).await;
     }
-    let diagram = Diagram { dry_run: dry_run.answer.as_ref(), ..Diagram::new(visit, &item) }.draw().await;
+    let counted = deliveries::of_journey(visit, id).await;
+    let messages = html! { @if let Some(counted) = &counted { (deliveries::steps_table(visit, counted)) } };
+    let reached = counted.and_then(Result::ok).map(|counted| counted.reached);
+    let diagram =
+        Diagram { reached, dry_run: dry_run.answer.as_ref(), ..Diagram::new(visit, &item) }.draw().await;
     let people = (visit.may(Right::Count) && dry_run.answer.is_none()).then(|| format!("{path}/people"));
     let actions = html! {
+        (pauses::journey_button(visit, id))
         @if visit.may(Right::Draft) {
             (ui::menu("More", edit::actions(visit, "journeys", id, journey.is_archived)))
             (ui::link_button(&format!("{path}/edit"), "Edit", "primary"))
         }
     };
     let used = Box::pin(used_by::card(visit, UsedSection::Journeys, id)).await;
-    let messages = Box::pin(deliveries::steps_table(visit, id)).await;
     let lift = Box::pin(results::lift_card(visit, "journey", id)).await;
     let body = html! {
         (Header::new(&title).back("Journeys", &format!("{PAGES}/journeys")).badge(ui::badge(state.0, state.1))
             .actions(actions))
+        @if let Some(hold) = pauses::of_journey(visit, id).filter(|_| visit.may(Right::Hold)) {
+            (ui::notice(Tone::Warn, html! {
+                "Paused by " bdi { (hold.by) } ": " bdi { (hold.reason) } ". It sends nothing until a publisher resumes it."
+            }))
+        }
         div.journey.wide[!form.has("do")] {
             div.card.canvas role="group" aria-label="Steps" tabindex="0" data-load=[&people] {
                 @if let Some(people) = &people { p.note { a href=(people) { "Count the customers at each step" } } }
@@ -203,7 +217,9 @@ async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse
     });
     let looked = looked.await;
     let item = compiled::item(active(&visit)?, &journey);
-    let mut diagram = Diagram::new(&visit, &item);
+    let reached =
+        deliveries::of_journey(&visit, &id).await.and_then(Result::ok).map(|counted| counted.reached);
+    let mut diagram = Diagram { reached, ..Diagram::new(&visit, &item) };
     let note = match looked {
         Err(why) => refusal("The number of customers at each step", &why),
         Ok((looked, _)) => {
@@ -218,7 +234,7 @@ async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse
             diagram.counts = counts.map(|(step, count)| (step, short(count))).collect();
             html! {
                 p.note {
-                    "The numbers are the customers at each step now. "
+                    "The number beside a step's name is the customers who are there now. "
                     @if looked.is_all() {
                         "All " (many(looked.walked, "customer")) " were counted."
                     } @else { "They are estimated from " (many(looked.walked, "customer")) "." }

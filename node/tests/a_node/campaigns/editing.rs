@@ -113,3 +113,21 @@ fn a_draft_sends_nothing_and_a_change_withdraws_it_from_approval() {
     assert_eq!(submit()["code"], "unknown_draft");
     tenant.stop();
 }
+
+#[test]
+fn the_steps_of_a_journey_count_who_reached_them() {
+    let tenant = with_customers(DAY, 5);
+    let wait = |time: &str| format!("then: rest}}, {{id: rest, wait: {{for: {time}}}, then: end}}]");
+    tenant.publish_with(&[("then: end}]", &wait("5d"))]);
+    tenant.post("/v1/campaigns", &json!({"run": "renew", "journey": "renewal"}));
+    tenant.ended("renew");
+    tenant.publish_with(&[("then: end}]", &wait("6d"))]);
+    let moved =
+        tenant.post("/v1/customers/c4/journeys", &json!({"journey": "renewal", "steps": {"rest": "rest"}}));
+    assert_eq!(moved["moved"], 1);
+    tenant.catch_up();
+    let reached = || tenant.client().get("/v1/journeys/renewal/messages").json()["reached"].take();
+    until("the steps are counted", || (reached()["rest"].as_u64() >= Some(3)).then_some(()));
+    assert_eq!(reached(), json!({"remind": 3, "rest": 3}), "a migration is no arrival");
+    tenant.stop();
+}

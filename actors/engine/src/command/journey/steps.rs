@@ -240,8 +240,9 @@ impl Customer {
         let former = former.filter(|former| is_same_wait(former, &step.action));
         let (since, asks_at) = (instance.since, instance.asks_at);
         instance.version = Name::clone(&newer.version);
+        let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.come_to(&step.id, turn.now);
-        outcome.emit(facts::of_journey(&instance, JourneyEvent::Step, turn.now));
+        outcome.emit(facts::of_journey(&instance, event, turn.now));
         if former.is_some() {
             instance.since = since;
         }

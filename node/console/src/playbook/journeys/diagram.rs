@@ -1,15 +1,18 @@
 //! A journey as a diagram. Its boxes are HTML within an SVG, so their text wraps and their buttons work without script.
 
 use super::steps::{self, END, KINDS, Way, name, text};
+use crate::formatting::grouped;
 use crate::playbook::flow::{self, Link, Size};
 use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::journey::preview::JourneyPreviewAnswer;
+use playbook::Name;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
 /// These agree with `journeys.css`, in pixels.
 const STEP: Size = (204.0, 78.0);
+const COUNTED_STEP: Size = (204.0, 98.0);
 const TERMINAL: Size = (68.0, 26.0);
 const PLUS: f64 = 28.0;
 const LINE: f64 = 15.0;
@@ -26,6 +29,8 @@ pub(super) struct Diagram<'a> {
     pub(super) panel: Option<&'a str>,
     /// The customers at each step.
     pub(super) counts: BTreeMap<String, String>,
+    /// How many have reached each step so far.
+    pub(super) reached: Option<BTreeMap<Name, u64>>,
     pub(super) dry_run: Option<&'a JourneyPreviewAnswer>,
 }
 
@@ -41,7 +46,7 @@ pub(super) fn icon(path: &str) -> Markup {
 
 impl<'a> Diagram<'a> {
     pub(super) fn new(visit: &'a Visit, item: &'a Json) -> Self {
-        Diagram { visit, item, panel: None, counts: BTreeMap::new(), dry_run: None }
+        Diagram { visit, item, panel: None, counts: BTreeMap::new(), reached: None, dry_run: None }
     }
 
     pub(super) async fn draw(&self) -> Markup {
@@ -53,7 +58,7 @@ impl<'a> Diagram<'a> {
         let Ok(Some(placed)) = placed else {
             return html! {
                 p.quiet { "This journey has too many paths for a diagram." }
-                div.flow.stack { @for (at, (_, node)) in nodes.iter().enumerate().filter(|(_, node)| node.0 == STEP) {
+                div.flow.stack { @for (at, (_, node)) in nodes.iter().enumerate().filter(|(_, node)| node.0 != TERMINAL) {
                     (node) @for (_, edge) in leaving(at) { (edge.label) }
                 } }
             };
@@ -106,8 +111,9 @@ impl<'a> Diagram<'a> {
             let fault = steps::lacks(self.visit, step).or((!is_reached).then_some("No path leads here"));
             let about = fault.map_or_else(|| Ok(steps::describe(self.visit, step)), Err);
             let is_visited = trail.contains(&Some(at + 1));
+            let size = if self.reached.is_some() { COUNTED_STEP } else { STEP };
             nodes
-                .push((STEP, self.node(&format!("step:{at}"), (kind, icon), &step["id"], about, is_visited)));
+                .push((size, self.node(&format!("step:{at}"), (kind, icon), &step["id"], about, is_visited)));
         }
         let mut edges = Vec::new();
         for (from, ways) in outcomes.iter().enumerate() {
@@ -150,6 +156,9 @@ impl<'a> Diagram<'a> {
                 }
             }
             " " span.about dir="auto" { (about) }
+            @if let Some((reached, id)) = self.reached.as_ref().zip(step.as_deref()) {
+                " " span.reached { (grouped(reached.get(id).copied().unwrap_or(0))) " reached this step" }
+            }
         };
         html! {
             @if let Some(open) = self.panel {
