@@ -169,7 +169,13 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     assert_eq!(numbers(&csv, "Opt-outs"), [1.0, 0.0]);
 
     browser.press("=Pack <b>");
-    browser.see("Lift by metric");
+    browser.see("more than they would have without it");
+    let shown = browser.text();
+    assert!(!shown.contains("confidence interval") && !shown.contains("Inconclusive"), "{shown}");
+    browser.picture("report-folded");
+    browser.press("Lift by metric");
+    browser.press("How it adds up");
+    browser.see("confidence interval");
     browser.look_over("report");
 }
 

@@ -318,8 +318,12 @@ impl Reported<'_> {
             false => own.squares > 0.0 || other.is_some_and(|other| other.squares > 0.0),
         };
         let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.wanted), margin);
-        has_amount
-            .then(|| MoneyAnswer { unit: rule.and_then(unit_of), ..self.compare_amounts(own, other, how) })
+        let money = has_amount.then(|| self.compare_amounts(own, other, how))?;
+        // With few answers, the interval can reach beyond what two scores can differ by.
+        let widest =
+            rule.and_then(|rule| rule.score).map_or(f64::INFINITY, |score| score.of(10.0) - score.of(0.0));
+        let [low, high] = [money.low, money.high].map(|end| end.map(|end| end.clamp(-widest, widest)));
+        Some(MoneyAnswer { unit: rule.and_then(unit_of), low, high, ..money })
     }
 
     fn compare_amounts(&self, own: Amounts, other: Option<Amounts>, how: Comparison) -> MoneyAnswer {

@@ -464,3 +464,18 @@ fn a_backtest_shows_the_edit_alone() {
     assert!(backtest(&playbook.replace("id: beta,", "id: beta, lever: 300,")).changed > 0);
     assert_eq!(backtest(&playbook.replace("active: clv", "active: contracts")).value, None, "another unit");
 }
+
+#[tokio::test]
+async fn the_interval_of_a_score_stays_within_what_is_possible() {
+    let mut tenant = tenant(UNIVERSAL);
+    for (people, usual) in sides(&mut tenant, 40).into_iter().zip([10.0, 0.0]) {
+        for (n, mut person) in people.into_iter().enumerate() {
+            tenant.visit(&mut person, "app");
+            tenant.event(&mut person, "nps", if n == 0 { 7.0 } else { usual });
+        }
+    }
+    let report = tenant.report(Offer, "alpha").await;
+    let score = group(&report, "optimised").outcomes["nps"].money.as_ref().expect("a score");
+    assert_near(score.lift, 195.0);
+    assert_eq!(score.high, Some(200.0));
+}

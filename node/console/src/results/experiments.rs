@@ -102,13 +102,16 @@ fn actions(visit: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer
 fn deciding<'a>(report: &ResultsAnswer, groups: &'a [GroupAnswer]) -> Vec<Lift<'a>> {
     let (metric, is_rate) =
         (report.decided_by.as_deref().unwrap_or("accepted"), report.measure.as_deref() != Some("amount"));
-    Lift::all(groups).into_iter().filter(|one| one.metric == metric && one.is_rate == is_rate).collect()
+    Lift::all(report, groups)
+        .into_iter()
+        .filter(|one| one.metric == metric && one.is_rate == is_rate)
+        .collect()
 }
 
 /// The comparisons that show harm to a guardrail.
 fn breaches(report: &ResultsAnswer) -> Vec<Lift<'_>> {
     let is_guardrail = |one: &Lift<'_>| report.guardrails.iter().any(|id| **id == *one.metric);
-    let all = Lift::all(&report.groups).into_iter();
+    let all = Lift::all(report, &report.groups).into_iter();
     all.filter(|one| one.verdict.word == ResultWord::Worse && is_guardrail(one)).collect()
 }
 
@@ -167,7 +170,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
         } @else {
             (ui::notice(Tone::Info, "This experiment is archived. Its variants are no longer compared."))
         }
-        (lift::table(&visit, &Lift::all(&report.groups), baseline))
+        (lift::table(&visit, &Lift::all(&report, &report.groups), baseline))
         (groups(&visit, &report, "Variant"))
         @if report.phase.is_some() && !report.segments.is_empty() { (by_segment(&visit, &report)) }
     };
@@ -238,10 +241,10 @@ fn result(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mar
     let body = html! {
         @if report.groups.iter().any(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, WRONG_SIZES)) }
         p.total { strong { (headline) } }
-        @for one in &lifts {
+        @for one in lifts.iter().filter(|one| one.verdict.word != ResultWord::TooEarly) {
             p {
                 (one.verdict.badge()) " " (one.title) ": " strong { (one.difference(one.lift)) } " in " bdi { (label(one.group)) }
-                " against " bdi { (baseline) } " (95\u{a0}% confidence interval: " (one.interval()) ")."
+                " against " bdi { (baseline) } "."
             }
         }
         @if lifts.is_empty() { p.quiet { "No customer has reached the success metric yet." } } @else { (ui::bars(&bars)) }
@@ -256,7 +259,7 @@ fn result(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mar
             @for one in own {
                 p {
                     (ui::badge("Harmed", Tone::Bad)) " " (one.title) ": " strong { (one.difference(one.lift)) }
-                    " in " bdi { (label(one.group)) } " (" (one.interval()) ")."
+                    " in " bdi { (label(one.group)) } "."
                 }
             }
         }

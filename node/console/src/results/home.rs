@@ -109,7 +109,9 @@ fn dashboard(visit: &Visit, overview: &OverviewAnswer, key: &str) -> Markup {
         (tiles(visit, overview))
         div.halves { (activity::trend(&overview.days, [&now.from, &now.to])) (ui::card("Funnel", funnel)) }
         (best_and_worst(visit, &overview.offers, key))
-        @if !overview.months.is_empty() { (months(visit, &overview.months)) }
+        @if !overview.months.is_empty() {
+            (lift::folded(visit, "months", "Months, with intervals", &months(visit, &overview.months)))
+        }
         p.quiet.small {
             @if overview.counted_until.is_some() { "Counted until " (visit.formatter.moment(overview.counted_until)) ". " }
             a href={ (PAGES) "/reports?period=" (key) } { "Figures by day, channel and outcome" }
@@ -161,7 +163,7 @@ fn headline(visit: &Visit, overview: &OverviewAnswer) -> Markup {
             div {
                 (lift::net_total(visit, net))
                 p { (beside_previous(overview, totals, &|total| money(visit, total))) }
-                (lift::net_sum(visit, net))
+                (lift::net_details(visit, net))
             }
             div {
                 h3 { (title) }
@@ -196,8 +198,8 @@ fn tiles(visit: &Visit, overview: &OverviewAnswer) -> Markup {
     let points =
         (before.offered > 0).then(|| (points, tone(share.low > earlier.high, share.high < earlier.low)));
     let acceptance = html! { @if now.offered > 0 {
-        div { "95 % interval: " (rate(share.low)) " to " (rate(share.high)) }
         div { (was(points, rate(earlier.rate))) }
+        details { summary { "95 % interval" } (rate(share.low)) " to " (rate(share.high)) }
     } @else { "No impressions" } };
 
     let churn = churn_of(&overview.current);
@@ -205,10 +207,10 @@ fn tiles(visit: &Visit, overview: &OverviewAnswer) -> Markup {
     let customers = |count: f64| decimals(count, 0);
     let of_churn = html! { @match (churn, &overview.churn_outcome) {
         (Some(churn), Some(outcome)) => {
-            div { "95 % interval: " (customers(churn.low)) " to " (customers(churn.high)) }
             @let verdict = Verdict { word: churn.verdict, interval: [churn.low, churn.high] };
             div { (label(outcome)) ": " (verdict.status().0.to_lowercase()) }
             div { (beside_previous(overview, churned, &customers)) }
+            details { summary { "95 % interval" } (customers(churn.low)) " to " (customers(churn.high)) }
         }
         (_, None) => { "The playbook has no outcome for churn" }
         _ => { "Needs a control group" }

@@ -77,22 +77,33 @@ pub(super) struct Lift<'a> {
 
 impl<'a> Lift<'a> {
     /// Every comparison of which anything has happened on either side.
-    pub fn all(groups: &'a [GroupAnswer]) -> Vec<Lift<'a>> {
+    pub fn all(report: &ResultsAnswer, groups: &'a [GroupAnswer]) -> Vec<Lift<'a>> {
+        let currency = report.currency.as_deref();
         let of_group = |group: &'a GroupAnswer| {
             let outcomes = group.responses.iter().chain(&group.outcomes).chain(&group.goals);
-            outcomes.flat_map(move |(metric, outcome)| Lift::of(&group.id, metric, outcome)).flatten()
+            outcomes
+                .flat_map(move |(metric, outcome)| Lift::of(&group.id, metric, outcome, currency))
+                .flatten()
         };
         groups.iter().flat_map(of_group).filter(|one| one.value != 0.0 || one.lift != 0.0).collect()
     }
 
     /// The rate and the mean amount. Of a survey, the rate is that of answering.
-    fn of(group: &'a str, metric: &'a str, outcome: &OutcomeAnswer) -> [Option<Lift<'a>>; 2] {
+    fn of(
+        group: &'a str,
+        metric: &'a str,
+        outcome: &OutcomeAnswer,
+        currency: Option<&str>,
+    ) -> [Option<Lift<'a>>; 2] {
         let name = label(metric);
         let unit = outcome.money.as_ref().and_then(|money| money.unit.as_deref());
         let (of_rate, of_mean) = match unit {
             Some("nps" | "csat") => (format!("{name}, response rate"), format!("{name}, score")),
             Some(kpi) if metric == "accepted" => (name, format!("Expected value per customer ({kpi})")),
-            _ => (name.clone(), format!("{name}, amount per customer")),
+            Some(formula) => {
+                (name.clone(), format!("{name}, amount per customer ({})", unit_label(formula, currency)))
+            }
+            None => (name.clone(), format!("{name}, amount per customer")),
         };
         let lift =
             |title, is_rate, value, [lift, low, high]: [Option<f64>; 3], word: Option<_>, days_needed| {
@@ -150,7 +161,7 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
             let link = ui::link_button(&address(kind, id), "Full report", "small");
             html! {
                 (ui::card_with(TITLE, link, effect(visit, &report, &report.groups)))
-                (table(visit, &Lift::all(&report.groups), None))
+                (table(visit, &Lift::all(&report, &report.groups), None))
             }
         }
         _ => ui::card(TITLE, html! { p.quiet { "No customer has been counted yet." } }),
@@ -190,7 +201,7 @@ pub(super) fn effect(visit: &Visit, report: &ResultsAnswer, groups: &[GroupAnswe
         @if treated.is_some_and(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, WRONG_SIZES)) }
         @if report.covers_all_marketing && *report.kind != *"experiment" { (ui::notice(Tone::Warn, ALL_MARKETING)) }
         @match treated.filter(|_| has_control).map(|group| group.net_value.as_ref()) {
-            Some(Some(net)) => { div.headline { div { (net_total(visit, net)) } (net_sum(visit, net)) } }
+            Some(Some(net)) => { div.headline { div { (net_total(visit, net)) (net_details(visit, net)) } } }
             Some(None) => { p.quiet { (NO_WORTH) } }
             None => { p.quiet { "No control group with comparable customers was counted, so the effect is unknown." } }
         }
@@ -204,8 +215,8 @@ pub(super) fn net_total(visit: &Visit, net: &NetValueAnswer) -> Markup {
     let Some(verdict) = Verdict::of_net(net) else {
         return html! {
             h3 { "Net incremental value" }
-            p.total { strong { (money(visit, net.total)) } (ui::badge(COSTS_ONLY, Tone::Neutral)) }
-            p.quiet { "The groups do not differ in any outcome with a worth yet, so this is the cost alone." }
+            p.total { strong { (money(visit, net.total)) } }
+            p { "The groups do not differ in any outcome with a worth yet, so this is the cost alone." }
         };
     };
     let meaning = match verdict.word {
@@ -214,23 +225,23 @@ pub(super) fn net_total(visit: &Visit, net: &NetValueAnswer) -> Markup {
         }
         ResultWord::Worse => "Customers who got marketing brought less than they would have without it.",
         ResultWord::Same => "Marketing made no difference that matters.",
-        ResultWord::TooEarly if verdict.excludes_zero() => PENDING,
-        ResultWord::TooEarly => "The interval includes zero, so the difference may be chance.",
+        ResultWord::TooEarly if net.low > 0.0 => {
+            "Marketing probably earned about this much, but it is too early to be sure."
+        }
+        ResultWord::TooEarly if net.high < 0.0 => {
+            "Marketing probably lost money, but it is too early to be sure."
+        }
+        ResultWord::TooEarly => "It is too early to tell: this difference may be chance.",
     };
     html! {
         h3 { "Net incremental value" }
-        p.total { strong { (money(visit, net.total)) } (verdict.badge()) }
-        p { "95 % confidence interval: " (net_interval(visit, net)) }
-        p.quiet { (meaning) }
+        p.total { strong { (money(visit, net.total)) } }
+        p { (meaning) }
     }
 }
 
-pub(super) fn net_interval(visit: &Visit, net: &NetValueAnswer) -> String {
-    format!("{} to {}", money(visit, net.low), money(visit, net.high))
-}
-
-/// The terms of a net value, signed so that they add up to it.
-pub(super) fn net_sum(visit: &Visit, net: &NetValueAnswer) -> Markup {
+/// Folded: a net value's interval, and its terms, signed so that they add up to it.
+pub(super) fn net_details(visit: &Visit, net: &NetValueAnswer) -> Markup {
     let terms = [
         (if net.gains < 0.0 { "Lower gains" } else { "Additional gains" }, net.gains),
         (
@@ -244,7 +255,15 @@ pub(super) fn net_sum(visit: &Visit, net: &NetValueAnswer) -> Markup {
         ("Additional cost of messages and offers", -net.costs),
         ("Net incremental value", net.total),
     ];
-    html! { dl.sum { @for (name, amount) in terms { dt { (name) } dd { (money(visit, amount)) } } } }
+    html! {
+        details {
+            summary { "How it adds up, and how certain it is" }
+            @if let Some(verdict) = Verdict::of_net(net) {
+                p { (verdict.badge()) " 95 % confidence interval: " (money(visit, net.low)) " to " (money(visit, net.high)) }
+            }
+            dl.sum { @for (name, amount) in terms { dt { (name) } dd { (money(visit, amount)) } } }
+        }
+    }
 }
 
 /// The columns of a net value, for a table of months, campaigns or segments.
@@ -272,19 +291,19 @@ pub(super) fn cents(amount: f64) -> f64 {
     (amount * 100.0).round() / 100.0 + 0.0
 }
 
-/// A row for each comparison. `baseline` is the first variant of an experiment.
+/// The differences that have a verdict, and folded below them a row for each comparison. `baseline` is the first variant of an experiment.
 pub(super) fn table(visit: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
     if lifts.is_empty() {
         return html! {};
     }
     let level = |one: &Lift<'_>, value: f64| Cell::number(one.scaled(value), one.level(value));
     let mut table = Table::new("lift", lifts)
-        .title("Lift by metric")
+        .title("All metrics")
         .column("Metric", |one| Cell::text(&one.title).note(if one.is_rate { "% of customers" } else { "" }));
     if baseline.is_some() {
         table = table.column("Variant", |one| Cell::text(label(one.group)));
     }
-    table
+    let table = table
         .column(if baseline.is_some() { "Result" } else { "With marketing" }, |one| level(one, one.value))
         .column(&baseline.map_or_else(|| "Control group".to_owned(), label), |one| {
             level(one, one.value - one.lift)
@@ -292,5 +311,40 @@ pub(super) fn table(visit: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>) -
         .column("Difference", Lift::difference_cell)
         .column("95 % interval of the difference", Lift::interval_cell)
         .column("Verdict", |one| one.verdict.cell())
-        .show(visit)
+        .show(visit);
+    let decided =
+        lifts.iter().filter(|one| matches!(one.verdict.word, ResultWord::Better | ResultWord::Worse));
+    let findings = html! { @for one in decided {
+        p {
+            (one.verdict.badge()) " " (one.title) ": " strong { (one.difference(one.lift)) }
+            @if baseline.is_some() { " in " bdi { (label(one.group)) } }
+        }
+    } };
+    html! {
+        @if !findings.0.is_empty() { (ui::card("Confirmed differences", findings)) }
+        (folded(visit, "lift", "Lift by metric, with intervals", &table))
+    }
+}
+
+/// A table that opens on request, and stays open while it is sorted or paged.
+pub(super) fn folded(visit: &Visit, id: &str, label: &str, table: &Markup) -> Markup {
+    let is_in_use = visit.query().pairs().iter().any(|(name, _)| name.split('.').next() == Some(id));
+    html! { details.folded open[is_in_use] { summary { (label) } (table) } }
+}
+
+/// A playbook does not declare the unit of an outcome's amount. A field with a usual name for money is in the tenant's currency, and any
+/// other formula stands for itself.
+fn unit_label<'a>(formula: &'a str, currency: Option<&'a str>) -> &'a str {
+    let field = formula.trim().trim_start_matches("data.");
+    currency.filter(|_| ["amount", "price", "revenue"].contains(&field)).unwrap_or(field)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_money_is_labelled_with_the_currency() {
+        let labels =
+            ["data.amount", "data.mb", "data.amount_mb"].map(|it| super::unit_label(it, Some("EUR")));
+        assert_eq!(labels, ["EUR", "mb", "amount_mb"]);
+    }
 }

@@ -91,7 +91,7 @@ fn programme_effect(visit: &Visit, report: &ResultsAnswer, segment: Option<&str>
     html! {
         (caveats(report))
         (ui::card(&title, lift::effect(visit, report, groups)))
-        (lift::table(visit, &Lift::all(groups), None))
+        (lift::table(visit, &Lift::all(report, groups), None))
     }
 }
 
@@ -137,7 +137,7 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
             Some(Ok(report)) if !report.groups.is_empty() => {
                 (caveats(report))
                 (ui::card("Against the control group", lift::effect(&visit, report, &report.groups)))
-                (lift::table(&visit, &Lift::all(&report.groups), None))
+                (lift::table(&visit, &Lift::all(report, &report.groups), None))
                 (ui::card("Funnel", lift::funnel_of(report)))
                 (groups(&visit, report, "Group"))
                 (by_segment(&visit, report))
@@ -191,5 +191,6 @@ fn by_segment(visit: &Visit, report: &ResultsAnswer) -> Markup {
         .column("Segment", |(id, _)| Cell::text(segment_name(visit, id)))
         .column("Customers", |(_, group)| Cell::count(group.customers))
         .column("Accepted", |(_, group)| Cell::count(group.accepted));
-    lift::net_columns(table, visit, |(_, group)| group.net_value.as_ref()).show(visit)
+    let table = lift::net_columns(table, visit, |(_, group)| group.net_value.as_ref()).show(visit);
+    lift::folded(visit, "segments", "Segments and audiences, with intervals", &table)
 }
