@@ -24,6 +24,9 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     assert_eq!((count("ended"), count("waiting")), (9, 3), "{runs}");
     let total = client.get("/v1/kpis").ok()["total"].take();
     assert!(["sent", "opened", "accepted"].iter().all(|it| total[it].as_u64() > Some(0)), "{total}");
+    assert_eq!(client.get("/v1/drafts").ok()["drafts"][0]["state"], "submitted");
+    let segments = client.get("/v1/kpis?by=segment").ok()["items"].to_string();
+    assert!(segments.contains("first-two-years") && segments.contains("long-standing"), "{segments}");
     assert_eq!(client.view("01611000023")["customer"], "c-000023");
     assert!(
         String::from_utf8_lossy(&client.get("/console/home").body)

@@ -102,7 +102,11 @@ fn confirmation<'a>(visit: &'a Visit, form: &Form, customer: &CustomerAnswer) ->
     let is_order = offer.is_some_and(|offer| offer.order().is_some() || offer.price_plan().is_some());
     let mut facts = vec![("Customer", html! { bdi { (name(customer)) } })];
     facts.extend(form.has("offer").then(|| ("Offer", html! { bdi { (visit.formatter.offer(id)) } })));
-    facts.extend(price(form).map(|price| ("Price", html! { (visit.formatter.money(price)) })));
+    facts.extend(
+        price(form)
+            .filter(|price| *price != 0.0)
+            .map(|price| ("Price", html! { (visit.formatter.money(price)) })),
+    );
     let order = offer.and_then(|offer| offer.order()).filter(|_| action == "accepted");
     facts.extend(order.map(|order| ("Order", html! { (sentence(&plain(order))) })));
     let (title, text, button, tone) = match action {

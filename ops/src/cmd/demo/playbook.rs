@@ -4,8 +4,9 @@ use super::world::World;
 use crate::client::{CallError, Client};
 use crate::error::Failure;
 use compiler::compile::compile;
+use node_api::draft::DraftEdit;
 use node_api::playbook::{PlaybookFile, PlaybookUpload};
-use node_api::playbook_edit::{ItemAnswer, ItemEdit, PlaybookEdit};
+use node_api::playbook_edit::{ItemAnswer, ItemEdit};
 use playbook::{Dictionary, Playbook};
 use serde::de::IgnoredAny;
 use std::net::SocketAddr;
@@ -55,17 +56,18 @@ pub fn publish(client: &Client, world: &World, gateway: Option<SocketAddr>) -> R
     client.post::<IgnoredAny>("/v1/playbooks", &upload).map(drop)
 }
 
-/// Submits a change without publishing it, so that one waits for review.
+/// Submits a draft, which waits for review whatever else is published.
 pub fn submit_price_change(client: &Client) -> Result<(), CallError> {
     let mut offer =
         client.get::<ItemAnswer>("/v1/playbooks/active/items/offers/family-tv")?.into_inner().item;
     offer["price"] = 11.99.into();
-    let edit = PlaybookEdit {
+    let edit = DraftEdit {
+        name: Some("Lower the price of Family TV".to_owned()),
         edits: vec![ItemEdit::replace("offers", "family-tv", offer)],
-        summary: Some("Lower the price of Family TV".to_owned()),
-        ..PlaybookEdit::default()
+        began_from: None,
     };
-    client.post::<IgnoredAny>("/v1/playbooks/edits", &edit).map(drop)
+    client.post::<IgnoredAny>("/v1/drafts/family-tv-price/edits", &edit)?;
+    client.post_empty::<IgnoredAny>("/v1/drafts/family-tv-price/submit").map(drop)
 }
 
 /// The playbook as a node compiles it, apart from the dates of its experiments.

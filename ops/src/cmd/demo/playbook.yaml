@@ -48,6 +48,8 @@ segments:
   - {id: prepaid, match: "in_audience('prepaid')"}
   - {id: at-risk, match: "in_audience('at-risk')"}
   - {id: vip, match: "in_audience('vip')"}
+  - {id: first-two-years, match: "t.tenure_months < 24"}
+  - {id: long-standing, match: "t.tenure_months >= 24"}
 
 offers:
   - id: bonus-data
