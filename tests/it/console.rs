@@ -5,6 +5,7 @@ mod sample;
 mod agent;
 mod audiences;
 mod campaigns;
+mod campaign_jobs;
 mod drafts;
 mod first_run;
 mod journeys;
