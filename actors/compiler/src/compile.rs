@@ -15,6 +15,7 @@ mod offers;
 mod models;
 mod texts;
 mod shared_texts;
+mod mails;
 mod text_advice;
 mod tag_advice;
 mod extras;
@@ -42,6 +43,7 @@ mod experiments;
 mod outcomes;
 mod stages;
 
+pub use mails::with_builtin_layout;
 pub use times::{DAYS, duration_ms, span_minutes};
 
 use crate::source::{self, Source};
@@ -263,6 +265,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     let aliases = alias_kinds::alias_kinds(source, &mut look_up);
     let web = web::web(source, &events, &mut look_up);
     let texts = shared_texts::SharedTexts::of(source, &mut look_up);
+    mails::check_layouts(source, &mut look_up);
     let vouchers = vouchers::vouchers(source, &mut look_up);
     let orders = orders::orders(source, &events, &channels, &vouchers, &mut look_up);
     let around = offers::OfferDependencies {
@@ -308,12 +311,17 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         texts: &texts,
         channels: &channels,
         preferred_channel: &preferred_channel,
+        experiments: &experiments,
         orders: &orders,
     };
+    // Each message step keeps its own, since it may outlive this playbook.
+    let conditions = std::mem::take(&mut look_up.conditions);
     let journeys = journeys::journeys(source, &ways, &mut look_up);
     orders::advise_dead_ends(source, &offers, &journeys, &mut look_up);
     let learning = policy::learning(source, &mut look_up);
     let objective = policy::objective(source, &results, &mut look_up);
+    let large_contents = std::mem::take(&mut look_up.large_contents);
+    let has_unsubscribe_links = look_up.has_unsubscribe_links;
     drop(look_up);
     for (tag, how) in derived {
         if let Some(tag) = declared.get_mut(&tag) {
@@ -377,6 +385,10 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         content_places,
         partners,
         languages,
+        conditions,
+        large_contents,
+        has_unsubscribe_links,
+        layouts: source.layouts.iter().map(|layout| layout.id.value.as_str().into()).collect(),
         replies,
         vocabulary,
         misspelt: std::mem::take(&mut findings.tolerated),
@@ -461,7 +473,7 @@ fn add_tags_of(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::
     tags.extend(offer.value.iter().flat_map(|value| value.reads_tags()));
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|variant| &variant.content);
     for content in std::iter::once(&offer.content).chain(variants) {
-        content.each_placeholder(|name| tags.extend(name.strip_prefix("t.").and_then(tag)));
+        content.each_template(|text| tags.extend(texts::tags_read(text, &playbook.conditions, &tag)));
     }
     if let Some(extras) = &offer.extras {
         tags.extend(extras.fit.iter().flat_map(|fit| fit.usage.reads_tags()));

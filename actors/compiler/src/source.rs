@@ -134,6 +134,8 @@ pub struct Source {
     pub default_bases: BTreeMap<String, Text>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub audiences: Vec<Audience>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub layouts: Vec<Layout>,
 }
 
 impl Source {
@@ -160,6 +162,7 @@ impl Source {
         self.use_cases.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.feeds.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.partners.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.layouts.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.texts.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.aliases.shared_sort_by(|a, b| a.kind.value.cmp(&b.kind.value));
         self.orders.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
@@ -266,6 +269,8 @@ sections! {
     }
     /// One of `texts`; its content stands by channel, as that of an offer
     SharedText { id: Text, content: BTreeMap<String, Located<Value>>, }
+    /// One of `layouts`
+    Layout { id: Text, html: Option<Text>, logo: Option<Text>, footer: Option<Text>, }
     /// One of `use_cases`
     UseCase { id: Text, stage: Text, share: Option<Located<f64>>,
         /// Omitted from the canonical form when empty, to keep playbook ids stable.
@@ -338,7 +343,11 @@ sections! {
         levers: Vec<ArmLever>,
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         content: BTreeMap<String, Located<Value>>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        variants: Vec<ArmTranslation>,
     }
+    /// One of an arm's `variants`
+    ArmTranslation { language: Text, content: BTreeMap<String, Located<Value>>, }
     /// One of an arm's `levers`
     ArmLever { lever: Located<f64>, group: Option<Text>, family: Option<Text>, offer: Option<Text>, }
     /// One of `price_plans`

@@ -12,6 +12,7 @@ mod consents;
 pub(crate) mod decide;
 pub mod campaign;
 pub mod dry_run;
+pub mod sample;
 mod channels;
 pub mod respond;
 mod repeats;

@@ -37,12 +37,13 @@ mod withheld;
 pub mod full_scan;
 pub mod kernel;
 pub(crate) mod reserve;
-mod item;
+pub(crate) mod item;
 pub(crate) mod voice;
-pub mod wording;
+pub(crate) mod wording;
+pub(crate) mod filters;
+pub(crate) mod renderer;
 pub mod script;
 pub(crate) mod targets;
-pub mod sample;
 pub mod explanation;
 mod why;
 pub mod log;
@@ -326,8 +327,8 @@ pub(crate) fn ends_at(case: &Case<'_>, offer: &Offer) -> Option<Timestamp> {
 }
 
 pub(crate) struct ListedOffer {
-    scored: ScoredOffer,
-    shown_probability: f64,
+    pub scored: ScoredOffer,
+    pub shown_probability: f64,
 }
 
 struct Choice {

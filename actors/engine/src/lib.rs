@@ -11,4 +11,6 @@ pub mod customer;
 pub mod decision;
 pub mod command;
 pub mod links;
+pub mod large_content;
+pub mod plain_text;
 mod compact;

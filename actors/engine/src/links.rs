@@ -5,12 +5,22 @@
 mod find;
 mod authored;
 
+use crate::large_content::expand;
 use authored::AuthoredUrls;
 use find::{each_text, links_in};
 use learning::active::Active;
 use playbook::base::value::{Name, Value};
-use playbook::text_message::count_parts;
+use playbook::text_message::{count_parts, texts_of};
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
+
+/// What `{{ unsubscribe_url }}` renders as. It leads nowhere, and is replaced as the message leaves, so previews and logs hold
+/// no link that works.
+pub const UNSIGNED_LINK: &str = "https://example.invalid/unsubscribe";
+/// The same as a parameter of another URL.
+const ENCODED_LINK: &str = "https%3A%2F%2Fexample.invalid%2Funsubscribe";
+/// An unsubscribe link has no target, which takes at least so many characters of a short link.
+const TARGET_CHARS: u16 = 5;
 
 /// The URLs of a message that become short links.
 #[derive(Debug, Default)]
@@ -55,6 +65,18 @@ pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Val
     content
 }
 
+pub fn has_unsigned_link(content: &Value) -> bool {
+    let mut texts = Vec::new();
+    texts_of(content, &mut texts);
+    texts.iter().any(|text| text.contains(UNSIGNED_LINK) || text.contains(ENCODED_LINK))
+}
+
+/// The content with `url` in place of [`UNSIGNED_LINK`].
+pub fn with_signed_link(content: &Value, url: &str) -> Value {
+    let encoded = url.replace(':', "%3A").replace('/', "%2F");
+    content.filled("", &mut |_, text| text.replace(UNSIGNED_LINK, url).replace(ENCODED_LINK, &encoded))
+}
+
 /// The length of a short link to this customer: the prefix, and a token in base64. Without a prefix there are none, and it is 0.
 pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
     /// The token's header, target, contact and signature.
@@ -71,10 +93,13 @@ pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
 /// The parts that an offer's content is charged for as it leaves. `link_chars` is the length of a short link; 0: there are none.
 pub fn parts_sent(channel: &str, content: &Value, offer: &Name, link_chars: u16, active: &Active) -> u32 {
     let Some(alphabet) = active.playbook.sms_alphabet(channel) else { return 1 };
+    let content = &*expand(content, &active.playbook).unwrap_or(Cow::Borrowed(content));
     if link_chars == 0 {
         return count_parts(content, alphabet) as u32;
     }
     let ShortenedUrls { shared, personal } = ShortenedUrls::of(content, offer, active);
     let short_links = shared.into_iter().chain(personal).map(|url| (url, "x".repeat(link_chars.into())));
-    count_parts(&with_links(content, &short_links.collect()), alphabet) as u32
+    let unsubscribe_link = "x".repeat(link_chars.saturating_sub(TARGET_CHARS).into());
+    count_parts(&with_signed_link(&with_links(content, &short_links.collect()), &unsubscribe_link), alphabet)
+        as u32
 }

@@ -4,11 +4,49 @@
 //! therefore try every equivalent form.
 
 use icu_normalizer::{ComposingNormalizer, DecomposingNormalizer};
+use phonelib::PhoneFormat;
 
 /// Countries whose mobile numbers are dialled with prefixes that `without_dialling_prefix` knows.
 pub(crate) const PREFIX_COUNTRIES: [&str; 3] = ["AR", "BR", "MX"];
 /// What normalization leaves of Mexico's former prefixes `1`, `01`, `044` and `045`.
 const MEXICAN_PREFIXES: [&str; 3] = ["1", "44", "45"];
+
+/// How a gateway wants a phone number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PhoneStyle {
+    /// `+491701234567`
+    E164,
+    /// `491701234567`
+    Digits,
+    /// `01701234567`
+    National,
+}
+
+impl PhoneStyle {
+    pub fn named(name: &str) -> Option<Self> {
+        match name {
+            "e164" => Some(PhoneStyle::E164),
+            "digits" => Some(PhoneStyle::Digits),
+            "national" => Some(PhoneStyle::National),
+            _ => None,
+        }
+    }
+
+    /// `None` unless the text is a number that begins with its calling code.
+    pub fn format(self, number: &str) -> Option<String> {
+        let digits = number.replace(['+', ' ', '-', '(', ')'], "");
+        if digits.starts_with('0') || digits.parse::<u64>().is_err() {
+            return None;
+        }
+        let e164 = format!("+{digits}");
+        match self {
+            PhoneStyle::E164 => Some(e164),
+            PhoneStyle::Digits => Some(digits),
+            PhoneStyle::National => phonelib::format_phone_number(&e164, PhoneFormat::National)
+                .map(|national| national.chars().filter(char::is_ascii_digit).collect()),
+        }
+    }
+}
 
 /// The form that all equivalent forms of a normalized address share. It is not meant for sending.
 pub fn comparison_key(address: &str) -> String {
@@ -109,6 +147,18 @@ fn split_argentine_area(national: &str) -> impl Iterator<Item = (&str, &str)> {
 mod tests {
     use super::*;
     use crate::addresses::AddressKind::{Email, Phone};
+
+    #[test]
+    fn a_number_is_written_in_the_style_of_its_gateway() {
+        let styles = |number: &str| {
+            [PhoneStyle::E164, PhoneStyle::Digits, PhoneStyle::National]
+                .map(|style| style.format(number).unwrap_or_default())
+        };
+        assert_eq!(styles("+49 170 1234567"), ["+491701234567", "491701234567", "01701234567"]);
+        assert_eq!(styles("12025550173"), ["+12025550173", "12025550173", "2025550173"]);
+        assert_eq!(styles("+34612345678")[2], "612345678");
+        assert_eq!(["ann7", "01701234567", ""].map(styles), [[""; 3]; 3]);
+    }
 
     #[test]
     fn every_spelling_finds_what_was_stored_under_another() {

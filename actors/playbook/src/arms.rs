@@ -260,6 +260,7 @@ mod tests {
                 list: vec![],
                 levers: vec![],
                 content: std::collections::BTreeMap::new(),
+                variants: std::collections::BTreeMap::new(),
             }
         };
         let arms = shares.iter().enumerate().map(arm).collect();

@@ -3,12 +3,17 @@
 //! Each entry is: name length, name, content length, content. A content is a type code followed by the value. Lengths and counts
 //! are varints.
 
+use crate::base::msgpack;
 use crate::base::value::Value;
-use crate::placeholder::placeholders;
 use std::fmt;
 
 /// The key of the fallback content for channels without their own.
 pub const ANY_CHANNEL: &str = "default";
+/// The field with which a rendered content refers to its template. Authors can't use it.
+pub const REFERENCE: &str = "$template";
+/// From these sizes on, a content with HTML and any other content are stored by reference.
+const LARGE_HTML_BYTES: usize = 512;
+const LARGE_BYTES: usize = 4_096;
 
 /// Contents by channel, or by placement in one: `web:home_banner`.
 #[derive(Clone, Default, PartialEq)]
@@ -55,20 +60,25 @@ impl Contents {
         self.parts().map(|(_, content)| content.0.0)
     }
 
-    /// Whether some text may have a placeholder; `false` is certain.
+    /// Whether some text may have a placeholder or a condition; `false` is certain.
     #[inline]
     pub fn may_have_placeholders(&self) -> bool {
         has_braces(&self.0)
     }
 
-    /// Goes through the names of all placeholders.
-    pub fn each_placeholder(&self, mut each: impl FnMut(&str)) {
+    /// Goes through all texts that may have placeholders or conditions.
+    pub fn each_template(&self, mut each: impl FnMut(&str)) {
         for (_, content) in self.parts().filter(|(_, content)| content.may_have_placeholders()) {
             let _ = content.filled(&mut |_, text| {
-                placeholders(text).for_each(|placeholder| each(placeholder.name));
+                each(text);
                 String::new()
             });
         }
+    }
+
+    /// The large contents, each with its key.
+    pub fn large(&self) -> impl Iterator<Item = (u64, Value)> {
+        self.parts().filter_map(|(_, content)| Some((content.large_key()?, content.value())))
     }
 
     fn parts(&self) -> impl Iterator<Item = (&str, Content<'_>)> {
@@ -99,10 +109,19 @@ impl<'a> Content<'a> {
         packed.value("", made_of)
     }
 
-    /// Whether some text may have a placeholder; `false` is certain.
+    /// Whether some text may have a placeholder or a condition; `false` is certain.
     #[inline]
     pub fn may_have_placeholders(self) -> bool {
         has_braces(self.0.0)
+    }
+
+    /// The hash by which stored data refers to a large content; `None` for a small one. Neither the hash nor the limits may
+    /// change, except that the limits may fall.
+    #[inline]
+    pub fn large_key(self) -> Option<u64> {
+        let bytes = self.0.0.len();
+        let is_large = bytes > LARGE_BYTES || bytes > LARGE_HTML_BYTES && self.text_at("html").is_some();
+        is_large.then(|| xxhash_rust::xxh3::xxh3_64(&msgpack::to_vec(&self.value())))
     }
 
     /// The text of a field, where the content has fields.
@@ -208,7 +227,7 @@ impl<'a> Packed<'a> {
 
 #[inline]
 fn has_braces(packed: &[u8]) -> bool {
-    packed.windows(2).any(|pair| pair == b"{{")
+    packed.windows(2).any(|pair| pair == b"{{" || pair == b"{%")
 }
 
 fn put_length(out: &mut Vec<u8>, mut length: usize) {

@@ -81,6 +81,13 @@ impl Escaper {
     }
 }
 
+/// Escapes a text for an element or a quoted attribute.
+pub fn escape_html(text: &str) -> String {
+    let mut html = String::with_capacity(text.len());
+    push_html(&mut html, text, false);
+    html
+}
+
 /// Browsers skip blanks and control characters in a scheme.
 fn is_script(url: &str) -> bool {
     let scheme =

@@ -4,6 +4,7 @@ use crate::arms::BUCKETS;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use crate::contents::Contents;
+use crate::extras::Variant;
 use crate::offer::OfferScope;
 use crate::rules::Rule;
 use std::collections::BTreeMap;
@@ -132,8 +133,23 @@ pub struct ExperimentArm {
     pub list: Vec<Name>,
     /// Added to the levers of some offers here, in percent.
     pub levers: Vec<ArmLever>,
-    /// Replaces the content of some offers, by offer.
+    /// Replaces the content of some offers and message steps, by offer or [`step_key`]. Has every key of `variants`.
     pub content: BTreeMap<Name, Contents>,
+    /// The same for their translations.
+    pub variants: BTreeMap<Name, Vec<Variant>>,
+}
+
+impl ExperimentArm {
+    /// What it has for an offer or a step, in all languages.
+    pub fn contents_of<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a Contents> + use<'a> {
+        let translated = self.variants.get(key).into_iter().flatten().map(|variant| &variant.content);
+        self.content.get(key).into_iter().chain(translated)
+    }
+}
+
+/// How experiments and previews name a journey's message step.
+pub fn step_key(journey: &str, step: &str) -> String {
+    format!("{journey}/{step}")
 }
 
 /// A lever that an arm adds to some offers.

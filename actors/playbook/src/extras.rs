@@ -6,6 +6,7 @@
 use super::price_plans::PricePlan;
 use super::{Contents, Formula, Rule, TagNumber, UseCase};
 use crate::base::value::Name;
+use crate::locale::FormatOverrides;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
@@ -200,7 +201,7 @@ pub enum TriggerTime {
     Context(Name),
 }
 
-/// An offer's words for some customers; a part left out means any.
+/// The words of an offer or a message for some customers; a part left out means any.
 #[derive(Clone, Debug)]
 pub struct Variant {
     /// For customers of this language.
@@ -227,6 +228,8 @@ pub struct Partner {
 /// Localisation settings.
 #[derive(Debug, Default)]
 pub struct Languages {
+    /// The language of the texts that are no translations.
+    pub default: Option<Name>,
     /// The tag that holds a customer's language.
     pub tag: Option<TagNumber>,
     /// The tag that holds the tone a customer likes.
@@ -250,10 +253,7 @@ pub struct FixedWords {
     pub yes: Name,
     /// False.
     pub no: Name,
-    /// Between groups of three digits.
-    pub thousands: Name,
-    /// Before the decimals.
-    pub decimal: Name,
+    pub formats: FormatOverrides,
 }
 
 impl Default for FixedWords {
@@ -263,8 +263,7 @@ impl Default for FixedWords {
             presented_before: "Already told:".into(),
             yes: "yes".into(),
             no: "no".into(),
-            thousands: ",".into(),
-            decimal: ".".into(),
+            formats: FormatOverrides::default(),
         }
     }
 }

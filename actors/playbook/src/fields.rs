@@ -38,6 +38,8 @@ pub const TARGET: &str = "target";
 
 /// The placeholder for an offer's `price`.
 pub const PRICE: &str = "price";
+/// The placeholders for the page on which a customer unsubscribes or changes preferences.
+pub const LINK_WORDS: [&str; 2] = ["unsubscribe_url", "preferences_url"];
 
 /// What a formula may read of its offer's plan: fields of `c.*`.
 pub const OF_THE_PLAN: [&str; 2] = ["volume", "price"];

@@ -2,8 +2,9 @@
 //!
 //! For rendering and sending, see `node_delivery::kinds`.
 
+use crate::address_forms::PhoneStyle;
 use crate::base::value::Name;
-use crate::placeholder::{Piece, pieces};
+use crate::placeholder::{Filter, Piece, pieces};
 use std::collections::BTreeMap;
 
 /// How an HTTP system is called.
@@ -161,7 +162,7 @@ pub enum Segment {
     /// Sent as it is.
     Literal(Name),
     /// A placeholder.
-    Value { name: Name, default: Option<Name>, escape: Escape },
+    Value { name: Name, default: Option<Name>, phone: Option<PhoneStyle>, escape: Escape },
 }
 
 /// What a template is written in.
@@ -211,6 +212,10 @@ impl Template {
             Piece::Placeholder(found) => Some(Segment::Value {
                 name: found.name.into(),
                 default: found.default.map(Name::from),
+                phone: found.filters().find_map(|filter| match filter {
+                    Filter::Phone(style) => Some(style),
+                    _ => None,
+                }),
                 escape: syntax.escape_after(&before),
             }),
             Piece::Unclosed => None,

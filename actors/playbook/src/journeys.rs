@@ -3,7 +3,9 @@
 use super::{Formula, Rule, TagNumber, TagValue, UseCase};
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
+use crate::conditions::Conditions;
 use crate::contact_rules::CalendarUnit;
+use crate::extras::Variant;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -278,6 +280,10 @@ pub struct MessageStep {
     pub purpose: Name,
     /// What the channel says.
     pub content: Value,
+    /// Its translations, each with a content for any channel.
+    pub variants: Vec<Variant>,
+    /// The conditions in its texts, and in those that experiments have for it.
+    pub conditions: Conditions,
     /// It is pointless when this does not hold, and not sent.
     pub only_while: Option<Rule>,
     pub then: StepTarget,

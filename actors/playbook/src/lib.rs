@@ -40,6 +40,9 @@ mod governance;
 pub mod lawful;
 pub mod contents;
 pub mod placeholder;
+pub mod conditions;
+pub mod locale;
+pub mod mail;
 pub mod escaping;
 pub mod text_message;
 pub mod channels;
@@ -184,6 +187,14 @@ pub struct Playbook {
     /// Partners whose offers may read some tags only, sorted by id.
     pub partners: Vec<Partner>,
     pub languages: Languages,
+    /// The conditions in the texts of offers and of experiments on them.
+    pub conditions: conditions::Conditions,
+    /// The contents that customers and decisions refer to instead of storing them, by [`contents::Content::large_key`].
+    pub large_contents: HashMap<u64, Value>,
+    /// Whether any text has an unsubscribe link.
+    pub has_unsubscribe_links: bool,
+    /// The ids of the declared e-mail layouts.
+    pub layouts: Vec<Name>,
     /// Which messages wait for a customer's best hour.
     pub best_hour: Option<BestHour>,
     /// Reply keywords.
@@ -376,6 +387,15 @@ impl Playbook {
     #[inline]
     pub fn offer(&self, id: &str) -> Option<&Offer> {
         self.offer_ix(id).map(|ix| &self.offers[ix])
+    }
+
+    /// The journey, the step's id and the step that an [`experiments::step_key`] names.
+    pub fn message_step(&self, key: &str) -> Option<(&Journey, &Name, &journeys::MessageStep)> {
+        self.journeys.iter().find_map(|journey| {
+            let step = journey.step(key.strip_prefix(&*journey.id)?.strip_prefix('/')?)?;
+            let journeys::Action::Message(message) = &step.action else { return None };
+            Some((&**journey, &step.id, message))
+        })
     }
 
     /// Whether its author wrote an offer with this id.

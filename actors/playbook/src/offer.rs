@@ -135,6 +135,12 @@ impl Validity {
 }
 
 impl Offer {
+    /// Its texts for other languages and tones.
+    #[inline]
+    pub fn variants(&self) -> &[crate::extras::Variant] {
+        self.extras.as_ref().map_or(&[], |extras| &extras.variants)
+    }
+
     /// The exclusive calendar entry it belongs to.
     #[inline]
     pub fn campaign(&self) -> Option<&Name> {

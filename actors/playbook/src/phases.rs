@@ -8,6 +8,7 @@ use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use crate::contents::{ANY_CHANNEL, Content};
 use crate::experiments::Experiment;
+use crate::extras::Variant;
 use crate::{Contents, Playbook, Rule};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -226,8 +227,22 @@ impl Definition {
             for (id, contents) in &arm.content {
                 msgpack::write(&mut treatment, id);
                 write_contents(&mut treatment, contents, &|_| true);
+                let mut translations: &[Variant] = &[];
                 if let Some(offer) = playbook.offer(id) {
                     write_contents(&mut offer_content, &offer.content, &|key| is_replaced(key, contents));
+                    translations = offer.variants();
+                } else if let Some((_, _, step)) = playbook.message_step(id) {
+                    msgpack::write(&mut offer_content, &step.content);
+                    translations = &step.variants;
+                }
+                for variant in arm.variants.get(id).into_iter().flatten() {
+                    msgpack::write(&mut treatment, &variant.language);
+                    write_contents(&mut treatment, &variant.content, &|_| true);
+                    for own in translations.iter().filter(|own| own.language == variant.language) {
+                        write_contents(&mut offer_content, &own.content, &|key| {
+                            is_replaced(key, &variant.content)
+                        });
+                    }
                 }
             }
         }

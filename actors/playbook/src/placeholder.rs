@@ -1,4 +1,12 @@
-//! Parses placeholders in texts: `{{ t.first_name | 'there' }}`. For rendering, see `engine::decision::wording`.
+//! Parses placeholders in texts: `{{ t.first_name | default: 'there' | capitalize }}`. For rendering, see
+//! `engine::decision::wording`.
+
+use crate::address_forms::PhoneStyle;
+use crate::locale::{DAY_DIRECTIVES, TIME_DIRECTIVES, has_only_directives};
+
+/// Each filter may copy the value, so their number is bounded.
+const FILTERS_MAX: usize = 8;
+const DECIMALS_MAX: u8 = 6;
 
 /// A part of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +24,25 @@ pub struct Placeholder<'a> {
     pub name: &'a str,
     /// What is said where that is not known.
     pub default: Option<&'a str>,
+    /// As it is written, with its braces.
+    pub source: &'a str,
+    filters: &'a str,
+}
+
+/// A step from a value to its text, named as in Liquid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Filter<'a> {
+    Default(&'a str),
+    /// With a `strftime` format, or else in the language's.
+    Date(Option<&'a str>),
+    Money,
+    /// To so many decimals.
+    Round(u8),
+    Upcase,
+    Downcase,
+    Capitalize,
+    /// Only in the templates of HTTP channels.
+    Phone(PhoneStyle),
 }
 
 /// The parts of a text, in order.
@@ -30,12 +57,13 @@ pub fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
             rest = after;
             return Some(Piece::Words(words));
         };
-        let Some(end) = end_of(inner) else {
+        let Some(end) = find_unquoted(inner, "}}") else {
             rest = "";
             return Some(Piece::Unclosed);
         };
-        rest = &inner[end + 2..];
-        Some(Piece::Placeholder(Placeholder::read(&inner[..end])))
+        let (source, after) = rest.split_at(end + 4);
+        rest = after;
+        Some(Piece::Placeholder(Placeholder::read(source)))
     })
 }
 
@@ -46,30 +74,98 @@ pub fn placeholders(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
     })
 }
 
-impl<'a> Placeholder<'a> {
-    /// Anything but a quoted default becomes part of the name, which then fails to resolve.
-    #[inline]
-    fn read(inner: &'a str) -> Self {
-        let whole = Placeholder { name: inner.trim(), default: None };
-        let Some((name, default)) = inner.split_once('|') else { return whole };
-        let default = default.trim();
-        let quoted = |quote: char| default.strip_prefix(quote)?.strip_suffix(quote);
-        match quoted('\'').or_else(|| quoted('"')) {
-            Some(default) => Placeholder { name: name.trim(), default: Some(default) },
-            None => whole,
+impl<'a> Piece<'a> {
+    /// As it is written.
+    pub fn source(self) -> &'a str {
+        match self {
+            Piece::Words(words) => words,
+            Piece::Placeholder(placeholder) => placeholder.source,
+            Piece::Unclosed => "{{",
         }
     }
 }
 
-/// Where `}}` closes a placeholder: not within the quotes of its default.
-fn end_of(inner: &str) -> Option<usize> {
-    let bytes = inner.as_bytes();
+impl<'a> Placeholder<'a> {
+    /// Its filters, in order.
+    pub fn filters(self) -> impl Iterator<Item = Filter<'a>> {
+        let only_default = self.default.filter(|_| self.filters.is_empty()).map(Filter::Default);
+        only_default.into_iter().chain(read_filters(self.filters).flatten())
+    }
+
+    /// Invalid filters become part of the name, which then fails to resolve.
+    fn read(source: &'a str) -> Self {
+        let inner = &source[2..source.len() - 2];
+        let whole = Placeholder { name: inner.trim(), default: None, source, filters: "" };
+        let Some((name, filters)) = inner.split_once('|') else { return whole };
+        let name = name.trim();
+        if read_filters(filters).enumerate().all(|(index, filter)| filter.is_some() && index < FILTERS_MAX) {
+            let default = read_filters(filters).find_map(|filter| match filter? {
+                Filter::Default(text) => Some(text),
+                _ => None,
+            });
+            return Placeholder { name, default, source, filters };
+        }
+        // A lone default may contain its own kind of quotes.
+        unquote(filters.trim()).map_or(whole, |default| Placeholder { name, default: Some(default), ..whole })
+    }
+}
+
+impl<'a> Filter<'a> {
+    /// A quoted text alone is short for `default`.
+    fn read(text: &'a str) -> Option<Self> {
+        if let Some(default) = unquote(text) {
+            return Some(Filter::Default(default));
+        }
+        Some(
+            match text
+                .split_once(':')
+                .map_or((text, None), |(name, argument)| (name.trim(), Some(argument.trim())))
+            {
+                ("default", Some(number)) if number.parse::<f64>().is_ok_and(f64::is_finite) => {
+                    Filter::Default(number)
+                }
+                ("default", Some(text)) => Filter::Default(unquote(text)?),
+                ("date", None) => Filter::Date(None),
+                ("date", Some(format)) if has_only_directives(format, &[DAY_DIRECTIVES, TIME_DIRECTIVES]) => {
+                    Filter::Date(Some(unquote(format)?))
+                }
+                ("money", None) => Filter::Money,
+                ("round", decimals) => Filter::Round(
+                    decimals.unwrap_or("0").parse::<u8>().ok().filter(|count| *count <= DECIMALS_MAX)?,
+                ),
+                ("upcase", None) => Filter::Upcase,
+                ("downcase", None) => Filter::Downcase,
+                ("capitalize", None) => Filter::Capitalize,
+                ("phone", Some(style)) => Filter::Phone(PhoneStyle::named(unquote(style)?)?),
+                _ => return None,
+            },
+        )
+    }
+}
+
+/// `None` for each that is not valid.
+fn read_filters(text: &str) -> impl Iterator<Item = Option<Filter<'_>>> {
+    let mut rest = Some(text);
+    std::iter::from_fn(move || {
+        let text = rest?;
+        let end = find_unquoted(text, "|");
+        rest = end.map(|end| &text[end + 1..]);
+        Some(Filter::read(text[..end.unwrap_or(text.len())].trim()))
+    })
+}
+
+fn unquote(text: &str) -> Option<&str> {
+    ['\'', '"'].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
+}
+
+fn find_unquoted(text: &str, wanted: &str) -> Option<usize> {
+    let bytes = text.as_bytes();
     let mut quote = None;
     for (ix, byte) in bytes.iter().enumerate() {
         match (quote, byte) {
             (Some(open), _) => quote = quote.filter(|_| open != byte),
             (None, b'\'' | b'"') => quote = Some(byte),
-            (None, b'}') if bytes.get(ix + 1) == Some(&b'}') => return Some(ix),
+            (None, _) if bytes[ix..].starts_with(wanted.as_bytes()) => return Some(ix),
             (None, _) => {}
         }
     }
@@ -83,20 +179,22 @@ mod tests {
     #[test]
     fn a_placeholder_has_a_name_and_perhaps_a_default() {
         let check = |text: &str, name: &str, default: Option<&str>| {
-            let found: Vec<Piece<'_>> = pieces(text).collect();
-            assert_eq!(found, [Piece::Placeholder(Placeholder { name, default })], "{text}");
+            let found = Vec::from_iter(placeholders(text).map(|one| (one.source, one.name, one.default)));
+            assert_eq!(found, [(text, name, default)]);
         };
         check("{{ t.first_name }}", "t.first_name", None);
         check("{{t.first_name|'there'}}", "t.first_name", Some("there"));
         check("{{ t.first_name | \"it's }} | you\" }}", "t.first_name", Some("it's }} | you"));
         check("{{ t.first_name | '' }}", "t.first_name", Some(""));
+        check("{{ t.a | upcase | default: 'a: b' }}", "t.a", Some("a: b"));
+        check("{{ t.a | 'rock 'n|' roll' }}", "t.a", Some("rock 'n|' roll"));
         check("{{ t.first_name | there }}", "t.first_name | there", None);
     }
 
     #[test]
     fn words_around_placeholders_stay_and_one_that_is_not_closed_is_seen() {
         let found: Vec<Piece<'_>> = pieces("Hi {{ t.a }}, مرحبا {x} }} {{ t.b").collect();
-        let a = Piece::Placeholder(Placeholder { name: "t.a", default: None });
+        let a = Piece::Placeholder(Placeholder::read("{{ t.a }}"));
         assert_eq!(found, [Piece::Words("Hi "), a, Piece::Words(", مرحبا {x} }} "), Piece::Unclosed]);
     }
 }

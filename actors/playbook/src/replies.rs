@@ -6,6 +6,7 @@
 mod usual_words;
 
 use crate::base::value::Name;
+use crate::locale::look_up_language;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -73,8 +74,7 @@ impl Replies {
         if meanings.iter().any(|(_, meaning)| *meaning == Meaning::Stop) {
             return Meaning::Stop;
         }
-        let language = language.map(|language| language.split('-').next().unwrap_or(language));
-        let own = meanings.iter().find(|(known, _)| Some(&**known) == language);
+        let own = look_up_language(language, meanings.iter().map(|entry| (&entry.0, entry)));
         let agree = || meanings.windows(2).all(|pair| pair[0].1 == pair[1].1);
         match own.or_else(|| meanings.first().filter(|_| agree())) {
             Some((_, meaning)) => *meaning,

@@ -70,6 +70,7 @@ mod decisions;
 mod facts;
 mod fallback;
 mod dry_runs;
+mod templates;
 mod views;
 mod delivery;
 mod chosen_offers;

@@ -205,6 +205,7 @@ mod tests {
             list: vec![],
             levers: vec![],
             content: std::collections::BTreeMap::new(),
+            variants: std::collections::BTreeMap::new(),
         };
         Experiment {
             id: "x".into(),

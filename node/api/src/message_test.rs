@@ -1,4 +1,4 @@
-//! Previews of an offer's messages, and test messages.
+//! Previews of the messages of offers and journey steps, and test messages.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
@@ -43,7 +43,7 @@ pub struct TestRecipients {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MessagePreview {
-    /// The offer.
+    /// The offer, or a journey's message as `JOURNEY/STEP`.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Name,
     /// Left out: each channel of the offer.
@@ -55,6 +55,10 @@ pub struct MessagePreview {
     /// Left out: the customer's, and without a customer each language of the offer.
     #[schemars(length(min = 1, max = 128))]
     pub language: Option<Name>,
+    /// Use the text of this arm: `EXPERIMENT/ARM`. Left out: the customer's arm, if any.
+    #[schemars(length(min = 1, max = 128))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arm: Option<Name>,
     /// Unpublished edits to apply first; they need the right `draft`.
     #[serde(default, deserialize_with = "strict::objects")]
     pub edits: Vec<ItemEdit>,
@@ -67,6 +71,8 @@ pub struct MessagePreviewAnswer {
     pub currency: Name,
     /// By language, then by channel.
     pub messages: Vec<PreviewedMessage>,
+    /// What to correct before publishing, such as a missing unsubscribe link.
+    pub warnings: Vec<String>,
 }
 
 /// What a customer would read in one channel.
@@ -88,13 +94,24 @@ pub struct PreviewedMessage {
     pub parts: u32,
     /// Of one message; null: the channel has no `cost`.
     pub cost: Option<f64>,
+    /// Why the customer would not get it now; null if they would, or none was named. Stock and budgets are not checked.
+    pub not_sent: Option<NotSent>,
+}
+
+/// What keeps a message from a customer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct NotSent {
+    /// As in a decision's `withheld`, or `profiling` or `no_links_url`.
+    pub code: Name,
+    /// For people.
+    pub detail: String,
 }
 
 /// A message to be tried out.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MessageTest {
-    /// The offer whose message it is.
+    /// The offer, or a journey's message as `JOURNEY/STEP`.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Name,
     /// The number or address it goes to; without the right `publish`, that of a test recipient. Phone numbers are sent in E.164.
@@ -107,6 +124,10 @@ pub struct MessageTest {
     #[schemars(length(min = 1, max = 128))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Name>,
+    /// Use the text of this arm: `EXPERIMENT/ARM`. Left out: the customer's arm, if any.
+    #[schemars(length(min = 1, max = 128))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arm: Option<Name>,
     /// Unpublished edits to apply first.
     #[serde(default, deserialize_with = "strict::objects", skip_serializing_if = "Vec::is_empty")]
     pub edits: Vec<ItemEdit>,
@@ -135,6 +156,7 @@ impl MessagePreview {
     pub fn customer(&self) -> Result<Option<CustomerId>, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_optional_name("arm", self.arm.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("language", self.language.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("customer", self.customer.as_deref(), NAME_BYTES_MAX)?;
         Ok(self.customer.as_deref().and_then(CustomerId::new))
@@ -146,6 +168,7 @@ impl MessageTest {
     pub fn address(&self) -> Result<CustomerId, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_optional_name("arm", self.arm.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("language", self.language.as_deref(), NAME_BYTES_MAX)?;
         limits::check_name("to", &self.to, ADDRESS_BYTES_MAX)?;
         CustomerId::new(&self.to[..self.to.floor_char_boundary(NAME_BYTES_MAX)])

@@ -18,6 +18,7 @@ use node_api::external_contact::{ContactReport, NoteContactAnswer};
 use node_api::outbound::ResendAnswer;
 use node_api::response::ClearanceAnswer;
 use node_api::understood::UnderstoodWord;
+use node_delivery::content::{expand_decision, sign_links};
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
@@ -30,7 +31,7 @@ use node_web::reply::{self, ApiResult, JsonResponse, Origin};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::DecisionRequest;
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::spelling::is_same_word;
 use playbook::vouchers::pool_of;
 use std::sync::Arc;
@@ -125,21 +126,24 @@ pub async fn take_decision(
     let is_care = is_same_word(&question.channel, CARE_CHANNEL);
     let priority = if is_care { Priority::Care } else { Priority::Decision };
     let understood = understood_words(core, &question);
+    let is_sent_by_caller = question.direction == Direction::Outbound && !question.delivery.leaves();
     let answer = core.router.call(customer, Command::Decide(Box::new(question)), priority).await?;
     let origin = (&answer).into();
     let customer = answer.customer;
-    match answer.reply {
-        Reply::Decision(decision) => {
-            Ok(DecisionReply { decision, understood, customer, origin, is_repeated: false })
-        }
+    let (mut decision, is_repeated) = match answer.reply {
+        Reply::Decision(decision) => (decision, false),
         Reply::DecidedBefore { decision_id } => {
             let (_, view) = load_view(core, &customer).await?;
             let (_, logged) = find_decision(core, &CustomerRows::of_customer(&view), &decision_id).await?;
-            Ok(DecisionReply { decision: logged.decision, understood, customer, origin, is_repeated: true })
+            (logged.decision, true)
         }
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        Reply::Refused(refusal) => return Err(refusal.into()),
+        _ => return Err(reply::unexpected_reply()),
+    };
+    if is_sent_by_caller {
+        sign_links(core, &customer, &mut decision).await?;
     }
+    Ok(DecisionReply { decision, understood, customer, origin, is_repeated })
 }
 
 /// A decision from the log, and the id it was taken for.
@@ -150,7 +154,9 @@ pub async fn find_decision(
 ) -> Result<(CustomerId, LoggedDecision), Problem> {
     check_remembered(decision_id)?;
     let found = rows.decision(&*core.store, decision_id).await?;
-    found.ok_or_else(|| Problem::missing("unknown_decision", "the customer has no such decision"))
+    let (id, logged) =
+        found.ok_or_else(|| Problem::missing("unknown_decision", "the customer has no such decision"))?;
+    Ok((id, Box::pin(expand_decision(core, logged)).await?))
 }
 
 /// Records a response to a contact or offer. A decision that is no longer in the customer's state is looked up in the log.

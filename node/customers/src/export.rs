@@ -19,6 +19,7 @@ use node_api::history::{ExportHead, ExportedDecision};
 use node_api::plan::LedgerEntryAnswer;
 use node_api::time::Time;
 use node_api::value;
+use node_delivery::content::read_decisions;
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -29,7 +30,7 @@ use node_web::reply;
 use node_web::reply::Origin;
 use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
-use storage::{DecisionRow, FactPlace, Page};
+use storage::{FactPlace, Page};
 
 /// Turns whose facts are read at once.
 const TURNS_AT_ONCE: usize = 100;
@@ -119,8 +120,8 @@ impl ExportStream {
             }
             NextPart::Decisions(page) => {
                 let found = self.rows.decisions(&*self.core.store, &page).await?;
-                let rows =
-                    found.rows.iter().map(|row| json(&exported_decision(&self.customer, &self.mask, row)?));
+                let logged = read_decisions(&self.core, &found.rows).await?;
+                let rows = logged.iter().map(|one| json(&exported_decision(&self.customer, &self.mask, one)));
                 let text = join_rows(&page, &rows.collect::<Result<Vec<_>, Problem>>()?);
                 match next_page(&found, &page) {
                     Some(page) => (text, NextPart::Decisions(page)),
@@ -185,18 +186,13 @@ fn kept_state(state: &KeptState) -> serde_json::Result<serde_json::Value> {
     }
 }
 
-fn exported_decision(
-    customer: &CustomerId,
-    mask: &TagMask,
-    row: &DecisionRow,
-) -> Result<ExportedDecision, Problem> {
-    let logged = LoggedDecision::decode(&row.body)?;
-    Ok(ExportedDecision {
+fn exported_decision(customer: &CustomerId, mask: &TagMask, logged: &LoggedDecision) -> ExportedDecision {
+    ExportedDecision {
         decision: mask.decision(DecisionAnswer::of(customer, &logged.decision)),
         placement: logged.request.placement.clone(),
         context: value::to_json(&logged.request.context),
         request_id: logged.request.request_id.clone(),
-    })
+    }
 }
 
 fn json(part: &impl Serialize) -> Result<String, Problem> {

@@ -3,7 +3,6 @@
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
 use actors::serving::evidence::evidence_table;
-use engine::command::view::CustomerView;
 use engine::customer::trace::view_of_row;
 use engine::decision::log::LoggedDecision;
 use learning::PriorTable;
@@ -14,6 +13,7 @@ use node_api::customer::ContactAnswer;
 use node_api::decision::DecisionAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_api::history::{ContactsPage, DecisionsPage, OfferQuery, PageQuery};
+use node_delivery::content::read_decisions;
 use node_playbooks::Playbooks;
 use node_runtime::store::model_tables::read_table;
 use node_web::customer::load_view;
@@ -25,7 +25,7 @@ use node_web::{Core, path_parameter};
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
-use storage::{ContactRow, DecisionRow};
+use storage::ContactRow;
 
 path_parameter!(DecisionPath, "decision_id", "decision_id");
 
@@ -55,9 +55,10 @@ pub async fn decisions(
     let found = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?;
     let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
     let mask = TagMask::of_request(&request, &core);
-    let decisions =
-        found.rows.iter().map(|row| Ok(with_titles(&core, mask.decision(decision_answer(&view, row)?))));
-    let decisions = decisions.collect::<Result<_, Problem>>()?;
+    let answer = |logged: &LoggedDecision| {
+        with_titles(&core, mask.decision(DecisionAnswer::of(&view.customer, &logged.decision)))
+    };
+    let decisions = read_decisions(&core, &found.rows).await?.iter().map(answer).collect();
     Ok(reply::customer_json(origin, &DecisionsPage { decisions, next_cursor }))
 }
 
@@ -132,8 +133,4 @@ pub fn contact_answer(core: &Core, row: &ContactRow) -> Result<ContactAnswer, Pr
     let active = core.node.playbook().filter(|_| view.journey.is_none());
     let offer = active.as_ref().and_then(|active| active.playbook.offer(&view.offer));
     Ok(ContactAnswer { title: offer.map(|offer| offer.title.clone()), ..ContactAnswer::of(&view) })
-}
-
-fn decision_answer(view: &CustomerView, row: &DecisionRow) -> Result<DecisionAnswer, Problem> {
-    Ok(DecisionAnswer::of(&view.customer, &LoggedDecision::decode(&row.body)?.decision))
 }

@@ -5,6 +5,7 @@
 
 pub mod gateway;
 pub mod kinds;
+pub mod content;
 pub mod gateway_ids;
 pub mod addresses;
 pub mod vouchers;

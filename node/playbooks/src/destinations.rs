@@ -17,6 +17,7 @@ use std::sync::Arc;
 pub(crate) struct DestinationPolicy {
     allowlist: Allowlist,
     playbook_dir: Option<PathBuf>,
+    has_links_url: bool,
 }
 
 impl DestinationPolicy {
@@ -24,6 +25,7 @@ impl DestinationPolicy {
         DestinationPolicy {
             allowlist: node_web::allowlist(options),
             playbook_dir: options.playbook_dir.clone(),
+            has_links_url: options.links_url.is_some(),
         }
     }
 
@@ -77,6 +79,20 @@ impl DestinationPolicy {
 }
 
 impl Playbooks {
+    /// Warns of unsubscribe links that this node can't sign.
+    pub(crate) fn check_links(&self, next: &Playbook, files: &PlaybookFiles) -> Option<Diagnostic> {
+        self.policy.as_ref().filter(|policy| next.has_unsubscribe_links && !policy.has_links_url)?;
+        let (file, line) = crate::find_line(files, "unsubscribe_url");
+        let what = "messages with an unsubscribe link are not sent".to_owned();
+        Some(Diagnostic {
+            severity: Severity::Warning,
+            file,
+            line,
+            what,
+            fix: "set the node option links_url".to_owned(),
+        })
+    }
+
     /// Checks a playbook's destinations and the mappings of its folders, and returns the warnings. `files` give the diagnostics their lines.
     pub(crate) async fn check_destinations(
         &self,

@@ -256,6 +256,7 @@ impl Playbooks {
         let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
         self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
         accepted.warnings.extend(learning_windows::check(&accepted.playbook, self.inputs_days, &files));
+        accepted.warnings.extend(self.check_links(&accepted.playbook, &files));
         accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
         Ok(accepted)
     }

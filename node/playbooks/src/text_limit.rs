@@ -9,7 +9,7 @@ use playbook::{Contents, Diagnostic, Name, Playbook, Severity};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// One channel's content, a title or a reason. A waiting message is part of its customer, who has 1 MiB in all.
+/// One channel's content, a title or a reason.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -67,15 +67,16 @@ fn long_texts(playbook: &Playbook) -> BTreeSet<LongText> {
         contents.flat_map(Contents::packed).for_each(|bytes| check("offer", &offer.id, bytes));
     }
     for experiment in &playbook.experiments {
-        let contents = experiment.arms.iter().flat_map(|arm| arm.content.values());
+        let contents =
+            experiment.arms.iter().flat_map(|arm| arm.content.keys().flat_map(|key| arm.contents_of(key)));
         contents.flat_map(Contents::packed).for_each(|bytes| check("experiment", &experiment.id, bytes));
     }
     for journey in playbook.journeys.iter() {
         for step in &journey.steps {
             if let Action::Message(message) = &step.action {
-                Contents::of([("", &message.content)])
-                    .packed()
-                    .for_each(|bytes| check("journey", &journey.id, bytes));
+                let own = Contents::of([("", &message.content)]);
+                let contents = message.variants.iter().map(|variant| &variant.content).chain([&own]);
+                contents.flat_map(Contents::packed).for_each(|bytes| check("journey", &journey.id, bytes));
             }
         }
     }

@@ -41,10 +41,15 @@ pub(crate) fn find_uses(
                 .arms
                 .iter()
                 .flat_map(|arm| arm.list.iter().chain(arm.content.keys()))
+                .filter(|id| playbook.offer(id).is_some())
                 .cloned()
                 .collect(),
             UsedSection::Audiences => audiences_in(&experiment.segment),
-            UsedSection::Journeys | UsedSection::Channels => break,
+            UsedSection::Journeys => {
+                let keys = experiment.arms.iter().flat_map(|arm| arm.content.keys());
+                keys.filter_map(|key| Some(playbook.message_step(key)?.0.id.clone())).collect()
+            }
+            UsedSection::Channels => break,
         };
         add(ItemUser::new("experiment", &experiment.id, None), ids);
     }
@@ -97,7 +102,7 @@ fn of_journey(journey: &Journey, section: UsedSection, playbook: &Playbook) -> V
 fn rules_of(action: &Action) -> Vec<&Rule> {
     match action {
         Action::Branch(ways) => ways.iter().filter_map(|(rule, _)| rule.as_ref()).collect(),
-        Action::Message(step) => Vec::from_iter(&step.only_while),
+        Action::Message(step) => step.only_while.iter().chain(step.conditions.values()).collect(),
         Action::Wait(Wait {
             awaits: Awaits::Condition(rule) | Awaits::Event { when: Some(rule), .. },
             ..

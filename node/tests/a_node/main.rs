@@ -16,6 +16,7 @@ mod looks;
 mod edits;
 mod drafts;
 mod message_tests;
+mod mails;
 mod channel_limits;
 mod schedules;
 mod campaigns;

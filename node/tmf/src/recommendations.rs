@@ -17,6 +17,7 @@ use node_api::time::Time;
 use node_api::{strict, value};
 use node_customers::decisions::{find_decision, take_decision, with_titles};
 use node_customers::looks::look_in_turn;
+use node_delivery::content::read_decisions;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
@@ -180,9 +181,11 @@ async fn of_customer(
     let (_, view) = load_view(core, customer).await?;
     let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
     let rows = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?.rows;
-    let resource =
-        |row: &storage::DecisionRow| Ok(of_log(request, core, customer, &LoggedDecision::decode(&row.body)?));
-    rows.iter().map(resource).collect()
+    Ok(read_decisions(core, &rows)
+        .await?
+        .iter()
+        .map(|logged| of_log(request, core, customer, logged))
+        .collect())
 }
 
 fn of_log(request: &HttpRequest, core: &Core, customer: &CustomerId, logged: &LoggedDecision) -> Json {

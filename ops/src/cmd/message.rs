@@ -37,7 +37,7 @@ pub enum MessageCommand {
     },
     /// Send an offer's message to your own address as a test; it is not counted in caps or reports
     Test {
-        /// The offer's id
+        /// The offer's id, or a journey's message as JOURNEY/STEP
         offer: String,
         /// The recipient's number or address
         #[arg(long, value_name = "ADDRESS")]

@@ -1,12 +1,13 @@
 //! Compiles `experiments`. Arm shares must sum to 1, and referenced offers must exist.
 
 use super::look_up::LookUp;
+use super::mails::{Readers, lay_out};
 use super::offers::{contents, names_of, templates};
 use super::policy::Scoping;
 use super::shared_texts::SharedTexts;
 use super::times::{Edge, moment};
 use crate::source::{
-    ArmLever as WrittenLever, Experiment as Written, ExperimentArm as WrittenArm, Located, Source,
+    ArmLever as WrittenLever, Experiment as Written, ExperimentArm as WrittenArm, Located, Source, Text,
 };
 use crate::text::nearest;
 use jiff::tz::TimeZone;
@@ -14,8 +15,9 @@ use playbook::Contents;
 use playbook::arms::BUCKETS;
 use playbook::base::value::{Name, Value};
 use playbook::experiments::{
-    ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, Measure, StopRule,
+    ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, Measure, StopRule, step_key,
 };
+use playbook::extras::Variant;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
@@ -114,6 +116,12 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
     if (shares - 1.0_f64).abs() > 1e-9 {
         let what = format!("{about}: the shares of its arms add up to {shares}");
         look_up.error(written.id.at, what, "let them add up to 1; keep customers out with ramp");
+    }
+    let tests_step =
+        arms.iter().flat_map(|arm| arm.content.keys()).any(|key| !around.offers.contains(&**key));
+    if tests_step && (written.budget.is_some() || written.contacts_max.is_some()) {
+        let what = format!("{about} tests a journey's message, which budget and contacts_max do not count");
+        look_up.error(written.id.at, what, "limit it with share or until");
     }
     Some(Experiment {
         id: written.id.value.as_str().into(),
@@ -215,7 +223,9 @@ fn arm(
     let offers = around.offers;
     let about = format!("{about}, arm {}", written.id.value);
     let listed = written.list.iter().map(|offer| (offer.value.as_str(), offer.at));
-    let named = listed.chain(written.content.iter().map(|(offer, content)| (offer.as_str(), content.at)));
+    let tested = written.content.iter().chain(written.variants.iter().flat_map(|variant| &variant.content));
+    let tested = tested.filter(|(key, _)| step_purpose(key, around.source).is_none());
+    let named = listed.chain(tested.map(|(offer, content)| (offer.as_str(), content.at)));
     for (offer, at) in named.filter(|(offer, _)| !offers.contains(offer)) {
         let fix = match nearest(offer, offers.iter().copied()) {
             Some(near) => format!("did you mean {near}?"),
@@ -237,6 +247,22 @@ fn arm(
         Some(ArmLever { scope, percent })
     };
     let levers = written.levers.iter().filter_map(&mut lever).collect();
+    let mut content = arm_content(&written.content, None, &about, around, look_up);
+    let mut variants: BTreeMap<Name, Vec<Variant>> = BTreeMap::new();
+    for variant in &written.variants {
+        for (key, translated) in
+            arm_content(&variant.content, Some(&variant.language), &about, around, look_up)
+        {
+            let language = Some(variant.language.value.as_str().into());
+            content.entry(Name::clone(&key)).or_default();
+            variants.entry(key).or_default().push(Variant {
+                language,
+                tone: None,
+                title: None,
+                content: translated,
+            });
+        }
+    }
     let explore = written.explore.as_ref();
     ExperimentArm {
         id: written.id.value.as_str().into(),
@@ -244,20 +270,35 @@ fn arm(
         explore: explore.and_then(|share| look_up.within(share, 0.0, 1.0, format_args!("{about}: explore"))),
         list: written.list.iter().map(|offer| Name::from(offer.value.as_str())).collect(),
         levers,
-        content: arm_content(written, &about, around, look_up),
+        content,
+        variants,
     }
 }
 
-/// The contents of an arm by offer, checked like the offer's own.
+/// The purpose of the message step with this key.
+fn step_purpose<'a>(key: &str, source: &'a Source) -> Option<&'a Text> {
+    source.journeys.iter().filter(|journey| key.starts_with(&journey.id.value)).find_map(|journey| {
+        let step = journey.path.iter().find(|step| step_key(&journey.id.value, &step.id.value) == key)?;
+        Some(&step.message.as_ref()?.purpose)
+    })
+}
+
+/// The contents of an arm in one language. Those of an offer are checked like its own; those of a step, with its journey.
 fn arm_content(
-    written: &WrittenArm,
+    written: &BTreeMap<String, Located<Value>>,
+    language: Option<&Text>,
     about: &str,
     around: &ArmScope<'_>,
     look_up: &mut LookUp<'_>,
 ) -> BTreeMap<Name, Contents> {
     let mut by_offer = BTreeMap::new();
-    for (id, Located { value, at }) in &written.content {
-        let Some(offer) = around.source.offers.iter().find(|offer| offer.id.value == *id) else { continue };
+    for (id, Located { value, at }) in written {
+        let offer = around.source.offers.iter().find(|offer| offer.id.value == *id);
+        let purpose = match (offer, step_purpose(id, around.source)) {
+            (Some(offer), _) => look_up.purpose_of(offer),
+            (None, Some(purpose)) => look_up.canonical_purpose(purpose),
+            (None, None) => continue,
+        };
         let about = format!("{about}, offer {id}");
         let Value::Map(channels) = value else {
             let what = format!("{about}: the content is {}", value.kind());
@@ -266,13 +307,16 @@ fn arm_content(
         };
         let located =
             channels.iter().map(|(key, value)| (key.to_string(), Located { value: value.clone(), at: *at }));
-        let by_channel = around.texts.put_into_contents(&located.collect(), &about, look_up);
-        for key in by_channel.keys() {
+        let mut by_channel = around.texts.put_into_contents(&located.collect(), &about, look_up);
+        for (key, content) in &mut by_channel {
+            lay_out(content, Readers { purpose: &purpose, language }, &about, look_up);
             if super::texts::content_key(key, look_up).is_none() {
                 look_up.channel(key, *at, &about);
             }
         }
-        templates(&by_channel, names_of(offer), &about, look_up);
+        if let Some(offer) = offer {
+            templates(&by_channel, names_of(offer), &about, look_up);
+        }
         by_offer.insert(look_up.name(id), contents(&by_channel, look_up));
     }
     by_offer

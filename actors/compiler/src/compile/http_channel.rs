@@ -8,7 +8,7 @@ use playbook::base::value::Name;
 use playbook::http_channel::{
     Auth, Grant, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
 };
-use playbook::placeholder::placeholders;
+use playbook::placeholder::{Filter, placeholders};
 
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 /// The fields of a message and of an order as a webhook gets them, and what templates have in addition.
@@ -151,7 +151,11 @@ impl Compiler<'_, '_> {
                 Some((root, field)) => WITH_FIELDS.contains(&root) && !field.is_empty(),
                 None => known().any(|name| name == found.name),
             };
-            if !is_known {
+            let is_supported = |filter: Filter<'_>| matches!(filter, Filter::Default(_) | Filter::Phone(_));
+            if !is_known && found.name.contains('|') || !found.filters().all(is_supported) {
+                let fix = "use default: 'TEXT', or phone: with 'e164', 'digits' or 'national'";
+                self.error(text.at, &format!("a filter of {} is not known", found.source), fix);
+            } else if !is_known {
                 let fix = match nearest(found.name, known()) {
                     Some(near) => format!("did you mean {near}?"),
                     None => {

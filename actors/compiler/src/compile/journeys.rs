@@ -4,6 +4,7 @@ mod step_graph;
 
 use super::extras::use_case;
 use super::look_up::LookUp;
+use super::mails::{Readers, lay_out};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, advise_journey};
@@ -18,11 +19,16 @@ use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::CalendarUnit;
+use playbook::contents::ANY_CHANNEL;
 use playbook::dictionary::tag_value;
+use playbook::experiments::{Experiment, step_key};
+use playbook::extras::Variant;
 use playbook::journeys::{
     Action, Awaits, Ignored, Journey, JourneyCatalogue, JourneyEntry, JourneyStep, LaterStep, MessageStep,
     OfferStep, OrderStep, Reentry, StepTarget, Wait,
 };
+use playbook::placeholder::placeholders;
+use playbook::rules::expr::Expr;
 use playbook::{
     Contents, DataField, EventType, Formula, PreferredChannel, Rule, TagKind, TagNumber, TagValue, UseCase,
 };
@@ -35,8 +41,6 @@ const STEPS_MAX: usize = 64;
 const OFFER_STEP_TIMEOUT_MS: i64 = 90 * DAY_MS;
 /// Default maximum age of an event, so that importing old events starts no journeys.
 const WITHIN_MS: i64 = DAY_MS;
-/// Text of a message at most, bytes of its longest part.
-const CONTENT_BYTES_MAX: usize = 4_096;
 
 /// The compiled sections that journeys depend on.
 pub struct JourneyDependencies<'a> {
@@ -54,6 +58,8 @@ pub struct JourneyDependencies<'a> {
     pub preferred_channel: &'a PreferredChannel,
     /// The declared orders.
     pub orders: &'a OrderCatalogue,
+    /// Their arms may have texts for message steps.
+    pub experiments: &'a [Experiment],
 }
 
 /// All journeys.
@@ -118,6 +124,7 @@ struct JourneyScope<'a> {
 
 /// One journey and where it stands.
 struct JourneySource<'a, 'b> {
+    id: &'a str,
     about: String,
     steps: Vec<&'a str>,
     /// The events by which it is entered and for which it waits.
@@ -145,6 +152,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
     let awaited = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
     let events = journey.entry.on.iter().chain(awaited);
     let writer = JourneySource {
+        id: &journey.id.value,
         events: events.filter_map(|event| around.known.events.get(event.value.as_str())).collect(),
         has_orders: journey.path.iter().any(|step| step.order.is_some()),
         about,
@@ -167,7 +175,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
     }
     let steps: Vec<JourneyStep> = steps.into_iter().collect::<Option<_>>()?;
     let compiled = Journey {
-        saved_event_fields: saved_event_fields(&steps, around.known.orders),
+        saved_event_fields: saved_event_fields(&journey.id.value, &steps, around.known),
         id: journey.id.value.as_str().into(),
         version: version(journey),
         entry: entry?,
@@ -188,14 +196,36 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
 }
 
 /// The fields of events that the journey's messages and orders name.
-fn saved_event_fields(steps: &[JourneyStep], orders: &OrderCatalogue) -> Vec<Name> {
+fn saved_event_fields(journey: &str, steps: &[JourneyStep], known: &JourneyDependencies<'_>) -> Vec<Name> {
     let mut named = BTreeSet::new();
     for step in steps {
         match &step.action {
-            Action::Message(message) => Contents::of([("", &message.content)])
-                .each_placeholder(|name| named.extend(name.strip_prefix("event.").map(Name::from))),
+            Action::Message(message) => {
+                let (key, own) = (step_key(journey, &step.id), Contents::of([("", &message.content)]));
+                let tested =
+                    known.experiments.iter().flat_map(|one| &one.arms).flat_map(|arm| arm.contents_of(&key));
+                for contents in
+                    message.variants.iter().map(|variant| &variant.content).chain(tested).chain([&own])
+                {
+                    contents.each_template(|text| {
+                        named.extend(
+                            placeholders(text)
+                                .filter_map(|one| one.name.strip_prefix("event."))
+                                .map(Name::from),
+                        );
+                    });
+                }
+                for condition in message.conditions.values().filter_map(Rule::rest) {
+                    condition.visit(&mut |part| {
+                        if let Expr::Data(field) | Expr::HasData(field) = part {
+                            named.insert(Name::clone(field));
+                        }
+                    });
+                }
+            }
             Action::Order(step) => {
-                named.extend(orders.get(&step.order).into_iter().flat_map(|order| order.event_fields()));
+                named
+                    .extend(known.orders.get(&step.order).into_iter().flat_map(|order| order.event_fields()));
             }
             _ => {}
         }
@@ -479,17 +509,38 @@ impl JourneySource<'_, '_> {
             PREFERRED => None,
             name => Some(look_up.channel(name, message.channel.at, about)?),
         };
-        let texts = self.around.known.texts;
-        let content = texts.put_into_message(&message.content, channel.as_deref(), about, look_up);
-        if longest(&content.value) > CONTENT_BYTES_MAX {
-            let what = format!("{about}: the content is longer than {CONTENT_BYTES_MAX} bytes");
-            look_up.error(content.at, what, "shorten it, or name a content that the channel knows");
-            return None;
-        }
         let purpose = look_up.purpose(&message.purpose, about);
         let words = JourneyWords { purpose: &purpose, events: &self.events, has_orders: self.has_orders };
         let names = Names::Journey(words);
-        check_texts(&content.value, content.at, about, names, look_up);
+        let known = self.around.known;
+        let mut compile = |written: &Located<Value>, language: Option<&Text>| {
+            let mut content =
+                known.texts.put_into_message(written, channel.as_deref(), about, look_up).into_owned();
+            lay_out(&mut content, Readers { purpose: &purpose, language }, about, look_up);
+            check_texts(&content.value, content.at, about, names, look_up);
+            let packed = Contents::of([(ANY_CHANNEL, &content.value)]);
+            look_up.large_contents.extend(packed.large());
+            (content.value, packed)
+        };
+        let (content, _) = compile(&message.content, None);
+        let variants = Vec::from_iter(message.variants.iter().map(|variant| {
+            let (_, content) = compile(&variant.content, Some(&variant.language));
+            Variant {
+                language: Some(variant.language.value.as_str().into()),
+                tone: None,
+                title: None,
+                content,
+            }
+        }));
+        let key = step_key(self.id, &step.id.value);
+        for experiment in known.experiments {
+            for contents in experiment.arms.iter().flat_map(|arm| arm.contents_of(&key)) {
+                let about = format!("experiment {}, {about}", experiment.id);
+                for tested in contents.keys().filter_map(|channel| contents.get(channel)) {
+                    check_texts(&tested.value(), message.content.at, &about, names, look_up);
+                }
+            }
+        }
         let only_while = match &message.only_while {
             Some(text) => Some(look_up.rule_for_all_purposes(text, about)?),
             None => None,
@@ -502,7 +553,9 @@ impl JourneySource<'_, '_> {
         Some(MessageStep {
             channel,
             purpose,
-            content: content.into_owned().value,
+            content,
+            variants,
+            conditions: std::mem::take(&mut look_up.conditions),
             only_while,
             then,
             otherwise,
@@ -639,15 +692,6 @@ fn times(max: &Located<i64>, about: &str, look_up: &mut LookUp<'_>) -> Option<u3
         look_up.error(max.at, format!("{about}: max is {}", max.value), "give a number from 1 to 100");
     }
     times
-}
-
-fn longest(value: &Value) -> usize {
-    match value {
-        Value::Text(text) => text.len(),
-        Value::List(items) => items.iter().map(longest).max().unwrap_or(0),
-        Value::Map(fields) => fields.values().map(longest).max().unwrap_or(0),
-        _ => 0,
-    }
 }
 
 /// A step's source position, for diagnostics about the step graph.

@@ -4,6 +4,7 @@ use super::look_up::LookUp;
 use crate::source::{Source, Text};
 use playbook::base::value::Name;
 use playbook::extras::FixedWords;
+use playbook::locale::{DAY_DIRECTIVES, FormatOverrides, has_only_directives};
 use playbook::{Languages, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,24 @@ use std::collections::{BTreeMap, BTreeSet};
 pub fn languages(source: &Source, look_up: &mut LookUp<'_>) -> Languages {
     let translated = translated(source);
     let Some(written) = &source.languages else { return Languages { translated, ..Languages::default() } };
+    let name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
     let words = written.words.iter().map(|(language, words)| {
+        if let Some(date) =
+            words.date.as_ref().filter(|date| !has_only_directives(&date.value, &[DAY_DIRECTIVES]))
+        {
+            look_up.error(
+                date.at,
+                format!("languages: the date format of {language} is not valid"),
+                "write one such as '%d.%m.%Y'",
+            );
+        }
+        if let Some(money) = words.money.as_ref().filter(|money| !money.value.contains('#')) {
+            look_up.error(
+                money.at,
+                format!("languages: the money format of {language} has no amount"),
+                "write one such as '# EUR'",
+            );
+        }
         let default = FixedWords::default();
         let said =
             |text: &Option<Text>, default: Name| text.as_ref().map_or(default, |it| it.value.as_str().into());
@@ -20,14 +38,19 @@ pub fn languages(source: &Source, look_up: &mut LookUp<'_>) -> Languages {
             presented_before: said(&words.presented_before, default.presented_before),
             yes: said(&words.yes, default.yes),
             no: said(&words.no, default.no),
-            thousands: said(&words.thousands, default.thousands),
-            decimal: said(&words.decimal, default.decimal),
+            formats: FormatOverrides {
+                thousands: name(&words.thousands),
+                decimal: name(&words.decimal),
+                date: name(&words.date),
+                money: name(&words.money),
+            },
         };
         (Name::from(language.as_str()), words)
     });
     let mut words: BTreeMap<Name, FixedWords> = words.collect();
     let default_words = words.remove("default").unwrap_or_default();
     Languages {
+        default: name(&written.default),
         tag: chooser(written.tag.as_ref(), "tag", look_up),
         tone_tag: chooser(written.tone_tag.as_ref(), "tone_tag", look_up),
         words,

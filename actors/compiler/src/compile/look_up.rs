@@ -3,10 +3,11 @@
 use super::rule_words::{ContactOrigin, RuleWords};
 use super::times::duration;
 use crate::parallel::in_halves;
-use crate::source::{Located, Source, Text};
+use crate::source::{Located, Offer, Source, Text};
 use crate::text::{FilePosition, Findings, nearest, typo_of};
 use playbook::base::spelling::is_same_word;
-use playbook::base::value::Name;
+use playbook::base::value::{Name, Value};
+use playbook::conditions::Conditions;
 use playbook::rules::{Fault, Scope};
 use playbook::vocabulary::PURPOSES;
 use playbook::{DataField, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Vocabulary};
@@ -27,6 +28,12 @@ pub struct LookUp<'a> {
     lists: HashSet<Arc<[Name]>>,
     /// Channels, purposes and owners.
     pub vocabulary: &'a Vocabulary,
+    pub source: &'a Source,
+    /// The valid conditions of the texts checked so far.
+    pub conditions: Conditions,
+    /// The large contents compiled so far.
+    pub large_contents: HashMap<u64, Value>,
+    pub has_unsubscribe_links: bool,
     rule_words: RuleWords<'a>,
     findings: &'a mut Findings,
 }
@@ -53,6 +60,10 @@ impl<'a> LookUp<'a> {
             names: HashSet::new(),
             lists: HashSet::new(),
             vocabulary,
+            source,
+            conditions: Conditions::new(),
+            large_contents: HashMap::new(),
+            has_unsubscribe_links: false,
             rule_words: RuleWords::of(source, vocabulary),
             findings,
         }
@@ -153,7 +164,7 @@ impl<'a> LookUp<'a> {
     }
 
     /// Reports unknown names in a rule.
-    fn check_words(&mut self, rule: &Rule, whose: ContactOrigin, at: FilePosition, about: impl Display) {
+    pub fn check_words(&mut self, rule: &Rule, whose: ContactOrigin, at: FilePosition, about: impl Display) {
         let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
         for fault in self.rule_words.faults(expr, whose) {
             self.findings.unknown_word(at, format!("{about}: {}", fault.what), fault.fix);
@@ -179,6 +190,10 @@ impl<'a> LookUp<'a> {
     pub fn canonical_purpose(&mut self, text: &Text) -> Name {
         let vocabulary = self.vocabulary;
         self.name(vocabulary.purposes.find(&text.value).map_or(text.value.as_str(), |known| &**known))
+    }
+
+    pub fn purpose_of(&mut self, offer: &Offer) -> Name {
+        offer.purpose.as_ref().map_or_else(|| "marketing".into(), |text| self.canonical_purpose(text))
     }
 
     /// A condition that steers offers of every purpose.

@@ -108,6 +108,7 @@ pub fn offers(
     let mut affinities = Vec::with_capacity(source.offers.len());
     for written in &source.offers {
         let written = &*around.texts.put_into_offer(written, look_up);
+        let written = &*super::mails::lay_out_offer(written, look_up);
         let offer = offer(written, around, &calendar, look_up);
         advise_offer(written, &offer, around.channels, look_up);
         offers.push(offer);
@@ -382,7 +383,9 @@ fn enum_value(
 pub fn contents(written: &BTreeMap<String, Located<Value>>, look_up: &mut LookUp<'_>) -> Contents {
     let spelt = |key: &String| content_key(key, look_up).unwrap_or_else(|| key.as_str().into());
     let keys: Vec<Name> = written.keys().map(spelt).collect();
-    Contents::of(keys.iter().zip(written.values()).map(|(key, value)| (&**key, &value.value)))
+    let contents = Contents::of(keys.iter().zip(written.values()).map(|(key, value)| (&**key, &value.value)));
+    look_up.large_contents.extend(contents.large());
+    contents
 }
 
 /// Checks the channels and the placeholders of contents.

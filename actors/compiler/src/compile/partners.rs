@@ -3,11 +3,11 @@
 
 use super::extras::audience_min;
 use super::look_up::LookUp;
+use super::texts::tags_read;
 use crate::source::{Offer as WrittenOffer, Source};
 use crate::text::{FilePosition, nearest};
-use playbook::base::value::Value;
 use playbook::offer::Offer;
-use playbook::placeholder::placeholders;
+use playbook::text_message::texts_of;
 use playbook::{Partner, Rule, TagNumber};
 
 /// The declared partners, sorted by id.
@@ -110,22 +110,12 @@ fn read_tags(
     }
     let variants = extras.into_iter().flat_map(|extras| &extras.variants);
     for content in written.content.values().chain(variants.flat_map(|it| it.content.values())) {
-        let mut named = Vec::new();
-        tags_named(&content.value, &mut named);
-        let tags = named.into_iter().filter_map(|id| look_up.known_tag(id));
+        let mut texts = Vec::new();
+        texts_of(&content.value, &mut texts);
+        let tags = texts
+            .into_iter()
+            .flat_map(|text| tags_read(text, &look_up.conditions, &|id| look_up.known_tag(id)));
         read.extend(tags.map(|tag| (tag, content.at, "content")));
     }
     read
-}
-
-/// Tags named in the texts of a content.
-fn tags_named<'a>(value: &'a Value, named: &mut Vec<&'a str>) {
-    match value {
-        Value::Text(text) => {
-            named.extend(placeholders(text).filter_map(|placeholder| placeholder.name.strip_prefix("t.")));
-        }
-        Value::List(items) => items.iter().for_each(|item| tags_named(item, named)),
-        Value::Map(entries) => entries.values().for_each(|item| tags_named(item, named)),
-        _ => {}
-    }
 }

@@ -544,7 +544,10 @@ fn texts_of_journeys_name_what_there_is() {
     check("{{ t.age | 'any' }} {{ event.mb }}", "");
     check("{{ t.agee }}", "unknown tag agee; did you mean age?");
     check("{{ event.mbb }}", "no event that leads here has a field mbb; did you mean mb?");
-    check("{{ t.age | any }}", "the default of t.age is not in quotes; write {{ t.age | 'words' }}");
+    check(
+        "{{ t.age | any }}",
+        "any is not a valid filter for t.age; use default: 'words', date, date: '%d.%m.%Y', money, round: 1, upcase, downcase or capitalize",
+    );
     check("{{ t.age", "{{ is not closed; close it with }}");
 }
 

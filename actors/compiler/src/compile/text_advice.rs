@@ -7,12 +7,13 @@ use super::look_up::LookUp;
 use crate::source::{Located, Offer as WrittenOffer, journeys as written};
 use playbook::base::value::{Name, Value};
 use playbook::channels::Channel;
+use playbook::conditions::select_branches;
 use playbook::contents::ANY_CHANNEL;
 use playbook::extras::TriggerTime;
-use playbook::fields::PRICE;
+use playbook::fields::{LINK_WORDS, PRICE};
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
-use playbook::placeholder::{Piece, Placeholder, pieces};
+use playbook::placeholder::{Piece, Placeholder};
 use playbook::text_message::{TextMessageLength, text_message, texts_of};
 use playbook::{EventType, Tag, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +30,7 @@ const NUMBER_LETTERS: usize = 10;
 const MONEY_LETTERS: usize = 8;
 const WHOLE_LETTERS: usize = 7;
 const DAY_LETTERS: usize = 10;
+const LINK_LETTERS: usize = 60;
 /// `CINE-7F3K-22QX`
 const CODE_LETTERS: usize = 14;
 /// `yes`, `nein`
@@ -95,6 +97,10 @@ pub fn advise_journey(
         let content = Located { value: step.content.clone(), at: message.content.at };
         let about = format!("journey {}, step {}", journey.id, written.id.value);
         words.advise(&content, &sent_by, &about, look_up);
+        for translated in step.variants.iter().filter_map(|variant| variant.content.get(ANY_CHANNEL)) {
+            let content = Located { value: translated.value(), at: content.at };
+            words.advise(&content, &sent_by, &format!("{about}, variant"), look_up);
+        }
     }
 }
 
@@ -138,7 +144,9 @@ impl KnownWords<'_> {
         if texts.iter().all(|text| text.trim().is_empty()) {
             look_up.advise(content.at, format!("{about} is empty"), "write the text that customers will see");
         }
-        let placeholders = texts.iter().flat_map(|text| pieces(text)).filter_map(|piece| match piece {
+        // A condition usually guards the values in its branch.
+        let unguarded = texts.iter().filter_map(|text| select_branches(text, &mut |_| Some(false))).flatten();
+        let placeholders = unguarded.filter_map(|piece| match piece {
             Piece::Placeholder(placeholder) if placeholder.default.is_none() => Some(placeholder.name),
             _ => None,
         });
@@ -182,17 +190,19 @@ impl KnownWords<'_> {
         look_up.advise(content.at, what, fix);
     }
 
-    /// The text with placeholders expanded to their maximum length.
+    /// The text's first branches, with placeholders expanded to their maximum length.
     fn longest(&self, text: &str, look_up: &LookUp<'_>) -> String {
-        let filled = pieces(text).map(|piece| match piece {
-            Piece::Words(words) => words.to_owned(),
-            Piece::Placeholder(placeholder) => {
-                let default = placeholder.default.unwrap_or_default();
-                let missing = self.letters_of(&placeholder, look_up).saturating_sub(default.chars().count());
-                default.to_owned() + &"x".repeat(missing)
-            }
-            Piece::Unclosed => String::new(),
-        });
+        let filled =
+            select_branches(text, &mut |_| Some(true)).into_iter().flatten().map(|piece| match piece {
+                Piece::Words(words) => words.to_owned(),
+                Piece::Placeholder(placeholder) => {
+                    let default = placeholder.default.unwrap_or_default();
+                    let missing =
+                        self.letters_of(&placeholder, look_up).saturating_sub(default.chars().count());
+                    default.to_owned() + &"x".repeat(missing)
+                }
+                Piece::Unclosed => String::new(),
+            });
         filled.collect()
     }
 
@@ -204,6 +214,7 @@ impl KnownWords<'_> {
             ("plan", "valid_to") => DAY_LETTERS,
             ("plan", _) => MONEY_LETTERS,
             _ if placeholder.name == PRICE => MONEY_LETTERS,
+            _ if LINK_WORDS.contains(&placeholder.name) => LINK_LETTERS,
             ("order", _) => CODE_LETTERS,
             ("event", field) => {
                 let declared = self.events.iter().filter_map(|event| event.data.get(field));

@@ -1,14 +1,17 @@
-//! Validates the placeholders in the texts of offers and journeys.
+//! Validates the placeholders and conditions in the texts of offers and journeys.
 
 use super::look_up::LookUp;
+use super::rule_words::ContactOrigin;
 use crate::source::Text;
 use crate::text::{FilePosition, nearest};
-use playbook::EventType;
 use playbook::base::value::{Name, Value};
-use playbook::contents::ANY_CHANNEL;
-use playbook::fields::{PLAN_WORDS, PRICE, TARGET};
+use playbook::conditions::{Conditions, Token, rules_in, select_branches, tokens};
+use playbook::contents::{ANY_CHANNEL, REFERENCE};
+use playbook::fields::{LINK_WORDS, PLAN_WORDS, PRICE, TARGET};
 use playbook::journeys::ORDER_CODE;
-use playbook::placeholder::{Piece, pieces};
+use playbook::placeholder::{Filter, Piece, Placeholder, placeholders};
+use playbook::{EventType, Rule, TagKind, TagNumber};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 /// What a text may name.
@@ -57,7 +60,13 @@ pub fn content_key(written: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
 
 /// Warns of placeholders in a title. They are filled in only for customers.
 pub fn check_title(title: &Text, about: &str, look_up: &mut LookUp<'_>) {
-    if title.value.contains("{{") {
+    if rules_in(&title.value).next().is_some() {
+        look_up.unknown_word(
+            title.at,
+            format!("{about}: its title has a condition"),
+            "write it into the content",
+        );
+    } else if title.value.contains("{{") {
         let what =
             format!("{about}: its title has a placeholder, which is shown unexpanded in lists of offers");
         look_up.warning(title.at, what, "write it into the content");
@@ -75,9 +84,23 @@ pub fn check_texts(
     match value {
         Value::Text(text) => check_text(text, at, about, names, look_up),
         Value::List(items) => items.iter().for_each(|item| check_texts(item, at, about, names, look_up)),
+        Value::Map(entries) if entries.get(REFERENCE).is_some() => {
+            look_up.error(at, format!("{about}: the field {REFERENCE} is reserved"), "rename it");
+        }
         Value::Map(entries) => entries.values().for_each(|item| check_texts(item, at, about, names, look_up)),
         _ => {}
     }
+}
+
+/// The tags that a text prints or tests.
+pub fn tags_read(
+    text: &str,
+    conditions: &Conditions,
+    number_of: &dyn Fn(&str) -> Option<TagNumber>,
+) -> Vec<TagNumber> {
+    let printed = placeholders(text).filter_map(|one| number_of(one.name.strip_prefix("t.")?));
+    let tested = rules_in(text).filter_map(|rule| conditions.get(rule)).flat_map(Rule::reads_tags);
+    printed.chain(tested).collect()
 }
 
 fn check_text(
@@ -87,9 +110,45 @@ fn check_text(
     names: Names<'_>,
     look_up: &mut LookUp<'_>,
 ) {
-    for piece in pieces(text) {
+    if !text.contains('{') {
+        return;
+    }
+    // Errors in conditions are tolerated in stored playbooks, for which `{%` was literal text.
+    if select_branches(text, &mut |_| Some(true)).is_none() {
+        let fix = "write {% if RULE %}, any {% elsif RULE %}, at most one {% else %}, and {% endif %}";
+        look_up.unknown_word(at, format!("{about}: its conditions are not balanced"), fix);
+    }
+    for token in tokens(text) {
+        let piece = match token {
+            Token::Piece(piece) => piece,
+            Token::Tag { rule: "", .. } => continue,
+            Token::Tag { rule, source, .. } => {
+                match compile_condition(rule, names, look_up) {
+                    Ok(compiled) => {
+                        look_up.check_words(&compiled, ContactOrigin::Ours, at, about);
+                        look_up.conditions.insert(rule.into(), compiled);
+                    }
+                    Err((what, fix)) => look_up.unknown_word(at, format!("{about}, {source}: {what}"), fix),
+                }
+                continue;
+            }
+        };
         let found = match piece {
-            Piece::Words(_) => continue,
+            Piece::Words(words) => {
+                if words.contains("{%") && words.contains("%}") {
+                    let what = format!("{about}: it has an unknown {{% %}} tag, which is sent as it is");
+                    look_up.advise(at, what, "use if, elsif, else and endif");
+                }
+                continue;
+            }
+            Piece::Placeholder(placeholder) if !has_fitting_filters(placeholder, look_up) => {
+                let fix = "use date for times, money and round for numbers, and phone in HTTP channels";
+                Some((format!("a filter of {} does not fit its value", placeholder.source), fix.to_owned()))
+            }
+            Piece::Placeholder(placeholder) if LINK_WORDS.contains(&placeholder.name) => {
+                look_up.has_unsubscribe_links = true;
+                continue;
+            }
             Piece::Unclosed => Some(("{{ is not closed".to_owned(), "close it with }}".to_owned())),
             Piece::Placeholder(placeholder) => match names {
                 Names::Journey(words) => journey_fault(placeholder.name, words, at, about, look_up),
@@ -113,6 +172,43 @@ fn check_text(
 /// What is wrong, and what to do about it.
 type TextFault = (String, String);
 
+/// The branch that a customer gets reveals the tags that its rule reads, so they are restricted like printed ones.
+fn compile_condition(text: &str, names: Names<'_>, look_up: &LookUp<'_>) -> Result<Rule, TextFault> {
+    let compiled = match names {
+        Names::Offer(_) => Rule::compile(text, look_up.scope()),
+        Names::Journey(words) => {
+            let data: BTreeMap<_, _> = words.events.iter().flat_map(|event| event.data.clone()).collect();
+            Rule::compile(text, &look_up.scope().with_data(&data))
+        }
+    };
+    let rule = compiled.map_err(|faults| {
+        faults.into_iter().next().map(|fault| (fault.what, fault.fix)).unwrap_or_default()
+    })?;
+    for tag in rule.reads_tags().filter_map(|number| look_up.tag_if_any(look_up.dictionary().id(number)?)) {
+        if tag.private {
+            return Err(private(&tag.id));
+        }
+        if let Names::Journey(JourneyWords { purpose, .. }) = names
+            && look_up.forbidden(tag.number, purpose).is_some()
+        {
+            return Err((format!("tag {} may not be read for {purpose}", tag.id), "remove it".to_owned()));
+        }
+    }
+    Ok(rule)
+}
+
+fn has_fitting_filters(placeholder: Placeholder<'_>, look_up: &LookUp<'_>) -> bool {
+    let kind = tag_id(placeholder.name).and_then(|id| look_up.tag_if_any(id)).map(|tag| tag.kind);
+    placeholder.filters().all(|filter| match filter {
+        Filter::Default(_) => true,
+        _ if LINK_WORDS.contains(&placeholder.name) => false,
+        Filter::Date(_) => matches!(kind, None | Some(TagKind::Time | TagKind::Text)),
+        Filter::Money | Filter::Round(_) => matches!(kind, None | Some(TagKind::Int | TagKind::Number)),
+        Filter::Upcase | Filter::Downcase | Filter::Capitalize => true,
+        Filter::Phone(_) => false,
+    })
+}
+
 fn offer_fault(
     name: &str,
     has_plan: bool,
@@ -120,7 +216,7 @@ fn offer_fault(
     about: impl Display,
     look_up: &mut LookUp<'_>,
 ) -> Option<TextFault> {
-    if let Some(field) = name.strip_prefix("plan.").filter(|_| has_plan) {
+    if let Some(field) = name.strip_prefix("plan.").filter(|field| has_plan && !field.contains('|')) {
         let fix = || format!("write plan. and one of {}", PLAN_WORDS.join(", "));
         return (!PLAN_WORDS.contains(&field)).then(|| (format!("a plan has no {field}"), fix()));
     }
@@ -175,9 +271,9 @@ fn tag_id(name: &str) -> Option<&str> {
 
 fn not_a_name(name: &str, names: &str) -> TextFault {
     match name.split_once('|') {
-        Some((name, _)) => {
-            let name = name.trim();
-            (format!("the default of {name} is not in quotes"), format!("write {{{{ {name} | 'words' }}}}"))
+        Some((name, filters)) => {
+            let fix = "use default: 'words', date, date: '%d.%m.%Y', money, round: 1, upcase, downcase or capitalize";
+            (format!("{} is not a valid filter for {}", filters.trim(), name.trim()), fix.to_owned())
         }
         None => (format!("{{{{ {name} }}}} is not a tag"), format!("write {names}")),
     }

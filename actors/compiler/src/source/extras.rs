@@ -67,10 +67,14 @@ sections! {
     /// One of `partners`
     Partner { id: Text, tags: Vec<Text>, audience_min: Option<Located<i64>>, }
     /// `languages`
-    Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, Words>, }
+    Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, Words>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] default: Option<Text>,
+    }
     /// The fixed words of one of `languages`
     Words {
         why_this: Option<Text>, presented_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] date: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] money: Option<Text>,
     }
 }
 
@@ -176,7 +180,7 @@ pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
 }
 
 pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
-    let (tag, tone_tag) = (fields.text("tag"), fields.text("tone_tag"));
+    let (tag, tone_tag, default) = (fields.text("tag"), fields.text("tone_tag"), fields.text("default"));
     let read = |mut fields: Fields<'_>| {
         let words = Words {
             why_this: fields.text("why_this"),
@@ -185,11 +189,13 @@ pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
             no: fields.text("no"),
             thousands: fields.text("thousands"),
             decimal: fields.text("decimal"),
+            date: fields.text("date"),
+            money: fields.text("money"),
         };
         fields.close();
         words
     };
     let words = fields.maps("words").into_iter().map(|(name, fields)| (name, read(fields))).collect();
     fields.close();
-    Languages { tag, tone_tag, words }
+    Languages { tag, tone_tag, words, default }
 }

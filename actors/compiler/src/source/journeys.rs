@@ -42,7 +42,10 @@ sections! {
     Message {
         channel: Text, purpose: Text, content: Located<Value>,
         #[serde(default, skip_serializing_if = "Option::is_none")] only_while: Option<Text>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")] variants: Vec<Translation>,
     }
+    /// One of a message's `variants`
+    Translation { language: Text, content: Located<Value>, }
 }
 
 /// `entry` of a journey
@@ -149,6 +152,10 @@ fn message(mut message: Fields<'_>) -> Option<Message> {
     let (channel, purpose) = (message.text("channel"), message.text("purpose"));
     let content = message.value("content");
     let only_while = message.expression("while");
+    let variants = message.nested("variants", "a variant", |variant| {
+        let (language, content) = (variant.text("language"), variant.value("content"));
+        Some(Translation { language: language?, content: content? })
+    });
     message.close();
-    Some(Message { channel: channel?, purpose: purpose?, content: content?, only_while })
+    Some(Message { channel: channel?, purpose: purpose?, content: content?, only_while, variants })
 }

@@ -51,6 +51,8 @@ keys! {
         "offers": List(&Object(&OFFER));
         /// Texts that several offers and journeys share.
         "texts": List(&OpenObject(&SHARED_TEXT));
+        /// HTML frames for e-mails.
+        "layouts": List(&Object(&LAYOUT));
         /// Personalised plans, with volume and price computed by formula.
         "price_plans": List(&Object(&PRICE_PLAN));
         /// Which volumes suit a customer's usage. The first entry that matches an offer applies.
@@ -549,6 +551,19 @@ keys! {
         "id": Text, required;
     }
 
+    /// The frame of an e-mail.
+    LAYOUT {
+        /// Contents name it in `layout`.
+        "id": Text, required;
+        /// Contains `{{ content }}`, and may contain the slots `subject`, `logo`, `footer` and `unsubscribe_link`. Default: the
+        /// built-in frame.
+        "html": Text;
+        /// The URL of an image.
+        "logo": Text;
+        /// Plain text, such as the sender's postal address.
+        "footer": Text;
+    }
+
     /// A price plan.
     PRICE_PLAN {
         /// Offers name it in `price_plan`.
@@ -860,7 +875,18 @@ keys! {
         "list": List(&Expression), title("list of offers");
         /// Added to the levers of some offers, 32 at most.
         "levers": List(&Object(&ARM_LEVER));
-        /// Replaces the `content` of some offers, for an A/B test of texts: `{OFFER: {CHANNEL: {text: ...}}}`.
+        /// Replaces the `content` of some offers, for an A/B test of texts: `{OFFER: {CHANNEL: {text: ...}}}`. `JOURNEY/STEP`
+        /// names a message step.
+        "content": Map(&Map(&Any)), title("map by offer and channel");
+        /// Translations of `content`.
+        "variants": List(&Object(&ARM_TRANSLATION));
+    }
+
+    /// An arm's texts in a language.
+    ARM_TRANSLATION {
+        /// For customers with this language.
+        "language": Text, required;
+        /// As `content` of the arm.
         "content": Map(&Map(&Any)), title("map by offer and channel");
     }
 
@@ -1021,6 +1047,16 @@ keys! {
         "content": Any, required, title("map");
         /// The message is sent only if this holds. Checked again at send time.
         "while": Expression, title("rule");
+        /// Translations of `content`.
+        "variants": List(&Object(&TRANSLATION));
+    }
+
+    /// A message in a language.
+    TRANSLATION {
+        /// For customers with this language.
+        "language": Text, required;
+        /// As `content` of the message.
+        "content": Any, required, title("map");
     }
 
     /// A branch.
@@ -1354,6 +1390,8 @@ keys! {
     }
 
     LANGUAGES {
+        /// The language of untranslated texts, for filters.
+        "default": Text => "en";
         /// A tag with the customer's language. `language` in the request's context takes precedence.
         "tag": Text, title("tag");
         /// A tag with the customer's tone, such as `casual`.
@@ -1376,5 +1414,9 @@ keys! {
         "thousands": Text => ",";
         /// Decimal separator.
         "decimal": Text => ".";
+        /// The format of the `date` filter.
+        "date": Text;
+        /// The format of the `money` filter, with `#` for the amount.
+        "money": Text;
     }
 }

@@ -118,6 +118,7 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "audiences" => source.audiences.extend(list("audience").read(read_policy::audience)),
         "models" => source.models.extend(list("model").read(model)),
         "texts" => source.texts.extend(list("text").read(shared_text)),
+        "layouts" => source.layouts.extend(list("layout").read(layout)),
         "fit" => source.fit.extend(list("a fit rule").read(extras::fit)),
         "price_plans" => source.price_plans.extend(list("price plan").read(extras::price_plan)),
         "partners" => source.partners.extend(list("partner").read(extras::partner)),
@@ -320,6 +321,12 @@ fn offer(fields: &mut Fields<'_>) -> Option<Offer> {
         extras: extras::extras(fields),
     };
     id.map(|_| offer)
+}
+
+fn layout(fields: &mut Fields<'_>) -> Option<super::Layout> {
+    let id = fields.id("id", "layout");
+    let (html, logo, footer) = (fields.text("html"), fields.text("logo"), fields.text("footer"));
+    Some(super::Layout { id: id?, html, logo, footer })
 }
 
 fn shared_text(fields: &mut Fields<'_>) -> Option<SharedText> {

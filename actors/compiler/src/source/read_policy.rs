@@ -2,8 +2,8 @@
 
 use super::fields::Fields;
 use super::{
-    Alias, ArmLever, CalendarEntry, Cap, ContextWeight, Experiment, ExperimentArm, Explore, Fence, Holdout,
-    LifeCycle, Move, Outcome, Pause, QuietHours, Segment, Suppress, Text, UseCase,
+    Alias, ArmLever, ArmTranslation, CalendarEntry, Cap, ContextWeight, Experiment, ExperimentArm, Explore,
+    Fence, Holdout, LifeCycle, Move, Outcome, Pause, QuietHours, Segment, Suppress, Text, UseCase,
 };
 use crate::text::{Findings, Node, NodeKind};
 use std::cell::RefCell;
@@ -137,7 +137,11 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
             Some(ArmLever { lever: percent?, group, family, offer })
         });
         let content = arm.values("content");
-        Some(ExperimentArm { id: id?, share: share?, explore, list, levers, content })
+        let variants = arm.nested("variants", "a variant", |variant| {
+            let (language, content) = (variant.text("language"), variant.values("content"));
+            Some(ArmTranslation { language: language?, content })
+        });
+        Some(ExperimentArm { id: id?, share: share?, explore, list, levers, content, variants })
     });
     let (share, hypothesis, kpi) = (fields.number("share"), fields.text("hypothesis"), fields.text("kpi"));
     let (until, segment) = (fields.text("until"), fields.expression("segment"));

@@ -47,8 +47,8 @@ impl Customer {
             }
             return false;
         };
-        match self.text_of_step(&contact.offer, step, &contact.purpose, turn) {
-            Ok(content) => {
+        match self.text_of_step(&contact.offer, step, &contact.purpose, &contact.channel, turn) {
+            Ok((content, _)) => {
                 let charge = self.charge_for(contact, &content, turn);
                 if let Some(contact) = self.contacts.get_mut(contact_id) {
                     contact.charge = Some(charge);

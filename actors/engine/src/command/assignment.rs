@@ -19,7 +19,7 @@ use crate::decision::context::CaseFacts;
 use crate::decision::holdout::{Marketing, in_order, withholding_run};
 use crate::decision::reference::{History, best_offer, eligible_offers};
 use crate::decision::voice::Voice;
-use crate::decision::{Arm, Decision, Moment};
+use crate::decision::{Arm, Decision, Moment, Treatment};
 use playbook::arms::{BUCKETS, is_in, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
@@ -90,12 +90,24 @@ impl Customer {
         if experiment.is_some_and(is_missed) {
             return Vec::new();
         }
+        self.expose_to_arm(treatment, &decision.channel, decision.items.len(), turn)
+    }
+
+    /// Counts the customer in its arm, and as offered if anything was presented.
+    pub(super) fn expose_to_arm(
+        &mut self,
+        treatment: &Treatment,
+        channel: &Name,
+        presented: usize,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        let experiment = turn.active.playbook.experiments.iter().find(|one| one.id == treatment.experiment);
         let (kind, id) = (ReportKind::Experiment, &turn.active.phases.report_id(&treatment.experiment));
         let chance = experiment.and_then(|one| one.share_of(&treatment.arm)).unwrap_or(0.0);
         let dealt = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), chance);
-        let mut counts = self.come_to(&[dealt], &decision.channel, decision.at, turn);
+        let mut counts = self.come_to(&[dealt], channel, turn.now, turn);
         let place = self.trials.results.places_mut().find(|place| place.kind == kind && place.id == *id);
-        if let Some(place) = place.filter(|place| !decision.items.is_empty() && place.count(OFFERED) == 0) {
+        if let Some(place) = place.filter(|place| presented > 0 && place.count(OFFERED) == 0) {
             counts.push(place.credit(ReportOutcome::of(&OFFERED.into())));
         }
         counts
@@ -112,7 +124,10 @@ impl Customer {
         let facts = CaseFacts { basis: decision.basis, ..self.facts_at(question, turn) };
         let voice = Voice::of(&facts);
         let is_tested = |offer: &Offer| {
-            experiment.arms.iter().any(|arm| voice.arm_content(arm, offer, &decision.channel).is_some())
+            experiment
+                .arms
+                .iter()
+                .any(|arm| voice.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some())
         };
         decision.items.iter().any(|item| facts.playbook.offer(&item.offer).is_some_and(is_tested))
     }

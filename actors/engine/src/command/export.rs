@@ -23,11 +23,13 @@ use crate::customer::suppression::Refusals;
 use crate::customer::targets::Targets;
 use crate::customer::trace::Trace;
 use crate::customer::trials::Trials;
+use crate::large_content::expand;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{Playbook, TagNumber, TagValue};
 use serde::Serialize;
+use std::borrow::Cow;
 
 /// A customer, for the export.
 #[derive(Clone, Debug, PartialEq)]
@@ -153,6 +155,12 @@ impl Customer {
             as_of: entry.as_of,
             source: Name::clone(tags.source(entry)),
         });
+        let mut outbox = Outbox::clone(outbox);
+        for message in outbox.waiting_mut() {
+            if let Some(content) = expand(&message.content, playbook).map(Cow::into_owned) {
+                message.content = content;
+            }
+        }
         let state = ExportState {
             undeclared_tags: undeclared_tags.collect(),
             derivations: (**derivations).clone(),
@@ -166,7 +174,7 @@ impl Customer {
             identity: (**identity).clone(),
             exposures: (**exposures).clone(),
             plans: (**plans).clone(),
-            outbox: Outbox::clone(outbox),
+            outbox,
             billing: Billing::clone(billing),
             orders: billing.orders.clone(),
             trials: Trials::clone(trials),

@@ -7,6 +7,7 @@ pub mod entry;
 pub(crate) mod steps;
 mod waits;
 pub(crate) mod message;
+mod text;
 mod order;
 mod reach;
 pub mod change_version;

@@ -24,6 +24,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::Word;
+use playbook::experiments::step_key;
 use playbook::offer::Offer;
 use playbook::phases::parse_report_id;
 
@@ -146,6 +147,9 @@ impl Customer {
         let window_ms = playbook.results.response_window_ms();
         let presented_at = about.contact.map_or(about.at, |contact| contact.reserved_at);
         let run = about.origin.and_then(Origin::run);
+        let step = about.origin.and_then(Origin::step).filter(|_| about.offer.is_none());
+        let subject =
+            step.map_or_else(|| Name::clone(about.id), |(journey, step)| step_key(journey, step).into());
         let is_meant = |place: &&mut CountedPlace| match place.kind {
             // All that a customer does is its arm's. A holdout and a test of texts are about some offers alone.
             ReportKind::Experiment if playbook.holdouts.iter().any(|one| one.id == place.id) => {
@@ -157,7 +161,7 @@ impl Customer {
                     playbook.experiments.iter().find(|one| *one.id == *experiment && one.is_content_test());
                 place.observes(about.at, window_ms)
                     && [presented_at, about.at].into_iter().all(|at| is_in_phase(place, at, turn))
-                    && tested.is_none_or(|one| one.arms.iter().any(|arm| arm.content.contains_key(about.id)))
+                    && tested.is_none_or(|one| one.arms.iter().any(|arm| arm.content.contains_key(&subject)))
             }
             ReportKind::Campaign if run.is_some_and(|of| of.run == place.id) => false,
             ReportKind::Campaign if place.offer.is_some() => {

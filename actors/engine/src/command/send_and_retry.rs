@@ -56,7 +56,7 @@ pub struct OutboundMessage {
     pub line: Option<Name>,
     /// The customer's address, if the channel has `to`.
     pub to: Option<String>,
-    /// What the channel shows.
+    /// What the channel shows, or a [reference](crate::large_content) to it.
     pub content: Value,
     /// What an agent can say.
     pub script: String,
@@ -129,7 +129,7 @@ impl Customer {
         let message = WaitingMessage {
             give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
             contact_id,
-            content: item.content.clone(),
+            content: item.stored_content().clone(),
             script: item.script.clone(),
             attempts: 0,
             next_at: turn.now,

@@ -116,6 +116,9 @@ pub struct Item {
     pub price: Option<f64>,
     /// Content for the channel.
     pub content: Value,
+    /// What is stored in place of a [large content](crate::large_content). An item from the log has it in `content`.
+    #[serde(skip)]
+    pub reference: Option<Box<Value>>,
     /// What an agent can say.
     pub script: String,
     /// The strongest reasons in plain words, at most three.
@@ -177,4 +180,11 @@ pub struct Lineage {
     pub channel: Name,
     /// The channel and time of an earlier presentation.
     pub told: Option<(Name, Timestamp)>,
+}
+
+impl Item {
+    /// The content as the outbox and the log hold it.
+    pub(crate) fn stored_content(&self) -> &Value {
+        self.reference.as_deref().unwrap_or(&self.content)
+    }
 }

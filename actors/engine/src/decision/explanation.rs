@@ -243,7 +243,7 @@ fn dropped(case: &Case<'_>, ix: usize, reason: ExclusionReason) -> Fate {
     };
     Fate {
         offer: Name::clone(&offer.id),
-        title: Name::clone(Voice::of(&case.facts).title(offer)),
+        title: Name::clone(Voice::of(&case.facts).title(offer).0),
         why: Vec::new(),
         stage,
         code,

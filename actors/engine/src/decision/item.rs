@@ -24,6 +24,7 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
         let reasons = script::reasons(case, listed.scored.ix, *way, voice);
         let fresh = || price_plan::terms(offer, &case.facts.with(offer), case.decision_id());
         let plan = told.cloned().or_else(fresh);
+        let rendered = script::content(case, offer, plan.as_ref(), voice);
         Item {
             rank: place + 1,
             offer: Name::clone(&offer.id),
@@ -37,7 +38,8 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
             priority: listed.scored.priority,
             shown_probability: listed.shown_probability,
             price: plan.as_ref().map(PlanTerms::price).or(offer.price),
-            content: script::content(case, offer, plan.as_ref(), voice),
+            content: rendered.content,
+            reference: rendered.reference.map(Box::new),
             script: script::script(case, offer, plan.as_ref(), &reasons, voice),
             reasons,
             partner_pays: offer.extras.as_ref().and_then(|extras| extras.partner_pays),

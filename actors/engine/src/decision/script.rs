@@ -1,27 +1,25 @@
 //! Renders agent scripts, channel content and the reasons behind a score.
 //!
-//! Texts are localised by `super::voice` and filled by [`super::wording`]. A private tag is never named.
+//! Texts are localised by `super::voice` and filled by `super::renderer`. A private tag is never named.
 
 use crate::decision::context::CaseFacts;
+use crate::decision::filters::Operand;
 use crate::decision::offer_checks::Case;
+use crate::decision::renderer::{Rendered, Renderer};
 use crate::decision::targets::target_of;
 use crate::decision::voice::Voice;
-use crate::decision::wording::{GapPolicy, RenderError, fill, fill_all, tag_words};
+use crate::decision::wording::{GapPolicy, RenderError};
 use crate::decision::{PlanTerms, Ranker, ReasonText};
-use playbook::base::decision_request::DecisionRequest;
+use playbook::arms::AssignedArm;
 use playbook::base::value::{Name, Value};
-use playbook::contents::Content;
 use playbook::fields::{PRICE, TARGET};
 use playbook::offer::Offer;
-use playbook::placeholder::placeholders;
 use playbook::{Facts, Playbook, Tag, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
 /// Reasons given for an offer at most.
 const REASONS_MAX: usize = 3;
-/// Unknown values that a preview marks; each costs a pass over the content.
-const GAPS_MAX: usize = 50;
 
 /// The strongest tags that speak for an offer, strongest first, in plain words of one language: the playbook's own, unless the offer
 /// and each of these tags have words in the customer's.
@@ -55,82 +53,59 @@ pub fn reasons(case: &Case<'_>, offer_ix: usize, way: &impl Ranker, voice: &Voic
 }
 
 /// The channel's content with its texts filled; just the title where the offer has none for the channel.
-pub fn content(case: &Case<'_>, offer: &Offer, plan: Option<&PlanTerms>, voice: &Voice<'_>) -> Value {
-    let voice = &voice.about(offer);
-    let known = TemplateWords { facts: &case.facts, offer, plan };
-    let request = case.facts.request;
-    let filled = |content| fill_content(content, request, &|name| known.of(name, voice)).ok();
-    // An arm's text that can't be filled gives way to the offer's own, so that all arms present the offer to the same customers.
-    let of_arm = case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, offer, &request.channel));
-    let of_arm = of_arm.and_then(filled).filter(|told| !told.is_blank());
-    let told = of_arm.or_else(|| voice.content(offer, &request.channel).and_then(filled));
-    told.unwrap_or_else(|| {
-        let title = Value::Text(title(offer, &known, voice).unwrap_or_else(|_| offer.id.to_string()));
-        Value::Map([("title".to_owned(), title)].into())
-    })
-}
-
-/// The channel's content for a preview, with `[label]` for each value that is not known, and the names of these placeholders.
-/// `None`: the offer has no content for the channel.
-pub fn content_with_gaps(
+pub(crate) fn content(
     case: &Case<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
     voice: &Voice<'_>,
-) -> Option<(Value, Vec<String>)> {
-    let voice = &voice.about(offer);
-    let known = TemplateWords { facts: &case.facts, offer, plan };
-    let content = voice.content(offer, &case.facts.request.channel)?;
-    let mut gaps: Vec<String> = Vec::new();
-    content.filled(&mut |_, text| {
-        for name in placeholders(text).filter(|one| one.default.is_none()).map(|one| one.name) {
-            let is_new = gaps.len() < GAPS_MAX && !gaps.iter().any(|gap| gap == name);
-            if is_new && known.of(name, voice).is_none_or(|value| value.trim().is_empty()) {
-                gaps.push(name.to_owned());
-            }
-        }
-        String::new()
-    });
-    let word = |name: &str| {
-        if !gaps.iter().any(|gap| gap == name) {
-            return known.of(name, voice);
-        }
-        let tag = name.strip_prefix("t.").and_then(|id| case.facts.playbook.tag(id));
-        Some(format!("[{}]", tag.map_or(name, |tag| &tag.text)))
-    };
-    let filled = fill_all(|mut each| content.filled(&mut each), GapPolicy::RenderNothing, &word).ok()?;
-    Some((filled, gaps))
+) -> Rendered {
+    let (renderer, channel) = (renderer(case, offer, plan, voice), &case.facts.request.channel);
+    // An arm's text that can't be filled gives way to the offer's own, so that all arms present the offer to the same customers.
+    let of_arm =
+        case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
+    let of_arm =
+        of_arm.and_then(|content| renderer.content(content).ok()).filter(|one| !one.content.is_blank());
+    let rendered =
+        of_arm.or_else(|| renderer.content(voice.content(&offer.content, offer.variants(), channel)?).ok());
+    rendered.unwrap_or_else(|| {
+        let title = Value::Text(renderer.title(voice.title(offer)).unwrap_or_else(|_| offer.id.to_string()));
+        Rendered { content: Value::Map([("title", title)].into()), reference: None }
+    })
 }
 
-/// The offer's title, filled.
-fn title(offer: &Offer, known: &TemplateWords<'_>, voice: &Voice<'_>) -> Result<String, RenderError> {
-    fill(voice.title(offer), GapPolicy::LeaveSentenceOut, &|name| known.of(name, voice))
+/// The content of the arm, or else of the offer, as [`Renderer::preview`] gives it. `None`: there is none for the channel.
+pub(crate) fn preview(
+    case: &Case<'_>,
+    offer: &Offer,
+    plan: Option<&PlanTerms>,
+    arm: Option<AssignedArm<'_>>,
+    voice: &Voice<'_>,
+) -> Option<(Value, Vec<String>)> {
+    let channel = &case.facts.request.channel;
+    let of_arm = arm.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
+    let content = of_arm.or_else(|| voice.content(&offer.content, offer.variants(), channel))?;
+    Some(renderer(case, offer, plan, voice).preview(content))
 }
 
 /// Whether the offer can be rendered for the channel. Without content its title is used; a message that we send never falls back
 /// to the id.
-pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), RenderError> {
+pub(crate) fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), RenderError> {
     let request = case.facts.request;
     let leaves = request.delivery.leaves();
-    let known = TemplateWords { facts: &case.facts, offer, plan: None };
+    let Renderer { facts, event, voice, conditions, fields, gaps } = renderer(case, offer, None, voice);
     // An offer that names its plan passes only when one can be made.
-    let word = |name: &str| match name.starts_with("plan.") {
-        true => Some(name.to_owned()),
-        false => known.of(name, voice),
-    };
-    let Some(content) = voice.content(offer, &request.channel) else {
+    let fields =
+        |name: &str| if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name) };
+    let renderer = Renderer { facts, event, voice, conditions, fields, gaps };
+    let Some(content) = voice.content(&offer.content, offer.variants(), &request.channel) else {
         let title = voice.title(offer);
-        let is_id = leaves && *title == offer.id;
-        return if is_id {
-            Err(RenderError::Missing)
-        } else {
-            fill(title, GapPolicy::LeaveSentenceOut, &word).map(drop)
-        };
+        let is_id = leaves && *title.0 == offer.id;
+        return if is_id { Err(RenderError::Missing) } else { renderer.title(title).map(drop) };
     };
-    if !leaves && !content.may_have_placeholders() {
+    if !leaves && !content.0.may_have_placeholders() {
         return Ok(());
     }
-    let told = fill_content(content, request, &word)?;
+    let told = renderer.content(content)?.content;
     if leaves && told.is_blank() { Err(RenderError::Missing) } else { Ok(()) }
 }
 
@@ -142,14 +117,15 @@ pub fn script(
     reasons: &[ReasonText],
     voice: &Voice<'_>,
 ) -> String {
-    let voice = &voice.about(offer);
-    let of_arm = case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, offer, "desk"));
-    let template = of_arm.into_iter().chain(voice.content(offer, "desk")).find_map(|it| it.text_at("script"));
-    let known = TemplateWords { facts: &case.facts, offer, plan };
-    let filled =
-        template.and_then(|text| fill(text, GapPolicy::LeaveSentenceOut, &|name| known.of(name, voice)).ok());
+    let renderer = renderer(case, offer, plan, voice);
+    let voice = &renderer.voice;
+    let of_arm =
+        case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), "desk"));
+    let mut contents = of_arm.into_iter().chain(voice.content(&offer.content, offer.variants(), "desk"));
+    let template = contents.find_map(|(content, language)| Some((content.text_at("script")?, language)));
+    let filled = template.and_then(|text| renderer.text(text).ok());
     let mut said = filled.filter(|said| !said.is_empty()).unwrap_or_else(|| {
-        let title = title(offer, &known, voice).unwrap_or_else(|_| offer.id.to_string());
+        let title = renderer.title(voice.title(offer)).unwrap_or_else(|_| offer.id.to_string());
         [title.trim_end_matches('.'), "."].concat()
     });
     let translated = |reason: &ReasonText| {
@@ -168,41 +144,38 @@ pub fn script(
     said
 }
 
-/// What a template may name.
-struct TemplateWords<'a> {
-    facts: &'a CaseFacts<'a>,
+fn renderer<'a>(
+    case: &'a Case<'_>,
     offer: &'a Offer,
     plan: Option<&'a PlanTerms>,
-}
-
-impl TemplateWords<'_> {
-    /// The words for `t.tag`, `plan.field`, `price` or `target`; `None` when it is missing or private.
-    fn of(&self, name: &str, voice: &Voice<'_>) -> Option<String> {
-        match name.strip_prefix("plan.") {
-            Some(field) => plan_words(self.plan?, field, voice),
-            None if name == PRICE => voice.price(self.offer.price?),
-            None if name == TARGET => Some(voice.number(target_of(self.facts, self.offer)?)),
-            None => tag_words(name, self.facts.playbook, self.facts, voice),
+    voice: &Voice<'a>,
+) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
+    let (facts, voice): (CaseFacts<'a>, _) = (case.facts.with(offer), voice.about(offer));
+    let fields = move |name: &str| {
+        let number = |number: f64| Operand::number(number, voice.number(number));
+        match name {
+            PRICE => voice.price(offer.price?),
+            TARGET => target_of(&facts, offer).map(number),
+            "plan.volume" => Some(number(plan?.volume)),
+            "plan.unit" => Some(Operand::text(&*plan?.unit)),
+            "plan.price" => plan.map(|plan| {
+                Operand::number(
+                    plan.price(),
+                    voice.unfiltered().fixed_point(plan.price_minor, plan.price_decimals),
+                )
+            }),
+            "plan.currency" => Some(Operand::text(&*plan?.currency)),
+            "plan.valid_to" => Some(Operand::time(voice.instant(plan?.valid_to))),
+            _ => None,
         }
-    }
-}
-
-fn fill_content(
-    content: Content<'_>,
-    request: &DecisionRequest,
-    word: &impl Fn(&str) -> Option<String>,
-) -> Result<Value, RenderError> {
-    fill_all(|mut each| content.filled(&mut each), GapPolicy::of(request), word)
-}
-
-fn plan_words(plan: &PlanTerms, field: &str, voice: &Voice<'_>) -> Option<String> {
-    match field {
-        "volume" => Some(voice.number(plan.volume)),
-        "unit" => Some(plan.unit.to_string()),
-        "price" => Some(voice.money(plan.price_minor, plan.price_decimals)),
-        "currency" => Some(plan.currency.to_string()),
-        "valid_to" => Some(plan.valid_to.to_string()[..10].to_owned()),
-        _ => None,
+    };
+    Renderer {
+        facts,
+        event: &[],
+        voice,
+        conditions: &facts.playbook.conditions,
+        fields,
+        gaps: GapPolicy::of(facts.request),
     }
 }
 

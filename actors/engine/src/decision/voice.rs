@@ -3,19 +3,33 @@
 //! `context.language`, such as an agent's, overrides the customer's language. An offer never mixes languages: without a
 //! translation, its text, numbers and reasons all use the playbook's default.
 
+use crate::customer::Customer;
 use crate::decision::context::CaseFacts;
+use crate::decision::filters::{Operand, TimeValue};
+use jiff::tz::TimeZone;
 use playbook::base::value::Name;
-use playbook::contents::{ANY_CHANNEL, Content};
+use playbook::contents::{ANY_CHANNEL, Content, Contents};
 use playbook::experiments::ExperimentArm;
 use playbook::extras::{FixedWords, Variant};
+use playbook::locale::{FormatOverrides, Locale, look_up_language, matches_language};
 use playbook::offer::Offer;
-use playbook::price_plans::currency_decimals;
-use playbook::{Facts, Playbook, Scalar, Tag, TagNumber, TagValue, affinity};
+use playbook::{Facts, Playbook, Scalar, Tag, TagNumber, TagValue, Timestamp};
+
+static NO_OVERRIDES: FormatOverrides =
+    FormatOverrides { thousands: None, decimal: None, date: None, money: None };
+
+/// A text with the language of its variant; `None`: it is no translation.
+pub type Localised<'a, T> = (T, Option<&'a str>);
 
 /// The language and tone of one decision.
 #[derive(Clone, Copy, Debug)]
 pub struct Voice<'a> {
-    playbook: &'a Playbook,
+    pub playbook: &'a Playbook,
+    customer: &'a Customer,
+    now: Timestamp,
+    /// The customer's language.
+    spoken: Option<&'a str>,
+    /// That of reasons and fixed words; `None`: the playbook's own.
     language: Option<&'a str>,
     tone: Option<&'a str>,
     /// The question's placement, where some offer has a content for it: `web:home_banner`.
@@ -26,27 +40,21 @@ pub struct Voice<'a> {
 impl<'a> Voice<'a> {
     /// The voice for a customer at a moment.
     pub fn of(facts: &'a CaseFacts<'_>) -> Voice<'a> {
-        Voice::to(facts, facts.playbook)
-    }
-
-    /// The voice for whomever these are the facts of.
-    pub fn to(facts: &'a impl Facts, playbook: &'a Playbook) -> Voice<'a> {
+        let CaseFacts { customer, playbook, now, .. } = *facts;
         let languages = &playbook.languages;
         let spoken = match facts.context("language") {
             Some(Scalar::Text(text)) => Some(text),
             _ => languages.tag.and_then(|tag| text_of(playbook, tag, facts.tag(tag)?)),
         };
         let tone = languages.tone_tag.and_then(|tag| text_of(playbook, tag, facts.tag(tag)?));
-        let words = languages.words.iter().find(|(language, _)| speaks(spoken, language));
-        let words = words.map_or(&languages.default_words, |(_, words)| words);
-        Voice { playbook, language: spoken, tone, place: place_of(facts, playbook), words }
+        let words = look_up_language(spoken, &languages.words).unwrap_or(&languages.default_words);
+        let place = place_of(facts, playbook);
+        Voice { playbook, customer, now, spoken, language: spoken, tone, place, words }
     }
 
     /// The voice in which an offer speaks: that of the customer, if the offer has words in their language.
     pub fn about(&self, offer: &Offer) -> Voice<'a> {
-        let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
-        let mut languages = variants.filter_map(|variant| variant.language.as_ref());
-        match self.needs_translation() && !languages.any(|language| speaks(self.language, language)) {
+        match self.needs_translation() && !self.is_translated(offer.variants()) {
             true => self.own(),
             false => *self,
         }
@@ -57,29 +65,47 @@ impl<'a> Voice<'a> {
         self.playbook.languages.translated.iter().any(|language| speaks(self.language, language))
     }
 
-    pub fn title<'b>(&self, offer: &'b Offer) -> &'b Name {
-        self.variant(offer, |variant| variant.title.as_ref()).unwrap_or(&offer.title)
+    fn is_translated(&self, variants: &[Variant]) -> bool {
+        variants
+            .iter()
+            .filter_map(|variant| variant.language.as_deref())
+            .any(|language| speaks(self.spoken, language))
     }
 
-    /// The offer's content for the placement that was asked for, else for the channel, else for all that have none of their own.
-    pub fn content<'b>(&self, offer: &'b Offer, channel: &str) -> Option<Content<'b>> {
+    pub fn title<'b>(&self, offer: &'b Offer) -> Localised<'b, &'b Name> {
+        self.variant(offer.variants(), |variant| variant.title.as_ref()).unwrap_or((&offer.title, None))
+    }
+
+    /// The content for the placement that was asked for, else for the channel, else for all that have none of their own.
+    pub fn content<'b>(
+        &self,
+        own: &'b Contents,
+        variants: &'b [Variant],
+        channel: &str,
+    ) -> Option<Localised<'b, Content<'b>>> {
         self.pick(channel, &|key| {
-            self.variant(offer, |variant| variant.content.get(key)).or_else(|| offer.content.get(key))
+            self.variant(variants, |variant| variant.content.get(key)).or_else(|| Some((own.get(key)?, None)))
         })
     }
 
-    /// The same of an experiment's arm. Its texts are in the playbook's own language, so a translation of the offer goes first.
+    /// The same of an experiment's arm, for an offer or a step with these variants. An untranslated text never replaces a
+    /// translation.
     pub fn arm_content<'b>(
         &self,
         arm: &'b ExperimentArm,
-        offer: &Offer,
+        subject: &str,
+        variants: &[Variant],
         channel: &str,
-    ) -> Option<Content<'b>> {
-        let contents = arm.content.get(&offer.id).filter(|_| !self.about(offer).needs_translation())?;
-        self.pick(channel, &|key| contents.get(key))
+    ) -> Option<Localised<'b, Content<'b>>> {
+        let (own, translated) =
+            (arm.content.get(subject)?, arm.variants.get(subject).map_or(&[][..], Vec::as_slice));
+        match self.is_translated(variants) {
+            true => self.pick(channel, &|key| self.variant(translated, |variant| variant.content.get(key))),
+            false => self.content(own, translated, channel),
+        }
     }
 
-    fn pick<'b>(&self, channel: &str, written: &dyn Fn(&str) -> Option<Content<'b>>) -> Option<Content<'b>> {
+    fn pick<T>(&self, channel: &str, written: &dyn Fn(&str) -> Option<T>) -> Option<T> {
         let place = self.place.filter(|place| place.split(':').next() == Some(channel));
         place.and_then(written).or_else(|| written(channel)).or_else(|| written(ANY_CHANNEL))
     }
@@ -89,12 +115,12 @@ impl<'a> Voice<'a> {
         if !self.has_words_for(tag) {
             return self.own().reason(tag, value);
         }
-        let translated = tag.translations.iter().find(|(language, _)| speaks(self.language, language));
+        let translated = look_up_language(self.language, &tag.translations);
         let (text, reason) = match translated {
-            Some((_, words)) => (words.text.as_ref(), words.reason.as_ref()),
+            Some(words) => (words.text.as_ref(), words.reason.as_ref()),
             None => (None, tag.reason.as_ref()),
         };
-        let value = self.value(tag.number, value);
+        let value = value.map_or_else(String::new, |value| self.operand(tag.number, value).text);
         match reason {
             Some(template) => template.replace("{{ value }}", &value),
             None => [&**text.unwrap_or(&tag.text), ": ", &*value].concat(),
@@ -103,8 +129,8 @@ impl<'a> Voice<'a> {
 
     /// Whether a reason for this tag is available in the current language.
     pub fn has_words_for(&self, tag: &Tag) -> bool {
-        let translated = tag.translations.iter().find(|(language, _)| speaks(self.language, language));
-        translated.is_some_and(|(_, words)| words.reason.is_some() || words.text.is_some())
+        let translated = look_up_language(self.language, &tag.translations);
+        translated.is_some_and(|words| words.reason.is_some() || words.text.is_some())
             || !self.needs_translation()
     }
 
@@ -113,98 +139,96 @@ impl<'a> Voice<'a> {
         Voice { language: None, words: &self.playbook.languages.default_words, ..*self }
     }
 
-    /// A tag's value for a person to read; nothing when it is not known.
-    pub fn value(&self, number: TagNumber, value: Option<&TagValue>) -> String {
-        if let Some(amount) = value.and_then(|value| self.amount(number, value)) {
-            return amount;
-        }
+    /// A tag's value for a person to read.
+    pub(crate) fn operand(&self, tag: TagNumber, value: &TagValue) -> Operand {
+        let as_money = |amount: f64| {
+            self.playbook.tags.get(&tag).filter(|tag| tag.money).and_then(|_| self.price(amount))
+        };
         match value {
-            None => String::new(),
-            Some(TagValue::Int(int)) => self.whole(*int < 0, int.unsigned_abs()),
-            Some(TagValue::Number(number)) => self.number(*number),
-            Some(TagValue::Bool(true)) => self.words.yes.to_string(),
-            Some(TagValue::Bool(false)) => self.words.no.to_string(),
-            Some(value @ (TagValue::Enum(_) | TagValue::Text(_))) => {
-                let text = text_of(self.playbook, number, value).unwrap_or_default();
-                if matches!(value, TagValue::Enum(_)) { text.replace('_', " ") } else { text.to_owned() }
+            TagValue::Int(int) => as_money(*int as f64)
+                .unwrap_or_else(|| Operand::number(*int as f64, self.unfiltered().fixed_point(*int, 0))),
+            TagValue::Number(number) => {
+                as_money(*number).unwrap_or_else(|| Operand::number(*number, self.number(*number)))
             }
-            Some(TagValue::Time(at)) => at.to_string()[..10].to_owned(),
+            TagValue::Bool(true) => Operand::text(&*self.words.yes),
+            TagValue::Bool(false) => Operand::text(&*self.words.no),
+            TagValue::Enum(_) => {
+                Operand::text(text_of(self.playbook, tag, value).unwrap_or_default().replace('_', " "))
+            }
+            TagValue::Text(text) => Operand::text(&**text),
+            TagValue::Time(at) => Operand::time(self.date_or_instant(*at)),
         }
-    }
-
-    /// The value of a tag that is money, in the tenant's currency; `None`: it is none, or beyond what anybody pays.
-    fn amount(&self, tag: TagNumber, value: &TagValue) -> Option<String> {
-        let amount = affinity::number(value)?;
-        self.playbook.tags.get(&tag).filter(|tag| tag.money)?;
-        self.price(amount)
     }
 
     /// An amount with the decimals of the tenant's currency; `None`: it is beyond what anybody pays.
-    pub fn price(&self, amount: f64) -> Option<String> {
-        let decimals = currency_decimals(&self.playbook.tenant.currency);
-        let minor = (amount * 10f64.powi(i32::from(decimals))).round();
-        (minor.abs() < 1e15).then(|| self.money(minor as i64, decimals))
+    pub(crate) fn price(&self, amount: f64) -> Option<Operand> {
+        Some(Operand::number(amount, self.unfiltered().amount(amount, &self.playbook.tenant.currency)?))
     }
 
     /// `12,400`; `3.5`; never more than two decimals.
     pub fn number(&self, number: f64) -> String {
-        let rounded = (number * 100.0).round() / 100.0;
-        if rounded.abs() >= 1e15 {
-            return format!("{rounded:e}");
-        }
-        let whole = rounded.abs().trunc();
-        let cents = ((rounded.abs() - whole) * 100.0).round() as u8;
-        let mut said = self.whole(rounded < 0.0, whole as u64);
-        if cents > 0 {
-            said.push_str(&self.words.decimal);
-            said.push(char::from(b'0' + cents / 10));
-            if !cents.is_multiple_of(10) {
-                said.push(char::from(b'0' + cents % 10));
-            }
-        }
-        said
+        self.unfiltered().number(number, 2)
     }
 
-    /// An amount of money in its smallest parts, all decimals written.
-    pub fn money(&self, minor: i64, decimals: u8) -> String {
-        let parts = 10u64.pow(u32::from(decimals));
-        let whole = self.whole(minor < 0, minor.unsigned_abs() / parts);
-        match usize::from(decimals) {
-            0 => whole,
-            width => format!("{whole}{}{:0width$}", self.words.decimal, minor.unsigned_abs() % parts),
-        }
+    /// Without a filter, only `languages.words` changes how numbers are written.
+    pub fn unfiltered(&self) -> Locale<'a> {
+        Locale::of(None, &self.words.formats)
     }
 
-    /// A whole number, its digits by threes.
-    fn whole(&self, is_negative: bool, size: u64) -> String {
-        let digits = size.to_string();
-        let mut said = String::with_capacity(2 * digits.len() + 4);
-        if is_negative {
-            said.push('-');
-        }
-        for (ix, digit) in digits.chars().enumerate() {
-            if ix > 0 && (digits.len() - ix).is_multiple_of(3) {
-                said.push_str(&self.words.thousands);
-            }
-            said.push(digit);
-        }
-        said
+    /// The formats of filters in a translation, or else in the playbook's own language. The customer's region refines either.
+    pub fn locale(&self, translation: Option<&str>) -> Locale<'a> {
+        let languages = &self.playbook.languages;
+        // A language that has fixed words and no translations is the playbook's own.
+        let implied = self.language.filter(|_| {
+            !self.needs_translation() && look_up_language(self.language, &languages.words).is_some()
+        });
+        let language = translation.or(languages.default.as_deref()).or(implied).unwrap_or("en");
+        let language = if speaks(self.spoken, language) { self.spoken } else { Some(language) };
+        let words = look_up_language(language, &languages.words)
+            .or(translation.is_none().then_some(&languages.default_words));
+        Locale::of(language, words.map_or(&NO_OVERRIDES, |words| &words.formats))
     }
 
-    /// What the variant says that suits best: one for language and tone goes before one for either, the first before
-    /// the next.
-    fn variant<'b, T: 'b>(&self, offer: &'b Offer, says: impl Fn(&'b Variant) -> Option<T>) -> Option<T> {
+    pub fn zone(&self) -> TimeZone {
+        self.customer.zone(self.playbook, self.now)
+    }
+
+    pub(crate) fn instant(&self, at: Timestamp) -> TimeValue {
+        TimeValue { at, day: self.zone().to_datetime(at.to_jiff()).date() }
+    }
+
+    /// A date without a time is stored as midnight in UTC or in the tenant's zone. It names that day in every zone.
+    pub(crate) fn date_or_instant(&self, at: Timestamp) -> TimeValue {
+        let day_beginning = |zone: &TimeZone| {
+            let [before, day] = [at.plus_ms(-1), at].map(|at| zone.to_datetime(at.to_jiff()).date());
+            (before != day).then_some(TimeValue { at, day })
+        };
+        day_beginning(&self.playbook.tenant.zone)
+            .or_else(|| day_beginning(&TimeZone::UTC))
+            .unwrap_or_else(|| self.instant(at))
+    }
+
+    /// The text of the best variant: one for language and tone precedes one for either, `de-AT` precedes `de`, and the first
+    /// precedes the next.
+    fn variant<'b, T>(
+        &self,
+        variants: &'b [Variant],
+        says: impl Fn(&'b Variant) -> Option<T>,
+    ) -> Option<Localised<'b, T>> {
         let suits = |variant: &Variant| {
-            let language = variant.language.as_deref().map(|language| speaks(self.language, language));
+            let language = variant.language.as_deref().map(|language| speaks(self.spoken, language));
             let tone = variant.tone.as_deref().map(|tone| self.tone == Some(tone));
             let parts = [language, tone].into_iter().flatten();
             parts.clone().all(|suits| suits).then(|| parts.count())
         };
-        let variants = offer.extras.as_ref().map_or(&[][..], |extras| &extras.variants);
-        let suiting = variants.iter().filter_map(|variant| Some((suits(variant)?, says(variant)?)));
-        // `max_by_key` would give the last of equals.
-        let best = suiting.reduce(|best, next| if next.0 > best.0 { next } else { best });
-        best.map(|(_, said)| said)
+        let suiting = variants
+            .iter()
+            .filter_map(|variant| Some((suits(variant)?, variant.language.as_deref(), says(variant)?)));
+        let best = suiting.reduce(|best, next| {
+            let is_narrower = best.1.zip(next.1).is_some_and(|(best, next)| next.len() > best.len());
+            if (next.0, is_narrower) > (best.0, false) { next } else { best }
+        });
+        best.map(|(_, language, text)| (text, language))
     }
 }
 
@@ -224,7 +248,7 @@ fn place_of<'a>(facts: &impl Facts, playbook: &'a Playbook) -> Option<&'a str> {
 
 /// `de` matches both `de` and `de-AT`.
 fn speaks(spoken: Option<&str>, language: &str) -> bool {
-    spoken.is_some_and(|spoken| spoken == language || spoken.split('-').next() == Some(language))
+    spoken.is_some_and(|spoken| matches_language(spoken, language))
 }
 
 fn text_of<'a>(playbook: &'a Playbook, tag: TagNumber, value: &'a TagValue) -> Option<&'a str> {
@@ -232,65 +256,5 @@ fn text_of<'a>(playbook: &'a Playbook, tag: TagNumber, value: &'a TagValue) -> O
         TagValue::Text(text) => Some(text),
         TagValue::Enum(value) => playbook.dictionary.enum_text(tag, *value).map(|text| &**text),
         _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use compiler::compile::compile;
-    use playbook::Dictionary;
-
-    #[test]
-    fn numbers_read_as_people_write_them() {
-        let files =
-            [("p.yaml".to_owned(), "tags: [{id: a, type: int}]\noffers: [{id: a, value: {clv: 1}}]".into())];
-        let playbook = compile(&files, &Dictionary::default()).expect("sound").playbook;
-        let german = FixedWords { thousands: ".".into(), decimal: ",".into(), ..FixedWords::default() };
-        let english = FixedWords::default();
-        let check = |number: f64, expected: [&str; 2]| {
-            let said = [&english, &german].map(|words| {
-                Voice { playbook: &playbook, language: None, tone: None, place: None, words }.number(number)
-            });
-            assert_eq!(said, expected);
-        };
-        check(12_400.0, ["12,400", "12.400"]);
-        check(-1_234_567.5, ["-1,234,567.5", "-1.234.567,5"]);
-        check(0.05, ["0.05", "0,05"]);
-        check(-0.25, ["-0.25", "-0,25"]);
-        check(-0.004, ["0", "0"]);
-        check(29.999, ["30", "30"]);
-        check(1e300, ["1e300", "1e300"]);
-    }
-
-    #[test]
-    fn money_is_formatted_with_all_decimals_of_its_currency() {
-        let check = |currency: &str, value: TagValue, expected: &str| {
-            let text = format!(
-                "tenant: {{currency: {currency}}}\ntags: [{{id: fee, type: number, money: true}}, {{id: gb, type: number}}]\n\
-                 offers: [{{id: a, value: {{clv: 1}}}}]"
-            );
-            let playbook =
-                compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()).expect("sound").playbook;
-            let words = FixedWords::default();
-            let voice = Voice { playbook: &playbook, language: None, tone: None, place: None, words: &words };
-            let told = |id: &str| voice.value(playbook.tag(id).unwrap().number, Some(&value));
-            assert_eq!([told("fee"), told("gb")], [expected, &voice.number(58.7)]);
-        };
-        check("EUR", TagValue::Number(58.7), "58.70");
-        check("KWD", TagValue::Number(58.7), "58.700");
-        check("JPY", TagValue::Number(58.7), "59");
-    }
-
-    #[test]
-    fn a_language_is_spoken_in_its_countries_too() {
-        let check = |spoken: Option<&str>, language: &str, expected: bool| {
-            assert_eq!(speaks(spoken, language), expected, "{spoken:?} {language}");
-        };
-        check(Some("de"), "de", true);
-        check(Some("de-AT"), "de", true);
-        check(Some("de"), "de-AT", false);
-        check(Some("den"), "de", false);
-        check(None, "de", false);
     }
 }

@@ -1,15 +1,25 @@
 //! Template rendering for offers, journeys and scripts.
 //!
 //! `{{ t.first_name | 'there' }}` becomes the customer's name, or else `there`. Substituted values are never expanded again. The
-//! values come from [`super::script`] and from journey steps.
+//! values come from [`super::renderer`].
 
-use crate::decision::voice::Voice;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
+use playbook::conditions::select_branches;
+use playbook::contents::Content;
 use playbook::escaping::{Escaper, TextFormat};
-use playbook::placeholder::{Piece, pieces};
-use playbook::{Facts, Playbook};
+use playbook::placeholder::{Piece, Placeholder, pieces};
+
+/// What a template needs to know.
+#[derive(Clone, Copy)]
+pub enum Input<'a> {
+    /// Resolves to a text, or to null if it is unknown.
+    Placeholder(Placeholder<'a>),
+    /// Resolves to a boolean, or to null if it is no valid rule.
+    Condition(&'a str),
+}
+
+pub type Resolve<'a> = &'a mut dyn FnMut(Input<'_>) -> Value;
 
 /// What is done about a placeholder that has neither a value nor a default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,35 +58,34 @@ impl RenderError {
     }
 }
 
-/// Renders one text. `word` resolves a placeholder; an empty value counts as unknown.
+/// Renders one text. Its field's name may say that it holds HTML or a URL.
 ///
 /// # Errors
 /// The unknown placeholder, if it leaves nothing to render.
-pub fn fill(
-    template: &str,
-    gaps: GapPolicy,
-    word: &impl Fn(&str) -> Option<String>,
-) -> Result<String, RenderError> {
-    fill_field("", template, gaps, word)
-}
-
-/// The same for a field of a content, whose name may say that it holds HTML or a URL.
-fn fill_field(
+pub fn fill_text(
     field: &str,
     template: &str,
     gaps: GapPolicy,
-    word: &dyn Fn(&str) -> Option<String>,
+    resolve: Resolve<'_>,
 ) -> Result<String, RenderError> {
-    if !template.contains("{{") {
-        return Ok(template.to_owned());
-    }
+    let mut holds = |rule: &str| match resolve(Input::Condition(rule)) {
+        Value::Bool(holds) => Some(holds),
+        _ => None,
+    };
+    // Invalid conditions are literal text: stored playbooks may have them.
+    let has_conditions = template.contains("{%") && template.contains("endif");
+    let selected = match has_conditions.then(|| select_branches(template, &mut holds)).flatten() {
+        Some(selected) => selected,
+        None if template.contains("{{") => pieces(template).collect(),
+        None => return Ok(template.to_owned()),
+    };
     let mut escaper = Escaper::new(TextFormat::of(field, template));
     let mut before_sentence = escaper;
     let mut told = String::with_capacity(template.len());
     let mut unknown = None;
     // Where the sentence at hand begins in `told`, and whether something in it is not known.
     let (mut begins, mut lacks) = (0, false);
-    for piece in pieces(template) {
+    for piece in selected {
         let name = match piece {
             Piece::Words(mut words) => {
                 while let Some(end) = end_of_sentence(words) {
@@ -94,9 +103,8 @@ fn fill_field(
                 continue;
             }
             Piece::Placeholder(placeholder) => {
-                let known = word(placeholder.name).filter(|word| !word.trim().is_empty());
-                if let Some(word) = known.as_deref().or(placeholder.default) {
-                    escaper.push_value(&mut told, word);
+                if let Value::Text(text) = resolve(Input::Placeholder(placeholder)) {
+                    escaper.push_value(&mut told, &text);
                     continue;
                 }
                 placeholder.name
@@ -118,19 +126,18 @@ fn fill_field(
     }
 }
 
-/// Renders every text of a content, which `each_text` rebuilds from the results. Where sentences may be omitted, so may whole
-/// texts, provided one remains.
+/// Renders every text of a content. Where sentences may be omitted, so may whole texts, provided one remains.
 ///
 /// # Errors
 /// The first text's error, if nothing is left to render.
-pub fn fill_all(
-    each_text: impl FnOnce(&mut dyn FnMut(&str, &str) -> String) -> Value,
+pub fn fill_content(
+    template: Content<'_>,
     gaps: GapPolicy,
-    word: &impl Fn(&str) -> Option<String>,
+    resolve: Resolve<'_>,
 ) -> Result<Value, RenderError> {
     let mut untold = None;
-    let content = each_text(&mut |field, text| {
-        fill_field(field, text, gaps, word).unwrap_or_else(|why| {
+    let content = template.filled(&mut |field, text| {
+        fill_text(field, text, gaps, resolve).unwrap_or_else(|why| {
             untold.get_or_insert(why);
             String::new()
         })
@@ -139,24 +146,6 @@ pub fn fill_all(
         None => Ok(content),
         Some(untold) if gaps == GapPolicy::RenderNothing || content.is_blank() => Err(untold),
         Some(_) => Ok(content.without_blanks()),
-    }
-}
-
-/// What `t.tag` stands for, in words; `None` when it is missing or private.
-pub fn tag_words(name: &str, playbook: &Playbook, facts: &impl Facts, voice: &Voice<'_>) -> Option<String> {
-    let tag = playbook.tag(name.strip_prefix("t.")?).filter(|tag| !tag.private)?;
-    Some(voice.value(tag.number, Some(facts.tag(tag.number)?)))
-}
-
-/// Formats an event field. Integers have no digit grouping: most are order, trip or ticket numbers.
-pub fn event_words(value: &Value, voice: &Voice<'_>) -> Option<String> {
-    match value {
-        Value::Text(text) if Timestamp::parse(text).is_some() => text.get(..10).map(str::to_owned),
-        Value::Text(text) => Some(text.clone()),
-        Value::Int(int) => Some(int.to_string()),
-        Value::Number(number) => Some(voice.number(*number)),
-        Value::Bool(yes) => Some(if *yes { &voice.words.yes } else { &voice.words.no }.to_string()),
-        Value::Null | Value::List(_) | Value::Map(_) => None,
     }
 }
 
@@ -170,15 +159,38 @@ fn end_of_sentence(words: &str) -> Option<usize> {
 mod tests {
     use super::*;
 
-    fn word(name: &str) -> Option<String> {
-        let known = [("t.name", "Ann"), ("t.odd", "{{ t.name }}. مريم 🙂 "), ("t.blank", " ")];
-        known.iter().find(|(known, _)| *known == name).map(|(_, word)| (*word).to_owned())
+    fn resolve(input: Input<'_>) -> Value {
+        let text = match input {
+            Input::Condition(rule) => return rule.parse().map_or(Value::Null, Value::Bool),
+            Input::Placeholder(one) if one.name == "t.name" => Some("Ann"),
+            Input::Placeholder(one) if one.name == "t.odd" => Some("{{ t.name }}. مريم 🙂 "),
+            Input::Placeholder(one) => one.default,
+        };
+        text.map_or(Value::Null, |text| Value::Text(text.to_owned()))
+    }
+
+    #[test]
+    fn the_first_branch_that_holds_is_rendered() {
+        let check = |template: &str, expected: &str| {
+            assert_eq!(
+                fill_text("", template, GapPolicy::RenderNothing, &mut resolve).as_deref(),
+                Ok(expected)
+            );
+        };
+        check("{% if false %}{{ t.gone }}{% elsif true %}b{% elsif true %}c{% else %}d{% endif %}", "b");
+        check("{%if false%}{% if true %}a{% else %}b{% endif %}{%else%}{{ t.name }}{%endif%}!", "Ann!");
+        check("a\n{%- if true -%}\n b {%- endif -%} {%- if true %}c{% endif %}", "abc");
+        for literal in
+            ["5{% off ", "{% if x %}a{% endif %}", "{% if true %}a", "{% endif %}", "{% for a %}{%}"]
+        {
+            check(literal, literal);
+        }
     }
 
     #[test]
     fn a_text_never_renders_with_a_gap() {
         let check = |template: &str, shown: Option<&str>, sent: Option<&str>| {
-            let told = |gaps| fill(template, gaps, &word).ok();
+            let told = |gaps| fill_text("", template, gaps, &mut resolve).ok();
             assert_eq!(told(GapPolicy::LeaveSentenceOut).as_deref(), shown, "{template}");
             assert_eq!(told(GapPolicy::RenderNothing).as_deref(), sent, "{template}");
         };
@@ -188,10 +200,8 @@ mod tests {
         both("Hi {{ t.name }}!", Some("Hi Ann!"));
         both("Hi {{ t.name | 'there' }}!", Some("Hi Ann!"));
         both("Hi {{ t.gone | 'there' }}!", Some("Hi there!"));
-        both("Hi {{ t.blank | 'there' }}!", Some("Hi there!"));
         both("Hi{{ t.gone | '' }}!", Some("Hi!"));
         both("Hi {{ t.gone }}!", None);
-        both("Hi {{ t.blank }}!", None);
         both("Hi {{ t.name", None);
         check("Hi {{ t.gone }}! Room for 2.5 GB. Really.", Some("Room for 2.5 GB. Really."), None);
         check("Room. Hi {{ t.gone }} and {{ t.name }}.", Some("Room."), None);
@@ -199,20 +209,28 @@ mod tests {
 
     #[test]
     fn what_is_filled_in_stays_text() {
-        let told = fill("{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}", GapPolicy::RenderNothing, &word);
+        let told = fill_text(
+            "",
+            "{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}",
+            GapPolicy::RenderNothing,
+            &mut resolve,
+        );
         assert_eq!(told.as_deref(), Ok("{{ t.name }}. مريم 🙂 | {{ t.name }}"));
     }
 
     /// With a quadratic renderer, this test takes hours.
     #[test]
-    fn rendering_is_linear_in_adjacent_placeholders() {
+    fn rendering_is_linear_in_the_length_of_the_text() {
         const COUNT: usize = 100_000;
         let check = |field: &str, start: &str, repeated: &str, expected: &str| {
             let template = format!("{start}{}", repeated.repeat(COUNT));
-            let text = fill_field(field, &template, GapPolicy::LeaveSentenceOut, &word).expect("a text");
+            let text =
+                fill_text(field, &template, GapPolicy::LeaveSentenceOut, &mut resolve).expect("a text");
             assert!(text == format!("{start}{}", expected.repeat(COUNT)).trim_end(), "{field}: {text:.80}");
         };
         check("text", "", "{{t.name}}", "Ann");
+        check("text", "", "{%if true%}a{%endif%}{% ", "a{% ");
+        check("text", &"{% if ".repeat(COUNT), "{%if false%}a{%endif%}", "");
         check("url", "https://a.example/", "{{x|'&'}}", "%26");
         check("html", "<a ", "b={{x|'1 2'}} ", "b=1&#32;2 ");
         check("html", &"Hi. ".repeat(COUNT), "{{t.name}}{{x}}. ", "");
@@ -222,14 +240,19 @@ mod tests {
     fn an_omitted_sentence_does_not_affect_escaping() {
         let template = "Hi. <a href='/{{t.name}}{{x}}. {{x|'a b'}}";
         assert_eq!(
-            fill_field("html", template, GapPolicy::LeaveSentenceOut, &word).as_deref(),
+            fill_text("html", template, GapPolicy::LeaveSentenceOut, &mut resolve).as_deref(),
             Ok("Hi. a b")
         );
     }
 
     #[test]
     fn what_is_not_known_is_named() {
-        let told = fill("{{ t.name }} {{ event.order }} {{ t.gone }}", GapPolicy::RenderNothing, &word);
+        let told = fill_text(
+            "",
+            "{{ t.name }} {{ event.order }} {{ t.gone }}",
+            GapPolicy::RenderNothing,
+            &mut resolve,
+        );
         assert_eq!(told, Err(RenderError::Unknown("event.order".into())));
     }
 }

@@ -6,8 +6,10 @@
 use super::find::{each_text, links_in};
 use learning::active::Active;
 use playbook::base::value::{Name, Value};
+use playbook::conditions::{Token, tokens};
+use playbook::experiments::step_key;
 use playbook::journeys::Action;
-use playbook::placeholder::{Piece, pieces};
+use playbook::placeholder::Piece;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
@@ -26,18 +28,22 @@ impl AuthoredUrls {
     /// Those of the offer or journey with this id, the journey's earlier versions included.
     pub fn of(about: &Name, active: &Active) -> Self {
         let mut urls = AuthoredUrls::default();
+        let arms = || active.playbook.experiments.iter().flat_map(|experiment| &experiment.arms);
+        let mut all = Vec::from_iter(arms().flat_map(|arm| arm.contents_of(about)));
         if let Some(offer) = active.playbook.offer(about) {
-            let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
-            for contents in variants.map(|variant| &variant.content).chain([&offer.content]) {
-                contents.keys().filter_map(|key| contents.get(key)).for_each(|one| urls.add(one.value()));
-            }
+            all.extend(offer.variants().iter().map(|variant| &variant.content).chain([&offer.content]));
         }
         let former = active.former.range((Name::clone(about), Name::from(""))..);
         let former = former.take_while(|((id, _), _)| id == about).map(|(_, journey)| journey);
         for step in former.chain(active.playbook.journeys.get(about)).flat_map(|journey| &journey.steps) {
             if let Action::Message(message) = &step.action {
                 urls.add(message.content.clone());
+                all.extend(message.variants.iter().map(|variant| &variant.content));
+                all.extend(arms().flat_map(|arm| arm.contents_of(&step_key(about, &step.id))));
             }
+        }
+        for contents in all {
+            contents.keys().filter_map(|key| contents.get(key)).for_each(|one| urls.add(one.value()));
         }
         urls
     }
@@ -72,14 +78,14 @@ impl AuthoredUrls {
     fn add(&mut self, mut content: Value) {
         each_text(&mut content, "", &mut |field, template| {
             let (mut text, mut links) = (String::new(), Vec::new());
-            for piece in pieces(template) {
-                match piece {
-                    Piece::Words(words) => text.push_str(words),
-                    Piece::Placeholder(placeholder) => {
+            for token in tokens(template) {
+                match token {
+                    Token::Piece(Piece::Words(words)) => text.push_str(words),
+                    Token::Piece(Piece::Placeholder(placeholder)) => {
                         text.push_str(GAP);
                         links.extend(links_in("url", placeholder.default.unwrap_or_default()));
                     }
-                    Piece::Unclosed => {}
+                    Token::Piece(Piece::Unclosed) | Token::Tag { .. } => text.push(' '),
                 }
             }
             for link in links.into_iter().chain(links_in(field, &text)) {

@@ -154,6 +154,7 @@ async fn send_test(
         to: to.to_owned(),
         channel: Some(message.channel.clone()),
         language: message.language.clone(),
+        arm: question.arm.clone(),
         edits: question.edits.clone(),
     };
     let path = format!(

@@ -8,9 +8,10 @@ use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, line};
 use super::{CountedAttempt, Gateway, GatewayContext, QueuedMessage};
 use crate::addresses::{Addresses, Cause};
+use crate::content::expand_content;
 use crate::gateway::breaker::Breaker;
 use crate::gateway::holds::of_recovery;
-use crate::gateway::links::WrittenLinks;
+use crate::gateway::links::{NO_LINKS_URL, WrittenLinks};
 use crate::kinds::{Attempt, ChannelKind, Kinds, Outgoing};
 use crate::metrics;
 use crate::vouchers::CodeOrder;
@@ -23,6 +24,8 @@ use engine::command::waiting::KeptBack;
 use engine::command::{Command, Reply};
 use engine::customer::orders::Order;
 use engine::decision::blocklists::BLOCKLISTED;
+use engine::links::{has_unsigned_link, with_signed_link};
+use engine::plain_text::with_plain_text;
 use node_api::order::OrderResult;
 use node_outbound::transport::Transport;
 use node_runtime::call_error::CallError;
@@ -348,17 +351,30 @@ impl QueueWorker {
         }
     }
 
-    /// Writes the message's links, and has the channel's kind send it.
+    /// Completes the message's content and links, and has the channel's kind send it.
     async fn hand_over(&self, queued: &QueuedMessage, route: &Route) -> Attempt {
         let Some(kind) = &route.kind else {
             return Attempt::not_sent("this node can't send by this kind of channel");
         };
         let active = self.context.router.node().playbook();
-        let WrittenLinks { content, unsubscribe_url } =
-            self.context.links.of(&queued.message, active.as_ref()).await;
-        let changed = content.map(|content| OutboundMessage { content, ..queued.message.clone() });
+        let (links, mut message) = (&self.context.links, Box::new(queued.message.clone()));
+        if let Err(problem) = expand_content(&self.context.core, &mut message.content).await {
+            return Attempt::not_sent(format!("its content could not be read: {problem}"));
+        }
+        let WrittenLinks { content, unsubscribe_url } = links.of(&message, active.as_ref()).await;
+        let mut content = content.unwrap_or_else(|| std::mem::take(&mut message.content));
+        if has_unsigned_link(&content) {
+            match links.preferences_url(&message.customer, &message.contact_id).await {
+                Ok(Some(url)) => content = with_signed_link(&content, &url),
+                Ok(None) => return Attempt::refused(NO_LINKS_URL),
+                Err(error) => {
+                    return Attempt::not_sent(format!("its unsubscribe link could not be signed: {error}"));
+                }
+            }
+        }
+        message.content = with_plain_text(content);
         let outgoing = Outgoing {
-            message: changed.as_ref().unwrap_or(&queued.message),
+            message: &message,
             unsubscribe_url,
             adapter: &route.adapter,
             now: (self.context.clock)(),

@@ -23,6 +23,8 @@ use tracing::warn;
 
 /// Where links lead, behind the base address.
 pub const PATH: &str = "/l/";
+/// Why a message with `{{ unsubscribe_url }}` can't be sent.
+pub const NO_LINKS_URL: &str = "its unsubscribe link needs the node option links_url";
 
 /// The links of a store.
 pub struct MessageLinks {
@@ -57,6 +59,18 @@ impl MessageLinks {
             warn!(%error, "a message is sent without short links");
             WrittenLinks::default()
         })
+    }
+
+    /// The page on which a customer unsubscribes; `None` without `links_url`.
+    pub async fn preferences_url(
+        &self,
+        customer: &CustomerId,
+        contact_id: &str,
+    ) -> Result<Option<String>, StoreError> {
+        let Some(base) = &self.base else { return Ok(None) };
+        let contact = token::number_of(contact_id).unwrap_or(0);
+        let link = SignedLink { customer: customer.clone(), contact, purpose: LinkPurpose::Preferences };
+        Ok(Some(format!("{base}{PATH}{}", link.sign(self.key.get(&*self.store).await?))))
     }
 
     /// The characters of a short link to this customer, as a text message counts them; 0: links stay as they are.

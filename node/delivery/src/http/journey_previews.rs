@@ -15,6 +15,7 @@ use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use engine::customer::fact::{Fact, FactFields, FactKind};
 use engine::customer::journey::Journeys;
+use engine::large_content::expand;
 use learning::active::Active;
 use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, PreviewedStep};
 use node_api::time::Time;
@@ -347,7 +348,8 @@ impl DryRun {
                 _ => false,
             };
         if let Some((_, step)) = self.answer.steps.iter_mut().enumerate().find(is_own) {
-            record_sent(step, self.now, &message.channel, &message.content);
+            let content = expand(&message.content, &self.active.playbook).unwrap_or_default();
+            record_sent(step, self.now, &message.channel, &content);
             if message.offer != journey.id {
                 self.offer_contact = Some(message.contact_id.clone());
             }

@@ -1,22 +1,27 @@
-//! An offer's messages as a customer would get them: previewed, or sent to another address as a test.
+//! The messages of an offer or a journey step as a customer would get them: previewed, or sent to another address as a test.
 //!
 //! A test goes through the channel's gateway, marked as such. Nothing is decided or reserved, so no consent, cap or hold is asked, and no
 //! report counts it.
 
 use super::test_recipients;
+use crate::addresses::Addresses;
 use crate::gateway::Gateway;
+use crate::gateway::links::NO_LINKS_URL;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
+use actors::serving::address_book::AddressBook;
 use actors::serving::error::TurnError;
+use engine::command::addresses::AddressLookups;
+use engine::command::outcome::Turn;
+use engine::command::sample::Sample;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::Customer;
-use engine::decision::sample::write_sample;
-use engine::decision::{Item, Moment};
-use engine::links::parts_sent;
+use engine::links::{has_unsigned_link, parts_sent, with_signed_link};
+use engine::plain_text::with_plain_text;
 use learning::active::Active;
 use node_api::message_test::{
-    BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
-    describe_result,
+    BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, NotSent,
+    PreviewedMessage, describe_result,
 };
 use node_api::playbook_edit::ItemEdit;
 use node_api::value;
@@ -33,11 +38,14 @@ use node_web::masks::TagMask;
 use node_web::masks::drafts::DraftUse;
 use node_web::reply::{self, ApiResult, Origin};
 use node_web::request::Body;
+use playbook::arms::AssignedArm;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::HOUR_MS;
-use playbook::channels::BILLING;
+use playbook::channels::{BILLING, PREFERRED};
 use playbook::contents::ANY_CHANNEL;
+use playbook::extras::Variant;
+use playbook::lawful::needs_consent;
 use playbook::offer::{Offer, OfferKind};
 use playbook::text_message::{TextMessageLength, text_message};
 use playbook::{Name, Playbook, Timestamp, Value};
@@ -74,6 +82,7 @@ pub async fn preview(
         test_recipients::require_customer(&core, &caller, customer).await?;
         note_customer(&request, customer.as_str());
         sampler.load(&core, customer).await?;
+        sampler.look_up_addresses(&core).await;
     }
     let link_chars = core.state::<Gateway>().links.link_chars(sampler.customer.customer_id());
     let render =
@@ -86,15 +95,17 @@ fn render_previews(
     asked: &MessagePreview,
     link_chars: u16,
 ) -> Result<MessagePreviewAnswer, Problem> {
-    let (playbook, offer) = (&sampler.active.playbook, sampler.offer(&asked.offer)?);
+    let (playbook, offer) = (&sampler.active.playbook, sampler.subject(&asked.offer)?);
     let channels = match &asked.channel {
-        None => channels_of(playbook, offer),
+        None => playbook
+            .offer(&asked.offer)
+            .map_or_else(|| offer.channels.clone(), |offer| channels_of(playbook, offer)),
         Some(name) => vec![playbook.vocabulary.channels.find(name).cloned().ok_or_else(|| {
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", format!("no channel {name}"))
         })?],
     };
     let mut wanted = Vec::from_iter(channels.iter().map(|channel| (asked.language.clone(), channel)));
-    let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
+    let variants = offer.variants.iter();
     for variant in
         variants.filter(|it| it.tone.is_none() && asked.customer.is_none() && asked.language.is_none())
     {
@@ -102,10 +113,28 @@ fn render_previews(
         let translated = channels.iter().filter(|channel| has(channel) || has(ANY_CHANNEL));
         wanted.extend(translated.map(|channel| (variant.language.clone(), channel)));
     }
-    let mut messages = Vec::new();
+    let (mut messages, mut warnings) = (Vec::new(), BTreeSet::new());
     for (language, channel) in wanted.into_iter().take(PREVIEWED_MAX) {
-        let (Item { content, .. }, missing) = sampler.write(offer, channel, language.as_deref())?;
-        let parts = parts_sent(channel, &content, &offer.id, link_chars, &sampler.active);
+        let request = sampler.request(channel, language.as_deref());
+        let Sample { content, missing, .. } = sampler.write(&asked.offer, asked.arm.as_deref(), &request)?;
+        let has_link = has_unsigned_link(content.at("html").unwrap_or(&content));
+        let unsigned = (has_link && link_chars == 0).then(|| ("no_links_url", NO_LINKS_URL.to_owned()));
+        if unsigned.is_some() {
+            warnings.insert(format!("The message is not sent: {NO_LINKS_URL}."));
+        } else if !has_link
+            && request.delivery.leaves()
+            && content.at("subject").is_some()
+            && needs_consent(offer.purpose)
+        {
+            warnings.insert(
+                "This marketing e-mail has no unsubscribe link. Add {{ unsubscribe_url }}.".to_owned(),
+            );
+        }
+        let obstacle = asked.customer.as_ref().and_then(|_| {
+            sampler.customer.find_obstacle(&asked.offer, &request, sampler.turn()).or(unsigned)
+        });
+        let content = with_plain_text(content);
+        let parts = parts_sent(channel, &content, offer.id, link_chars, &sampler.active);
         let characters = || TextMessageLength::of(&text_message(&content, str::to_owned)).characters;
         messages.push(PreviewedMessage {
             channel: Name::clone(channel),
@@ -116,9 +145,14 @@ fn render_previews(
             characters: playbook.is_sms(channel).then(characters),
             parts,
             cost: playbook.results.contact_costs.get(channel).map(|cost| cost * f64::from(parts)),
+            not_sent: obstacle.map(|(code, detail)| NotSent { code: code.into(), detail }),
         });
     }
-    Ok(MessagePreviewAnswer { currency: Name::clone(&playbook.tenant.currency), messages })
+    Ok(MessagePreviewAnswer {
+        currency: Name::clone(&playbook.tenant.currency),
+        messages,
+        warnings: Vec::from_iter(warnings),
+    })
 }
 
 /// `POST /v1/customers/{id}/test-messages`: sends the message, and waits for what its gateway says.
@@ -136,11 +170,21 @@ pub async fn send(
     if asked.as_str() != BLANK_CUSTOMER || origin.revision() > 0 {
         test_recipients::require_customer(&core, &caller, &asked).await?;
     }
-    let (playbook, offer) = (&sampler.active.playbook, sampler.offer(&test.offer)?);
-    let channel = choose_channel(playbook, offer, test.channel.as_ref())?;
+    let (playbook, offer) = (&sampler.active.playbook, sampler.subject(&test.offer)?);
+    let channel = choose_channel(playbook, &offer, test.channel.as_ref())?;
     test.to = test_recipients::destination(&core, &caller, &channel, &test.to).await?;
     let address = test.address()?;
-    let (item, _) = sampler.write(offer, &channel, test.language.as_deref())?;
+    let item = sampler.write(
+        &test.offer,
+        test.arm.as_deref(),
+        &sampler.request(&channel, test.language.as_deref()),
+    )?;
+    // The unsubscribe link is the recipient's, and so the customer's only if the test goes to their own address.
+    let own_address =
+        sampler.customer.address(&channel, &core.node.require_playbook()?.playbook, sampler.now);
+    let is_own = own_address.is_some_and(|own| own.normalized == playbook.normalize_address(&test.to).0);
+    let recipient = if is_own { sampler.customer.customer_id() } else { &address };
+    let link = core.state::<Gateway>().links.preferences_url(recipient, "").await?;
     let (now, number) = (sampler.now, COUNT.fetch_add(1, Ordering::Relaxed));
     let contact_id = format!("test-{}-{:x}-{number:x}", core.options.node_id, now.ms());
     let deadline_ms = core.options.deadline_ms;
@@ -153,7 +197,7 @@ pub async fn send(
         purpose: offer.purpose.clone(),
         offer: offer.id.clone(),
         line: None,
-        content: item.content.clone(),
+        content: link.map_or_else(|| item.content.clone(), |url| with_signed_link(&item.content, &url)),
         script: item.script,
         to: Some(test.to.clone()),
         instruction: None,
@@ -174,10 +218,20 @@ pub async fn send(
         return Err(CallError::from(overloaded).into());
     };
     let (result, detail) = describe_result(result);
-    let content = value::to_json(&item.content);
+    let content = value::to_json(&with_plain_text(item.content));
     let answer =
         MessageTestAnswer { contact_id, channel, to: test.to, result: result.into(), detail, content };
     Ok(reply::customer_json(origin, &answer))
+}
+
+/// An offer, or a journey's message step.
+struct Subject<'a> {
+    /// Of the offer or the journey.
+    id: &'a Name,
+    purpose: &'a Name,
+    /// Empty: any.
+    channels: Vec<Name>,
+    variants: &'a [Variant],
 }
 
 /// Writes messages for one customer, by the active playbook or by an edited one.
@@ -186,6 +240,7 @@ struct Sampler {
     /// Private tags that the edits could print.
     hidden: DraftUse,
     customer: Customer,
+    addresses: AddressLookups,
     line: Option<Name>,
     now: Timestamp,
 }
@@ -202,9 +257,19 @@ impl Sampler {
         if !edits.is_empty() {
             let draft = Box::pin(try_edits(core, edits)).await?;
             hidden = draft_use(core, &TagMask::of_request(request, core), &draft).await?;
-            active = Active::new(draft.playbook, active.learning_since);
+            active = Active {
+                holds: Arc::clone(&active.holds),
+                ..Active::new(draft.playbook, active.learning_since)
+            };
         }
-        Ok(Sampler { active, hidden, customer: Customer::new(id), line: None, now: (core.clock)() })
+        Ok(Sampler {
+            active,
+            hidden,
+            customer: Customer::new(id),
+            addresses: AddressLookups::default(),
+            line: None,
+            now: (core.clock)(),
+        })
     }
 
     async fn load(&mut self, core: &Core, asked: &CustomerId) -> Result<Origin, Problem> {
@@ -217,43 +282,72 @@ impl Sampler {
         Ok(origin)
     }
 
-    fn offer(&self, id: &str) -> Result<&Offer, Problem> {
-        let offer = self.active.playbook.offer(id).filter(|offer| offer.kind != OfferKind::Nothing);
-        offer.ok_or_else(|| {
-            Problem::missing("unknown_offer", format!("the active playbook sends no offer {id}"))
-        })
+    async fn look_up_addresses(&mut self, core: &Core) {
+        let playbook = &self.active.playbook;
+        let addresses =
+            playbook.channels.keys().filter_map(|channel| self.customer.address(channel, playbook, self.now));
+        for address in BTreeSet::from_iter(addresses.map(|address| address.normalized)) {
+            let record = Addresses::of(core).look_up(&address, playbook).await;
+            self.addresses.insert(address, record.ok().map(|record| record.listing));
+        }
     }
 
-    /// The message for a channel or a placement in one, and the placeholders that could not be filled.
-    fn write(
-        &self,
-        offer: &Offer,
-        place: &str,
-        language: Option<&str>,
-    ) -> Result<(Item, Vec<String>), Problem> {
+    fn turn(&self) -> Turn<'_> {
+        Turn { active: &self.active, now: self.now, before: &[], left: &[], addresses: Some(&self.addresses) }
+    }
+
+    fn subject(&self, id: &str) -> Result<Subject<'_>, Problem> {
+        let playbook = &self.active.playbook;
+        if let Some(offer) = playbook.offer(id).filter(|offer| offer.kind != OfferKind::Nothing) {
+            return Ok(Subject {
+                id: &offer.id,
+                purpose: &offer.purpose,
+                channels: offer.channels.to_vec(),
+                variants: offer.variants(),
+            });
+        }
+        let unknown =
+            || Problem::missing("unknown_offer", format!("the playbook has no offer or message step {id}"));
+        let (journey, _, step) = playbook.message_step(id).ok_or_else(unknown)?;
+        let channels =
+            playbook.senders(&step.channel.clone().unwrap_or_else(|| PREFERRED.into())).cloned().collect();
+        Ok(Subject { id: &journey.id, purpose: &step.purpose, channels, variants: &step.variants })
+    }
+
+    fn write(&self, subject: &str, arm: Option<&str>, request: &DecisionRequest) -> Result<Sample, Problem> {
+        let find = |name: &str| {
+            let experiments = self.active.playbook.experiments.iter();
+            let mut arms = experiments.flat_map(|experiment| {
+                experiment.arms.iter().map(move |arm| AssignedArm { experiment, arm })
+            });
+            let found = arms.find(|one| format!("{}/{}", one.experiment.id, one.arm.id) == name);
+            found.ok_or_else(|| {
+                Problem::missing(
+                    "unknown_experiment",
+                    format!("there is no arm {name}; write EXPERIMENT/ARM"),
+                )
+            })
+        };
+        let sample = self.customer.write_sample(subject, request, arm.map(find).transpose()?, self.turn());
+        sample.ok_or_else(|| Problem::ours("internal", "a message of the playbook is not in it"))
+    }
+
+    /// For a channel, or a placement in one.
+    fn request(&self, place: &str, language: Option<&str>) -> DecisionRequest {
         let (channel, placement) =
             place.split_once(':').map_or((place, None), |(by, at)| (by, Some(at.into())));
-        let Active { playbook, learning_since, priors, holds, .. } = &self.active;
-        let direction =
-            if playbook.adapter(channel).is_some() { Direction::Outbound } else { Direction::Inbound };
+        let (direction, delivery) = match self.active.playbook.adapter(channel) {
+            Some(_) => (Direction::Outbound, Delivery::OutboxNow),
+            None => (Direction::Inbound, Delivery::Caller),
+        };
         let context = language.map(|language| ("language".to_owned(), Value::Text(language.to_owned())));
-        let question = DecisionRequest {
+        DecisionRequest {
+            delivery,
             line: self.line.clone(),
             placement,
             context: Value::Map(context.into_iter().collect()),
             ..DecisionRequest::plain(channel, direction)
-        };
-        let moment = Moment {
-            now: self.now,
-            decision_id: "test".to_owned(),
-            learning_since: *learning_since,
-            left: Vec::new(),
-            priors: Arc::clone(priors),
-            holds: Arc::clone(holds),
-            address: None,
-        };
-        let sample = write_sample(&self.customer, playbook, &question, &moment, &offer.id);
-        sample.ok_or_else(|| Problem::ours("internal", "an offer of the playbook is not in it"))
+        }
     }
 }
 
@@ -273,7 +367,7 @@ fn channels_of(playbook: &Playbook, offer: &Offer) -> Vec<Name> {
 }
 
 /// The channel asked for, or the only one by which the offer is sent.
-fn choose_channel(playbook: &Playbook, offer: &Offer, asked: Option<&Name>) -> Result<Name, Problem> {
+fn choose_channel(playbook: &Playbook, offer: &Subject<'_>, asked: Option<&Name>) -> Result<Name, Problem> {
     let refused = |code, detail| Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail));
     let sends = |name: &&Name| {
         ***name != *BILLING

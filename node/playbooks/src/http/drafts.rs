@@ -28,8 +28,8 @@ path_parameter!(ItemPath, "item", "the item's id");
 
 /// Drafts at once. Their list reads them all.
 const DRAFTS_MAX: usize = 200;
-/// The edits of one draft, as JSON.
-const EDITS_BYTES_MAX: usize = 128 << 10;
+/// The edits of one draft, as JSON: room for a few designed e-mails with their translations.
+const EDITS_BYTES_MAX: usize = 1 << 20;
 /// How often edits are merged again because somebody else saved the draft at that moment.
 const TRIES_MAX: usize = 5;
 const CHANGED_MEANWHILE: &str = "somebody has just changed this draft; review it again";

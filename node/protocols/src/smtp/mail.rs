@@ -2,6 +2,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use playbook::escaping::escape_html;
+use playbook::mail::with_preheader;
 use playbook::protocols::{Mailbox, Smtp};
 use playbook::text_message::text_message;
 use playbook::{Timestamp, Value};
@@ -47,7 +49,9 @@ impl Mail<'_> {
             header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click");
         }
         header("MIME-Version", "1.0");
-        mail + &match (field(&["text", "body"]), field(&["html"])) {
+        let preheader = escape_html(field(&["preheader"]).unwrap_or_default());
+        let html = field(&["html"]).map(|html| with_preheader(html, &preheader));
+        mail + &match (field(&["text", "body"]), html.as_deref()) {
             (Some(text), Some(html)) => format!(
                 "Content-Type: multipart/alternative; boundary=\"{BOUNDARY}\"\r\n\r\n\
                  --{BOUNDARY}\r\n{}--{BOUNDARY}\r\n{}--{BOUNDARY}--\r\n",

@@ -33,6 +33,7 @@ offers:
     content: {app: {title: "More data"}}
 orders: [{id: book, to: crm}, {id: ticket, voucher: cinema}]
 vouchers: [{id: cinema}]
+experiments: [{id: x, salt: x, enabled: false, arms: [{id: a, share: 1}]}]
 partners: [{id: beans, tags: [age]}]
 feeds: [{id: pilot, kind: file, path: facts.ndjson}]
 channels: {app: {kind: inbound}, sms: {kind: file, path: sms.ndjson}, crm: {kind: file, path: crm.ndjson}}
@@ -283,15 +284,15 @@ pub fn all(client: &Client) -> Vec<Body> {
             "sendTestMessage",
             "POST",
             of_ann("test-messages"),
-            json!({"offer": "data-xl", "to": "+49 170 1", "channel": "sms", "language": "de", "edits": edits}),
-            &["channel", "language", "edits"],
+            json!({"offer": "data-xl", "to": "+49 170 1", "channel": "sms", "language": "de", "edits": edits, "arm": "x/a"}),
+            &["channel", "language", "edits", "arm"],
         ),
         object(
             "previewMessages",
             "POST",
             "/v1/message-previews".into(),
-            json!({"offer": "data-xl", "customer": "ann", "channel": "sms", "language": "de", "edits": edits}),
-            &["customer", "channel", "language", "edits"],
+            json!({"offer": "data-xl", "customer": "ann", "channel": "sms", "language": "de", "edits": edits, "arm": "x/a"}),
+            &["customer", "channel", "language", "edits", "arm"],
         ),
         object(
             "previewJourney",

@@ -3,7 +3,7 @@
 //! The flow follows the customer's version of the journey, but the text comes from the active playbook, so a correction applies
 //! to all unsent messages.
 
-use super::steps::JourneyFacts;
+use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::MessageToSend;
 use crate::customer::Customer;
@@ -11,13 +11,11 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::UnsentMessage;
 use crate::customer::outbox::drafts::WritingStep;
 use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
-use crate::decision::voice::Voice;
-use crate::decision::wording::{GapPolicy, RenderError, event_words, fill_all, tag_words};
-use playbook::Journey;
-use playbook::base::value::{Name, Value};
+use crate::decision::wording::RenderError;
+use playbook::base::value::Name;
 use playbook::base::word::Word;
 use playbook::channels::PREFERRED;
-use playbook::journeys::{Action, MessageStep, ORDER_CODE};
+use playbook::journeys::MessageStep;
 
 /// What became of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,8 +96,9 @@ impl Customer {
             step: Name::clone(&instance.step),
             event: instance.event.clone(),
         };
-        let content = self
-            .text_of_step(&instance.journey, &writer, &step.purpose, turn)
+        let channel = self.channel_of_step(step, turn);
+        let (content, treatment) = self
+            .text_of_step(&instance.journey, &writer, &step.purpose, &channel, turn)
             .map_err(|why| (why.code(), why.detail()))?;
         let message = MessageToSend {
             key: message_key(instance, instance.step_count),
@@ -109,39 +108,14 @@ impl Customer {
             about: Name::clone(&instance.journey),
             origin: Some(instance.origin()),
         };
-        self.write_message(&message, Some(&writer), turn)
-            .map_err(|objection| (objection.code, objection.detail))
-    }
-
-    /// Renders a step's text. A service journey may use the customer's tags whatever the message's purpose.
-    pub(crate) fn text_of_step(
-        &self,
-        journey: &Name,
-        writer: &WritingStep,
-        purpose: &Name,
-        turn: Turn<'_>,
-    ) -> Result<Value, Unwritten> {
-        let Some((journey, message)) = writing_step(journey, writer, turn) else {
-            return Err(Unwritten::Forgotten);
-        };
-        let playbook = &turn.active.playbook;
-        let purpose = if journey.is_service() { &journey.purpose } else { purpose };
-        let facts = JourneyFacts::for_purpose(purpose, self, None, turn);
-        if let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(&facts) != Some(true)) {
-            return Err(Unwritten::Pointless(rule.public_text().to_owned()));
+        let mut queued = self
+            .write_message(&message, Some(&writer), turn)
+            .map_err(|objection| (objection.code, objection.detail))?;
+        if let Some(treatment) = treatment {
+            let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
+            queued.facts.extend(facts::of_assignment(counts, turn.now));
         }
-        let voice = Voice::to(&facts, playbook);
-        let word = |name: &str| match name.strip_prefix("event.") {
-            Some(field) => event_words(writer.event_field(field)?, &voice),
-            None if name == ORDER_CODE => event_words(writer.event_field(name)?, &voice),
-            None => tag_words(name, playbook, &facts, &voice),
-        };
-        let told =
-            fill_all(|mut each| message.content.filled("", &mut each), GapPolicy::RenderNothing, &word);
-        match told.map_err(Unwritten::Unrenderable)? {
-            told if told.is_blank() => Err(Unwritten::Unrenderable(RenderError::Missing)),
-            told => Ok(told),
-        }
+        Ok(queued)
     }
 
     /// The step's channel, or the customer's first choice.
@@ -159,20 +133,6 @@ impl Customer {
             Some((&way.journey, step))
         })
     }
-}
-
-/// The step from the active playbook or, if removed there, from the customer's version.
-fn writing_step<'a>(
-    journey: &Name,
-    writer: &WritingStep,
-    turn: Turn<'a>,
-) -> Option<(&'a Journey, &'a MessageStep)> {
-    let in_force = turn.active.playbook.journeys.get(journey);
-    let of_version = turn.active.journey(journey, &writer.version);
-    in_force.into_iter().chain(of_version).find_map(|journey| match &journey.step(&writer.step)?.action {
-        Action::Message(message) => Some((&**journey, message)),
-        _ => None,
-    })
 }
 
 /// A unique key for each message of an instance.

@@ -39,7 +39,7 @@ pub(crate) struct JourneyFacts<'a> {
     playbook: &'a Playbook,
     event: Option<&'a CurrentEvent<'a>>,
     now: Timestamp,
-    reads_tags: bool,
+    pub(super) reads_tags: bool,
 }
 
 impl<'a> JourneyFacts<'a> {

@@ -33,13 +33,6 @@ pub struct WritingStep {
     pub event: Vec<(Name, Value)>,
 }
 
-impl WritingStep {
-    /// The field's latest value in the triggering events.
-    pub fn event_field(&self, field: &str) -> Option<&Value> {
-        self.event.iter().find(|(known, _)| **known == *field).map(|(_, value)| value)
-    }
-}
-
 /// An outbox and the drafts of its messages.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OutboxWithDrafts {

@@ -31,7 +31,10 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], known: &[u8], seed: u
     for (position, item) in items.iter().enumerate() {
         scratch.clear();
         put_terms(&mut scratch, item);
-        msgpack::write(&mut scratch, &(&item.offer, item.value, &item.content, &item.script, &item.reasons));
+        msgpack::write(
+            &mut scratch,
+            &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
+        );
         let (hash, propensity) =
             (xxh3_64_with_seed(&scratch, seed).to_le_bytes(), item.propensity.to_le_bytes());
         remembered.extend_from_slice([hash, propensity].as_flattened());
@@ -114,7 +117,7 @@ fn put_new<'a>(out: &mut Vec<u8>, item: &'a Item, neighbour: &Item, reasons: &mu
     put_text(out, &item.offer, &neighbour.offer);
     put_bytes(out, &terms(item), &terms(neighbour));
     put_number(out, item.value, neighbour.value);
-    let fields = texts(&item.content).zip(texts(&neighbour.content));
+    let fields = texts(item.stored_content()).zip(texts(neighbour.stored_content()));
     let fields =
         fields.filter(|(own, other)| own.iter().map(|field| field.0).eq(other.iter().map(|field| field.0)));
     let lead = script_lead(item);
@@ -124,7 +127,11 @@ fn put_new<'a>(out: &mut Vec<u8>, item: &'a Item, neighbour: &Item, reasons: &mu
     );
     match fields {
         Some((own, other)) => own.iter().zip(other).for_each(|(own, other)| put_text(out, own.1, other.1)),
-        None => put_bytes(out, &msgpack::to_vec(&item.content), &msgpack::to_vec(&neighbour.content)),
+        None => put_bytes(
+            out,
+            &msgpack::to_vec(item.stored_content()),
+            &msgpack::to_vec(neighbour.stored_content()),
+        ),
     }
     put_text(out, lead.unwrap_or(&item.script), &predicted_lead(&item.offer, neighbour));
     for reason in &item.reasons {
@@ -157,14 +164,13 @@ fn take_new(
         terms.read().map_err(unreadable)?;
     let effect = if terms.is_at_end() { None } else { Some(terms.read().map_err(unreadable)?) };
     let (value, header) = (input.number(neighbour.value)?, input.index()?);
-    let content = match texts(&neighbour.content).filter(|_| header & 1 != 0) {
+    let content = match texts(neighbour.stored_content()).filter(|_| header & 1 != 0) {
         Some(fields) => {
             let field = |(name, text): (&str, &str)| Ok((name.to_owned(), Value::Text(input.text(text)?)));
             Value::Map(fields.into_iter().map(field).collect::<Result<ValueMap, Unreadable>>()?)
         }
-        None => {
-            msgpack::from_slice(&input.bytes(&msgpack::to_vec(&neighbour.content))?).map_err(unreadable)?
-        }
+        None => msgpack::from_slice(&input.bytes(&msgpack::to_vec(neighbour.stored_content()))?)
+            .map_err(unreadable)?,
     };
     let mut script = input.text(&predicted_lead(&offer, neighbour))?;
     let mut own = Vec::new();
@@ -200,6 +206,7 @@ fn take_new(
         shown_probability,
         price,
         content,
+        reference: None,
         script,
         reasons,
         partner_pays,
@@ -274,6 +281,7 @@ fn blank() -> Item {
         shown_probability: 0.0,
         price: None,
         content: Value::Null,
+        reference: None,
         script: String::new(),
         reasons: Vec::new(),
         partner_pays: None,

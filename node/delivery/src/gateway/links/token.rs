@@ -95,7 +95,7 @@ impl SignedLink {
 }
 
 /// The first sixteen hexadecimal digits of the id of a decision's contact, or of a journey's message.
-fn number_of(contact_id: &str) -> Option<u64> {
+pub(super) fn number_of(contact_id: &str) -> Option<u64> {
     let digits = contact_id.strip_prefix("c-").or_else(|| contact_id.strip_prefix("m-"))?;
     u64::from_str_radix(digits.get(..16)?, 16).ok()
 }

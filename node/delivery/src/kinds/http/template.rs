@@ -41,9 +41,15 @@ impl Values {
         for segment in &template.0 {
             match segment {
                 Segment::Literal(literal) => text.push_str(literal),
-                Segment::Value { name, default, escape } => {
+                Segment::Value { name, default, phone, escape } => {
                     let secret = self.secrets.get(&**name).map(|secret| Json::from(secret.as_str()));
-                    let value = secret.or_else(|| at_path(&self.fields, name).cloned());
+                    let mut value = secret.or_else(|| at_path(&self.fields, name).cloned());
+                    if let (Some(style), Some(number)) = (phone, &mut value) {
+                        let formatted = style.format(&plain_text(number));
+                        *number = formatted
+                            .ok_or_else(|| format!("its {name} is no international phone number"))?
+                            .into();
+                    }
                     let value = value.or_else(|| default.as_deref().map(Json::from)).ok_or_else(|| {
                         format!("it has no {name}; give the placeholder a default: {{{{ {name} | 'TEXT' }}}}")
                     })?;

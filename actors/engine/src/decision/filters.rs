@@ -1,0 +1,111 @@
+//! Applies a placeholder's filters to its value. For their syntax, see [`playbook::placeholder`].
+
+use crate::decision::voice::Voice;
+use playbook::locale::{DAY_DIRECTIVES, has_only_directives};
+use playbook::placeholder::{Filter, Placeholder};
+use playbook::{Timestamp, Value};
+
+/// The value of a placeholder.
+pub(crate) struct Operand {
+    /// How it is written without a filter.
+    pub text: String,
+    pub number: Option<f64>,
+    pub time: Option<TimeValue>,
+}
+
+/// A time, with the day that a text calls it by.
+#[derive(Clone, Copy)]
+pub(crate) struct TimeValue {
+    pub at: Timestamp,
+    pub day: jiff::civil::Date,
+}
+
+impl Operand {
+    pub fn text(text: impl Into<String>) -> Self {
+        Operand { text: text.into(), number: None, time: None }
+    }
+
+    pub fn number(number: f64, text: String) -> Self {
+        Operand { text, number: Some(number), time: None }
+    }
+
+    pub fn time(time: TimeValue) -> Self {
+        Operand { text: time.day.to_string(), number: None, time: Some(time) }
+    }
+
+    /// An event's field. Integers have no digit grouping: most are order, trip or ticket numbers.
+    pub fn of_event(value: &Value, voice: &Voice<'_>) -> Option<Self> {
+        Some(match value {
+            Value::Text(text) if Timestamp::parse(text).is_some() => Operand::time(parse_time(text, voice)?),
+            Value::Text(text) => Operand::text(text),
+            Value::Int(int) => Operand::number(*int as f64, int.to_string()),
+            Value::Number(number) => Operand::number(*number, voice.number(*number)),
+            Value::Bool(true) => Operand::text(&*voice.words.yes),
+            Value::Bool(false) => Operand::text(&*voice.words.no),
+            Value::Null | Value::List(_) | Value::Map(_) => return None,
+        })
+    }
+}
+
+/// The text of a placeholder in a text of this language. A blank value counts as unknown. As in Liquid, a filter leaves a value
+/// of another type unchanged.
+pub(crate) fn apply_filters(
+    placeholder: Placeholder<'_>,
+    value: Option<Operand>,
+    voice: &Voice<'_>,
+    language: Option<&str>,
+) -> Option<String> {
+    let mut value = value.filter(|value| !value.text.trim().is_empty());
+    for filter in placeholder.filters() {
+        value = match (value, filter) {
+            (Some(value), _) => Some(apply(filter, &value, voice, language).unwrap_or(value)),
+            (None, Filter::Default(text)) => {
+                Some(Operand { number: text.parse().ok(), ..Operand::text(text) })
+            }
+            (None, _) => None,
+        };
+    }
+    value.map(|value| value.text)
+}
+
+fn apply(filter: Filter<'_>, value: &Operand, voice: &Voice<'_>, language: Option<&str>) -> Option<Operand> {
+    Some(match filter {
+        Filter::Default(_) | Filter::Phone(_) => return None,
+        Filter::Date(format) => {
+            let (time, locale) =
+                (value.time.or_else(|| parse_time(&value.text, voice))?, voice.locale(language));
+            let format = format.unwrap_or(locale.date);
+            let local = match has_only_directives(format, &[DAY_DIRECTIVES]) {
+                true => time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?,
+                false => time.at.to_jiff().to_zoned(voice.zone()),
+            };
+            Operand::text(locale.format_date(&local, format)?)
+        }
+        Filter::Money => {
+            Operand::text(voice.locale(language).money(value.number?, &voice.playbook.tenant.currency)?)
+        }
+        Filter::Round(decimals) => {
+            let (number, factor) = (value.number?, 10f64.powi(decimals.into()));
+            Operand::number(
+                (number * factor).round() / factor,
+                voice.locale(language).number(number, decimals),
+            )
+        }
+        Filter::Upcase => Operand::text(value.text.to_uppercase()),
+        Filter::Downcase => Operand::text(value.text.to_lowercase()),
+        Filter::Capitalize => {
+            let mut letters = value.text.chars();
+            Operand::text(format!("{}{}", letters.next()?.to_uppercase(), letters.as_str().to_lowercase()))
+        }
+    })
+}
+
+/// A time with a local offset, or with none, shows by itself whether it is a date. One in UTC may have been converted.
+fn parse_time(text: &str, voice: &Voice<'_>) -> Option<TimeValue> {
+    let at = Timestamp::parse_in(text, &voice.zone())?;
+    Some(match text.parse::<jiff::civil::DateTime>() {
+        Ok(local) if local.time() == jiff::civil::Time::midnight() => TimeValue { at, day: local.date() },
+        Ok(_) => voice.instant(at),
+        Err(_) => voice.date_or_instant(at),
+    })
+}

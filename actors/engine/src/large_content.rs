@@ -1,0 +1,72 @@
+//! Stores a large content once, in its playbook. The outbox and the decision log hold a reference instead: the playbook's id, the
+//! template's hash, and the value of each distinct placeholder and condition, in the order of their first use.
+//!
+//! Expanding a reference needs no customer data, so a retry and the log give the text that was first rendered.
+
+use crate::decision::renderer::Rendered;
+use crate::decision::wording::{GapPolicy, Input, RenderError, Resolve, fill_content};
+use playbook::contents::{Content, REFERENCE};
+use playbook::{Contents, Playbook, Value};
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+/// Kept beside a reference, for the contact history.
+const HEADINGS: [&str; 2] = ["subject", "title"];
+
+/// The id of the playbook that has the template; `None` if the content is no reference.
+pub fn playbook_of(content: &Value) -> Option<&str> {
+    fields_of(content)?.first()?.as_text()
+}
+
+/// The full content; `None` for a reference to a template that this playbook lacks.
+pub fn expand<'a>(content: &'a Value, playbook: &Playbook) -> Option<Cow<'a, Value>> {
+    let Some([_, Value::Int(key), Value::Bool(is_whole), values @ ..]) = fields_of(content) else {
+        return Some(Cow::Borrowed(content));
+    };
+    let template = Contents::of([("", playbook.large_contents.get(&key.cast_unsigned())?)]);
+    let gaps = if *is_whole { GapPolicy::RenderNothing } else { GapPolicy::LeaveSentenceOut };
+    let mut values = values.iter().cloned();
+    fill_once_each(template.get("")?, gaps, &mut |_| values.next().unwrap_or_default()).ok().map(Cow::Owned)
+}
+
+pub(crate) fn render(
+    template: Content<'_>,
+    gaps: GapPolicy,
+    playbook: &Playbook,
+    resolve: Resolve<'_>,
+) -> Result<Rendered, RenderError> {
+    let Some(key) = template.large_key().filter(|key| playbook.large_contents.contains_key(key)) else {
+        return Ok(Rendered { content: fill_content(template, gaps, resolve)?, reference: None });
+    };
+    let is_whole = gaps == GapPolicy::RenderNothing;
+    let mut fields =
+        vec![Value::Text(playbook.id.to_string()), Value::Int(key.cast_signed()), Value::Bool(is_whole)];
+    let content = fill_once_each(template, gaps, &mut |input| {
+        let value = resolve(input);
+        fields.push(value.clone());
+        value
+    })?;
+    let headings = HEADINGS.into_iter().filter_map(|name| Some((name, content.at(name)?.clone())));
+    let reference = Value::Map(headings.chain([(REFERENCE, Value::List(fields))]).collect());
+    Ok(Rendered { content, reference: Some(reference) })
+}
+
+fn fields_of(content: &Value) -> Option<&[Value]> {
+    let Value::List(fields) = content.at(REFERENCE)? else { return None };
+    Some(fields)
+}
+
+fn fill_once_each(
+    template: Content<'_>,
+    gaps: GapPolicy,
+    resolve: Resolve<'_>,
+) -> Result<Value, RenderError> {
+    let mut known: HashMap<String, Value> = HashMap::new();
+    fill_content(template, gaps, &mut |input| {
+        let source = match input {
+            Input::Placeholder(placeholder) => placeholder.source,
+            Input::Condition(rule) => rule,
+        };
+        known.entry(source.to_owned()).or_insert_with(|| resolve(input)).clone()
+    })
+}

@@ -1,0 +1,93 @@
+//! Conditions in texts: `{% if RULE %}`, `{% elsif RULE %}`, `{% else %}` and `{% endif %}`. Any other `{%` is literal text.
+
+use crate::placeholder::{Piece, pieces};
+use crate::{Name, Rule};
+use std::collections::HashMap;
+
+/// The compiled conditions of texts, by their source.
+pub type Conditions = HashMap<Name, Rule>;
+
+/// A part of a text that may have conditions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Token<'a> {
+    Piece(Piece<'a>),
+    /// `source` includes the delimiters. `else` and `endif` have an empty `rule`.
+    Tag {
+        source: &'a str,
+        keyword: &'a str,
+        rule: &'a str,
+    },
+}
+
+/// The parts of a text, in order. `{%-` and `-%}` remove the white space beside them.
+pub fn tokens(text: &str) -> Vec<Token<'_>> {
+    let mut tokens = Vec::new();
+    for piece in pieces(text) {
+        let Piece::Words(words) = piece else {
+            tokens.push(Token::Piece(piece));
+            continue;
+        };
+        let mut copied = 0;
+        for (start, _) in words.match_indices("{%") {
+            let Some(tag @ Token::Tag { source, .. }) = read_tag(&words[start..]) else { continue };
+            let (before, after) = (&words[copied..start], &words[start + source.len()..]);
+            let before = if source.starts_with("{%-") { before.trim_end() } else { before };
+            let after = if source.ends_with("-%}") { after.trim_start() } else { after };
+            tokens.extend([Token::Piece(Piece::Words(before)), tag]);
+            copied = words.len() - after.len();
+        }
+        tokens.push(Token::Piece(Piece::Words(&words[copied..])));
+    }
+    tokens
+}
+
+/// The rules of all conditions in a text.
+pub fn rules_in(text: &str) -> impl Iterator<Item = &str> {
+    tokens(text).into_iter().filter_map(|token| match token {
+        Token::Tag { rule, .. } if !rule.is_empty() => Some(rule),
+        _ => None,
+    })
+}
+
+/// The pieces of the branches whose conditions hold. `None` if the tags are not balanced, or `holds` does not know a rule.
+pub fn select_branches<'a>(
+    text: &'a str,
+    holds: &mut dyn FnMut(&str) -> Option<bool>,
+) -> Option<Vec<Piece<'a>>> {
+    let (mut selected, mut open) = (Vec::new(), Vec::<OpenCondition>::new());
+    for token in tokens(text) {
+        let is_active = open.last().is_none_or(|condition| condition.is_active);
+        match token {
+            Token::Piece(piece) => selected.extend(is_active.then_some(piece)),
+            Token::Tag { keyword: "endif", .. } => {
+                open.pop()?;
+            }
+            Token::Tag { keyword, rule, .. } => {
+                let is_decided = match keyword {
+                    "if" => !is_active,
+                    _ => open.pop().filter(|condition| !condition.is_in_else)?.is_decided,
+                };
+                let is_in_else = keyword == "else";
+                let is_active = (is_in_else || holds(rule)?) && !is_decided;
+                open.push(OpenCondition { is_active, is_decided: is_decided || is_active, is_in_else });
+            }
+        }
+    }
+    open.is_empty().then_some(selected)
+}
+
+struct OpenCondition {
+    is_active: bool,
+    /// No later branch can be selected.
+    is_decided: bool,
+    is_in_else: bool,
+}
+
+/// The tag with which a text begins. Reads no further than the next `{%`, which keeps [`tokens`] linear.
+fn read_tag(text: &str) -> Option<Token<'_>> {
+    let (inner, _) = text[2..].split("{%").next()?.split_once("%}")?;
+    let words = inner.trim_matches('-').trim();
+    let (keyword, rule) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
+    let is_tag = matches!((keyword, rule.is_empty()), ("if" | "elsif", false) | ("else" | "endif", true));
+    is_tag.then(|| Token::Tag { source: &text[..inner.len() + 4], keyword, rule: rule.trim() })
+}

@@ -1,0 +1,212 @@
+//! Matches language tags, and formats numbers, money and dates for a language. Digits are Latin, and the calendar is Gregorian.
+
+use crate::base::value::Name;
+use crate::price_plans::currency_decimals;
+use jiff::Zoned;
+use std::sync::LazyLock;
+
+/// The `strftime` directives that a date format may use for the day, and for the time of day.
+pub const DAY_DIRECTIVES: &str = "YymdeBbAaF%";
+pub const TIME_DIRECTIVES: &str = "HIlMSpRTZz";
+/// In the table, stands for any currency without a symbol.
+const OTHER_CURRENCY: &str = "XTS";
+/// Beyond this, an `f64` has no exact last digit.
+const SCALED_MAX: f64 = 1e15;
+
+/// English is the first.
+static LOCALES: LazyLock<Vec<(&str, Locale<'static>)>> =
+    LazyLock::new(|| include_str!("locale/locales.tsv").lines().skip(1).map(Locale::from_row).collect());
+
+/// Whether a text in `offered` suits a reader of `wanted`: `de` suits `de`, `DE` and `de_AT`.
+pub fn matches_language(wanted: &str, offered: &str) -> bool {
+    let mut wanted = wanted.trim().split(['-', '_']);
+    offered.split(['-', '_']).all(|subtag| wanted.next().is_some_and(|own| own.eq_ignore_ascii_case(subtag)))
+}
+
+/// The entry with the most specific matching language (RFC 4647, section 3.4).
+pub fn look_up_language<L: AsRef<str>, T>(
+    wanted: Option<&str>,
+    offered: impl IntoIterator<Item = (L, T)>,
+) -> Option<T> {
+    let wanted = wanted?;
+    let matching = offered.into_iter().filter(|(language, _)| matches_language(wanted, language.as_ref()));
+    matching.max_by_key(|(language, _)| language.as_ref().len()).map(|(_, entry)| entry)
+}
+
+/// The formats that `languages.words` sets for a language.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FormatOverrides {
+    pub thousands: Option<Name>,
+    pub decimal: Option<Name>,
+    pub date: Option<Name>,
+    /// `#` stands for the amount.
+    pub money: Option<Name>,
+}
+
+/// How a language writes numbers, money and dates.
+#[derive(Clone, Copy, Debug)]
+pub struct Locale<'a> {
+    thousands: &'a str,
+    decimal: &'a str,
+    grouping: &'a str,
+    /// The default date format.
+    pub date: &'a str,
+    money: Option<&'a str>,
+    /// Here and below, entries are separated by `|`.
+    money_by_currency: &'a str,
+    /// Long and short names.
+    months: [&'a str; 2],
+    weekdays: [&'a str; 2],
+}
+
+impl<'a> Locale<'a> {
+    /// `None` is English. An unknown language has English numbers and ISO 8601 dates.
+    pub fn of(language: Option<&str>, overrides: &'a FormatOverrides) -> Self {
+        let english: Locale<'a> = LOCALES[0].1;
+        let found: Option<Locale<'a>> = look_up_language(language, LOCALES.iter().copied());
+        let base =
+            found.unwrap_or(if language.is_some() { Locale { date: "%F", ..english } } else { english });
+        Locale {
+            thousands: overrides.thousands.as_deref().unwrap_or(base.thousands),
+            decimal: overrides.decimal.as_deref().unwrap_or(base.decimal),
+            date: overrides.date.as_deref().unwrap_or(base.date),
+            money: overrides.money.as_deref(),
+            ..base
+        }
+    }
+
+    /// Rounds to at most so many decimals.
+    pub fn number(&self, number: f64, mut decimals: u8) -> String {
+        let Some(mut scaled) = scale(number, decimals) else {
+            return decimals
+                .checked_sub(1)
+                .map_or_else(|| format!("{number:e}"), |fewer| self.number(number, fewer));
+        };
+        while decimals > 0 && scaled % 10 == 0 {
+            (scaled, decimals) = (scaled / 10, decimals - 1);
+        }
+        self.fixed_point(scaled, decimals)
+    }
+
+    /// An amount with its currency's decimals, and without a symbol; `None` if it is too large.
+    pub fn amount(&self, amount: f64, currency: &str) -> Option<String> {
+        let decimals = currency_decimals(currency);
+        Some(self.fixed_point(scale(amount, decimals)?, decimals))
+    }
+
+    /// The same with the currency's symbol or code.
+    pub fn money(&self, amount: f64, currency: &str) -> Option<String> {
+        let pattern_of = |code: &str| {
+            self.money_by_currency.split('|').find_map(|entry| entry.strip_prefix(code)?.strip_prefix('='))
+        };
+        let pattern = self.money.or_else(|| pattern_of(currency)).or_else(|| pattern_of(OTHER_CURRENCY))?;
+        let amount = self.amount(amount, currency)?;
+        let (sign, digits) = amount.split_at(usize::from(amount.starts_with('-')));
+        Some(format!("{sign}{}", pattern.replace(OTHER_CURRENCY, currency).replacen('#', digits, 1)))
+    }
+
+    /// Writes `scaled / 10^decimals` with all decimals.
+    pub fn fixed_point(&self, scaled: i64, decimals: u8) -> String {
+        let digits = format!("{:0width$}", scaled.unsigned_abs(), width = usize::from(decimals) + 1);
+        let (whole, fraction) = digits.split_at(digits.len() - usize::from(decimals));
+        let mut text = String::from(if scaled < 0 { "-" } else { "" });
+        for (index, digit) in whole.char_indices() {
+            let left = whole.len() - index;
+            let starts_group = match self.grouping {
+                "indian" => left >= 3 && !left.is_multiple_of(2),
+                "from_10000" if whole.len() == 4 => false,
+                _ => left.is_multiple_of(3),
+            };
+            if index > 0 && starts_group {
+                text.push_str(self.thousands);
+            }
+            text.push(digit);
+        }
+        if decimals > 0 {
+            text.extend([self.decimal, fraction]);
+        }
+        text
+    }
+
+    /// Formats as `strftime` does, with this language's names.
+    pub fn format_date(&self, at: &Zoned, format: &str) -> Option<String> {
+        let (month, weekday) = (at.month() - 1, at.weekday().to_monday_zero_offset());
+        let mut format = format.replace("%%", "\0");
+        for (directives, lists, index) in
+            [(["%B", "%b"], self.months, month), (["%A", "%a"], self.weekdays, weekday)]
+        {
+            for (directive, names) in directives.into_iter().zip(lists) {
+                format = format.replace(directive, names.split('|').nth(index as usize)?);
+            }
+        }
+        jiff::fmt::strtime::format(format.replace('\0', "%%"), at).ok()
+    }
+
+    fn from_row(row: &'a str) -> (&'a str, Self) {
+        let mut cells = row.split('\t');
+        let mut next = || cells.next().expect("the table has all columns");
+        let [language, thousands, decimal, grouping, date, money_by_currency] =
+            std::array::from_fn(|_| next());
+        let (months, weekdays) = ([next(), next()], [next(), next()]);
+        (
+            language,
+            Locale { thousands, decimal, grouping, date, money: None, money_by_currency, months, weekdays },
+        )
+    }
+}
+
+/// Whether a date format has no other directives than these. Each may have the flag `-`.
+pub fn has_only_directives(format: &str, allowed: &[&str]) -> bool {
+    let is_allowed = |letter: char| allowed.iter().any(|letters| letters.contains(letter));
+    format
+        .replace("%%", "")
+        .split('%')
+        .skip(1)
+        .all(|rest| rest.strip_prefix('-').unwrap_or(rest).starts_with(is_allowed))
+}
+
+fn scale(number: f64, decimals: u8) -> Option<i64> {
+    let scaled = (number * 10f64.powi(decimals.into())).round();
+    (scaled.abs() < SCALED_MAX).then_some(scaled as i64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_most_specific_language_matches_in_any_spelling() {
+        let offered = ["de", "de-AT", "pt_BR", "zh-Hant"].map(|language| (language, language));
+        for (wanted, expected) in [
+            ("DE", Some("de")),
+            ("de_DE", Some("de")),
+            ("de_at", Some("de-AT")),
+            ("pt-br", Some("pt_BR")),
+            ("zh-Hant-TW", Some("zh-Hant")),
+            ("pt", None),
+            ("den", None),
+            ("", None),
+        ] {
+            assert_eq!(look_up_language(Some(wanted), offered), expected, "{wanted}");
+        }
+    }
+
+    #[test]
+    fn numbers_are_rounded_and_grouped() {
+        let overrides = FormatOverrides::default();
+        for (number, expected) in [
+            (12_400.0, ["12,400", "12.400"]),
+            (-1_234_567.5, ["-1,234,567.5", "-1.234.567,5"]),
+            (0.05, ["0.05", "0,05"]),
+            (-0.25, ["-0.25", "-0,25"]),
+            (-0.004, ["0", "0"]),
+            (29.999, ["30", "30"]),
+            (1e300, ["1e300", "1e300"]),
+        ] {
+            assert_eq!(
+                [None, Some("de")].map(|language| Locale::of(language, &overrides).number(number, 2)),
+                expected
+            );
+        }
+    }
+}

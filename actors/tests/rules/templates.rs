@@ -1,0 +1,225 @@
+//! Filters, conditions, languages and layouts in texts, and how large contents are stored.
+
+use crate::fixture::{Subject, playbook_of, request};
+use compiler::compile::{compile, compile_stored};
+use engine::command::{Command, Reply};
+use engine::decision::log::LoggedDecision;
+use engine::large_content::expand;
+use engine::plain_text::with_plain_text;
+use playbook::base::consent::ConsentState;
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::{Dictionary, Value};
+use std::sync::Arc;
+
+const BASE: &str = "
+tenant: {zone: Europe/Berlin, currency: EUR, zone_tag: zone}
+languages: {tag: language}
+tags: [{id: zone, type: string}, {id: language, type: string}, {id: name, type: string}, {id: end, type: time},
+       {id: gb, type: number}, {id: debt, type: bool, private: true}]
+channels: {email: {kind: file, path: email.ndjson}}
+";
+
+fn source(content: &str, keys: &str) -> String {
+    format!(
+        "{BASE}offers: [{{id: a, title: A, price: 1234.5, value: {{clv: 1}}, content: {{email: {content}}}{keys}}}]\n"
+    )
+}
+
+fn text(template: &str) -> String {
+    format!("{{text: {template:?}}}")
+}
+
+fn customer(source: &str, tags: &[(&str, &str)]) -> Subject {
+    let mut subject = Subject::consenting(playbook_of(source));
+    for (tag, value) in tags {
+        subject.tag(tag, value.parse().map_or_else(|_| Value::Text((*value).to_owned()), Value::Number));
+    }
+    subject
+}
+
+/// Empty if nothing is sent.
+fn sent(mut subject: Subject, field: &str) -> String {
+    let content = subject.decide("email", Direction::Outbound).items.pop().map(|item| item.content);
+    with_plain_text(content.unwrap_or_default())
+        .at(field)
+        .and_then(Value::as_text)
+        .unwrap_or_default()
+        .to_owned()
+}
+
+#[test]
+fn times_are_local_and_dates_name_their_day_in_every_zone() {
+    let source = source(&text("{{ t.end }} {{ t.end | date: '%-d' }} {{ t.end | date: '%H:%M' }}"), "");
+    let local = |zone: &str, at: &str| sent(customer(&source, &[("zone", zone), ("end", at)]), "text");
+    let cases = [
+        ("Europe/Berlin", "2027-01-30T22:59:59Z", "2027-01-30 30 23:59"),
+        ("Europe/Berlin", "2027-01-30T23:00:01Z", "2027-01-31 31 00:00"),
+        ("Europe/Berlin", "2027-03-28T00:59:00Z", "2027-03-28 28 01:59"),
+        ("Europe/Berlin", "2027-03-28T01:00:00Z", "2027-03-28 28 03:00"),
+        ("America/New_York", "2027-11-07T03:59:00Z", "2027-11-06 6 23:59"),
+        ("America/New_York", "2027-11-07T05:30:00Z", "2027-11-07 7 01:30"),
+        ("America/New_York", "2027-11-07T06:30:00Z", "2027-11-07 7 01:30"),
+        ("America/Santiago", "2025-09-07T03:59:00Z", "2025-09-06 6 23:59"),
+        ("America/Santiago", "2025-09-07T04:00:00Z", "2025-09-07 7 01:00"),
+        ("Asia/Kolkata", "2026-12-31T18:29:00Z", "2026-12-31 31 23:59"),
+        ("Asia/Kolkata", "2026-12-31T18:30:00Z", "2027-01-01 1 00:00"),
+        ("Pacific/Auckland", "2027-04-03T11:00:00Z", "2027-04-04 4 00:00"),
+        ("Pacific/Auckland", "2027-04-04T11:00:00Z", "2027-04-04 4 23:00"),
+        ("unknown", "2027-07-30T22:30:00Z", "2027-07-31 31 00:30"),
+    ];
+    for (zone, at, expected) in cases {
+        assert_eq!(local(zone, at), expected, "{at} in {zone}");
+        for date in ["2027-01-31T00:00:00Z", "2027-01-31T00:00:00+01:00"] {
+            assert_eq!(&local(zone, date)[..13], "2027-01-31 31", "{date} in {zone}");
+        }
+    }
+}
+
+#[test]
+fn filters_format_for_the_language_of_the_text() {
+    let content =
+        text("{{ price | money }}; {{ t.gb | round: 1 }}; {{ t.end | date }}; {{ t.end | date: '%B' }}");
+    let check = |spoken: &str, currency: &str, languages: &str, expected: &str| {
+        let variants = ["de", "fr", "es", "pt", "pl", "tr", "ja", "nl", "xx"]
+            .map(|language| format!("{{language: {language}, content: {{email: {content}}}}}"));
+        let source = source(&content, &format!(", variants: [{}]", variants.join(", ")));
+        let source = source.replace("EUR", currency).replace("{tag:", &format!("{{{languages} tag:"));
+        let tags = [("language", spoken), ("gb", "1234567.26"), ("end", "2027-01-31T12:00:00Z")];
+        assert_eq!(sent(customer(&source, &tags), "text"), expected, "{spoken}");
+    };
+    check("en-US", "USD", "", "$1,234.50; 1,234,567.3; 01/31/2027; January");
+    check("en_gb", "KWD", "", "KWD 1,234.500; 1,234,567.3; 31/01/2027; January");
+    check("en-IN", "INR", "", "₹1,234.50; 12,34,567.3; 31/01/2027; January");
+    check("de_DE", "EUR", "", "1.234,50 €; 1.234.567,3; 31.01.2027; Januar");
+    check("de-CH", "CHF", "", "CHF 1'234.50; 1'234'567.3; 31.01.2027; Januar");
+    check("FR", "EUR", "", "1 234,50 €; 1 234 567,3; 31/01/2027; janvier");
+    check("es", "EUR", "", "1234,50 €; 1.234.567,3; 31/01/2027; enero");
+    check("pt-BR", "BRL", "", "R$ 1.234,50; 1.234.567,3; 31/01/2027; janeiro");
+    check("pl", "PLN", "", "1234,50 zł; 1 234 567,3; 31.01.2027; stycznia");
+    check("tr", "TRY", "", "₺1.234,50; 1.234.567,3; 31.01.2027; Ocak");
+    check("ja", "JPY", "", "￥1,235; 1,234,567.3; 2027/01/31; 1月");
+    check("nl", "EUR", "", "€ 1.234,50; 1.234.567,3; 31-01-2027; januari");
+    check("xx", "EUR", "", "€1,234.50; 1,234,567.3; 2027-01-31; January");
+    // There is no Italian text.
+    check("it", "EUR", "", "€1,234.50; 1,234,567.3; Jan 31, 2027; January");
+    check("it", "EUR", "default: de,", "1.234,50 €; 1.234.567,3; 31.01.2027; Januar");
+    let words = "words: {de: {thousands: _, money: '# Euro', date: '%a %-d.'}},";
+    check("DE", "EUR", words, "1_234,50 Euro; 1_234_567,3; So 31.; Januar");
+}
+
+#[test]
+fn filters_and_conditions_render_as_in_liquid() {
+    let check = |template: &str, expected: &str| {
+        let tags =
+            [("name", "ÄNN & co"), ("gb", "2.5"), ("zone", " "), ("language", engine::links::UNSIGNED_LINK)];
+        assert_eq!(sent(customer(&source(&text(template), ""), &tags), "text"), expected, "{template}");
+    };
+    check("{{ price }} {{ t.gb }} {{ t.gb | round }} {{ t.gb | round | money }}", "1,234.50 2.5 3 €3.00");
+    check(
+        "{{ t.name | upcase }}/{{ t.name | downcase }}/{{ t.name | capitalize }}",
+        "ÄNN & CO/änn & co/Änn & co",
+    );
+    check("{{ t.zone | default: \"it's\" | upcase }} {{ t.zone | upcase | default: 'x' }}", "IT'S x");
+    check("{{ t.end | date | default: 'soon' }} {{ t.end | default: 'soon' | date }}", "soon soon");
+    check("Hi {{ t.zone }}", "");
+    check("{{ t.language | 'no link' }}", "no link");
+    check("{% if has(t.end) %}{{ t.end }}{% elsif t.gb < 3 %}few{% else %}many{% endif %}", "few");
+    check("{% if t.gb > 3 %}many{% endif %}", "");
+    check(
+        "<a href='{% if t.gb > 1 %}/{{ t.name }}'>{{ t.name }}{% endif %}</a>",
+        "<a href='/%C3%84NN%20%26%20co'>ÄNN &amp; co</a>",
+    );
+}
+
+#[test]
+fn a_condition_reads_no_tag_without_consent_to_profiling() {
+    let mut ann =
+        customer(&source(&text("{% if t.gb > 1 %}heavy{% else %}any{% endif %}"), ""), &[("gb", "2")]);
+    ann.wait(1_000);
+    ann.consent("profiling", "any", ConsentState::Withdrawn);
+    assert_eq!(sent(ann, "text"), "any");
+}
+
+#[test]
+fn invalid_templates_and_mails_are_reported() {
+    let check = |source: String, expected: &str| {
+        let compiled = compile(&[("p.yaml".to_owned(), source)], &Dictionary::default());
+        let found = compiled.map_or_else(|errors| errors, |compiled| compiled.warnings);
+        assert!(found.iter().any(|one| one.what.contains(expected)), "{expected}: {found:?}");
+    };
+    for (template, expected) in [
+        ("{% if t.debt %}a{% endif %}", "tag debt is private"),
+        ("{% if t.gb > 1 %}a{% else %}b{% else %}c{% endif %}", "not balanced"),
+        ("{% for a in b %}", "unknown {% %} tag"),
+        ("{{ t.gb | date }}", "does not fit"),
+        ("{{ t.end | date: '%999d' }}", "not a valid filter"),
+    ] {
+        check(source(&text(template), ""), expected);
+    }
+    let of_partner = source(&text("{% if t.gb > 1 %}a{% endif %}"), ", owner: 'partner:p'");
+    check(of_partner + "partners: [{id: p, tags: [name]}]", "gb");
+    check(source("{subject: S, html: Hi}", ""), "no unsubscribe link");
+    check(source("{$template: [a]}", ""), "reserved");
+    check(source("{layout: builtin, subject: S, blocks: [{text: a}, {button: b}]}", ""), "block 2");
+    check(
+        source("{layout: brnd, subject: S, html: a}", "") + "layouts: [{id: brand}]",
+        "unknown layout brnd",
+    );
+    check(source("{text: a}", "") + "layouts: [{id: brand, html: a}]", "no place for the content");
+}
+
+#[test]
+fn a_stored_text_with_invalid_conditions_stays_literal() {
+    for template in ["5{% off", "{% if user.vip %}a{% endif %}", "{% if t.debt %}a{% endif %}", "{% endif %}"]
+    {
+        let files = [("p.yaml".to_owned(), source(&text(template), ""))];
+        let playbook = compile_stored(&files, &Dictionary::default()).expect("it loads").playbook;
+        assert_eq!(sent(Subject::consenting(Arc::new(playbook)), "text"), template);
+    }
+}
+
+#[test]
+fn a_mail_of_blocks_has_a_frame_and_a_plain_text_part() {
+    let mail = r#"{layout: brand, subject: S, preheader: Hidden, blocks: [{heading: "Hi {{ t.name | default: 'you' }}"},
+        {image: "https://a.example/i.png", alt: Phone}, {text: "1 < 2\n{% if t.gb < 3 %}few{% endif %}"},
+        {button: Go, link: "https://a.example/?a=1&n={{ t.name }}"}]}"#;
+    let part = |keys: &str, field: &str| {
+        let source = source(mail, keys) + "layouts: [{id: brand, footer: Acme & Co}]";
+        sent(customer(&source, &[("name", "<b>"), ("gb", "2")]), field)
+    };
+    let body = "Hi <b>\n\nPhone\n\n1 < 2\nfew\n\nGo ( https://a.example/?a=1&n=%3Cb%3E )\n\nAcme & Co";
+    assert_eq!(part("", "text"), format!("{body}\n\nUnsubscribe ( https://example.invalid/unsubscribe )"));
+    assert_eq!(part(", purpose: service", "text"), body);
+    let html = part("", "html");
+    assert!(html.contains("Hi &lt;b&gt;</h1>") && html.contains(">Hidden</div>"), "{html}");
+}
+
+#[test]
+fn a_60_kb_mail_stores_less_than_1_kb_more_per_recipient() {
+    let stored_bytes = |rows: usize| {
+        let row = |number| {
+            format!("<p>{number} for {{{{ t.name }}}}{{% if t.gb > 1 %}} {}{{% endif %}}</p>", "x".repeat(90))
+        };
+        let html = String::from_iter((0..rows).map(row));
+        let mut ann = customer(
+            &source(&format!("{{subject: S, html: {html:?}}}"), ""),
+            &[("name", "Ann"), ("gb", "2")],
+        );
+        let request = DecisionRequest { delivery: Delivery::Outbox, ..request("email", Direction::Outbound) };
+        let outcome = ann.apply(&Command::Decide(Box::new(request)));
+        let Reply::Decision(decision) = &outcome.reply else { panic!("{:?}", outcome.reply) };
+        let full = &decision.items[0].content;
+        assert!(full.at("html").and_then(Value::as_text).is_some_and(|html| html.len() > rows * 100));
+
+        let frame = ann.customer().log_decisions(&outcome.decisions).remove(0);
+        let logged = LoggedDecision::decode(&frame.bytes).expect("readable");
+        for stored in [&logged.decision.items[0].content, &outcome.dispatches[0].content] {
+            assert!(expand(stored, &ann.active.playbook).as_deref() == Some(full));
+        }
+        let replayed = logged.replay(&ann.id, &ann.active.playbook, &ann.active.priors).expect("replayed");
+        assert!(replayed == **decision);
+        ann.snapshot.len() + frame.bytes.len() + format!("{:?}", (&outcome.facts, &outcome.contacts)).len()
+    };
+    let (short, long) = (stored_bytes(1), stored_bytes(600));
+    assert!(long < short + 500, "{short} and {long} bytes");
+}

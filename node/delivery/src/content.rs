@@ -1,0 +1,64 @@
+//! Completes contents where they leave the node: expands [references](engine::large_content), and signs unsubscribe links.
+
+use crate::gateway::Gateway;
+use engine::decision::Decision;
+use engine::decision::log::LoggedDecision;
+use engine::large_content::{expand, playbook_of};
+use engine::links::{has_unsigned_link, with_signed_link};
+use node_playbooks::Playbooks;
+use node_web::Core;
+use node_web::error::Problem;
+use playbook::Value;
+use playbook::base::customer_id::CustomerId;
+use std::sync::Arc;
+use storage::DecisionRow;
+
+/// Replaces a reference with the content that it stands for.
+pub async fn expand_content(core: &Core, content: &mut Value) -> Result<(), Problem> {
+    let Some(id) = playbook_of(content) else { return Ok(()) };
+    let mut full = core.node.playbook().and_then(|active| expand(content, &active.playbook));
+    if full.is_none() {
+        let earlier = Box::pin(core.state::<Playbooks>().by_id(id)).await?;
+        full = expand(content, &earlier);
+    }
+    let full = full
+        .ok_or_else(|| Problem::ours("internal", format!("playbook {id} lacks a message's template")))?
+        .into_owned();
+    *content = full;
+    Ok(())
+}
+
+/// A logged decision with its full contents.
+pub async fn expand_decision(core: &Core, mut logged: LoggedDecision) -> Result<LoggedDecision, Problem> {
+    for item in &mut Arc::make_mut(&mut logged.decision).items {
+        expand_content(core, &mut item.content).await?;
+    }
+    Ok(logged)
+}
+
+/// The same for rows of the log.
+pub async fn read_decisions(core: &Core, rows: &[DecisionRow]) -> Result<Vec<LoggedDecision>, Problem> {
+    let mut decisions = Vec::with_capacity(rows.len());
+    for row in rows {
+        decisions.push(expand_decision(core, LoggedDecision::decode(&row.body)?).await?);
+    }
+    Ok(decisions)
+}
+
+/// Signs the unsubscribe links of a decision whose caller sends the message. Without `links_url` they stay unsigned.
+pub async fn sign_links(
+    core: &Core,
+    customer: &CustomerId,
+    decision: &mut Arc<Decision>,
+) -> Result<(), Problem> {
+    if !decision.items.iter().any(|item| has_unsigned_link(&item.content)) {
+        return Ok(());
+    }
+    let contact_id = decision.items[0].contact_id.clone().unwrap_or_default();
+    if let Some(url) = core.state::<Gateway>().links.preferences_url(customer, &contact_id).await? {
+        for item in &mut Arc::make_mut(decision).items {
+            item.content = with_signed_link(&item.content, &url);
+        }
+    }
+    Ok(())
+}
