@@ -15,6 +15,7 @@ mod fallback;
 mod looks;
 mod edits;
 mod drafts;
+mod forms;
 mod message_tests;
 mod mails;
 mod channel_limits;
