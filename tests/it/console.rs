@@ -6,6 +6,7 @@ mod agent;
 mod audiences;
 mod campaigns;
 mod campaign_jobs;
+mod composer;
 mod drafts;
 mod first_run;
 mod journeys;

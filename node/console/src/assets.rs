@@ -25,11 +25,16 @@ const FILES: &[(&str, &str)] = files![
     "rules.css",
     "rules.js",
     "offers.css",
-    "offers.js",
+    "composer.css",
+    "composer.js",
+    "devices.js",
     "journeys.css",
     "journeys.js",
     "reports.css",
 ];
+
+/// The images in the messages of `rapport demo`, which must work offline.
+const DEMO_IMAGES: &[(&str, &str)] = files!["demo-logo.svg", "demo-tv.svg", "demo-travel.svg",];
 
 /// Part of each address, so that browsers can keep a file for good.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -54,7 +59,7 @@ pub fn links() -> Markup {
 
 /// `GET /console/assets/{name}`
 pub async fn show(name: web::Path<String>) -> HttpResponse {
-    let Some((name, text)) = FILES.iter().find(|(own, _)| *own == name.as_str()) else {
+    let Some((name, text)) = FILES.iter().chain(DEMO_IMAGES).find(|(own, _)| *own == name.as_str()) else {
         return HttpResponse::NotFound().finish();
     };
     let kind = match name.rsplit('.').next() {

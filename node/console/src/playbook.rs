@@ -4,12 +4,15 @@
 
 pub(crate) mod change;
 pub(crate) mod message;
+pub(crate) mod composer;
+pub(crate) mod device;
 pub(crate) mod edit;
 mod inputs;
 mod review;
 mod impact;
 mod offers;
 mod offer_editor;
+mod offer_settings;
 mod journeys;
 mod flow;
 mod limits;
@@ -41,6 +44,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/offers/id/{id}/edit", web::get().to(offer_editor::show))
         .route("/offers/id/{id}/edit", web::post().to(offer_editor::save))
         .route("/{section:offers|journeys}/id/{id}/{action:archive|restore}", web::post().to(edit::archive))
+        .route("/preview-frame/{images}", web::get().to(device::empty_frame))
         .configure(journeys::configure)
         .route("/approvals", web::get().to(approvals::list))
         .route("/drafts", web::get().to(drafts::list))
@@ -50,7 +54,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
         .route("/settings/versions", web::get().to(versions::list))
         .route(
-            "/settings/{list:attributes|events|outcomes|partners|channels}",
+            "/settings/{list:attributes|events|outcomes|partners|layouts|channels}",
             web::get().to(setting::lists::show),
         )
         .route("/settings/contact-policy", web::get().to(limits::show));

@@ -12,6 +12,7 @@ mod period;
 mod report;
 mod strategy;
 mod what_if;
+mod tested_text;
 mod winner;
 
 pub use lift::{lift_card, net_value};

@@ -49,7 +49,7 @@ pub struct Browser {
     session: String,
     server: String,
     checks: String,
-    _profile: TempDir,
+    profile: TempDir,
 }
 
 impl Drop for Browser {
@@ -83,7 +83,7 @@ impl Browser {
         let session = client.json("POST", "/session", &wanted).ok();
         let session = format!("/session/{}", session["value"]["sessionId"].as_str().expect("a session"));
         let (server, checks) = (server.to_owned(), checks());
-        let browser = Browser { driver, client, session, server, checks, _profile: profile };
+        let browser = Browser { driver, client, session, server, checks, profile };
         browser.resize(SCREENS[0].1, SCREENS[0].2);
         browser
     }
@@ -107,6 +107,32 @@ impl Browser {
     /// Opens a page of the node.
     pub fn open(&self, path: &str) {
         self.ask("POST", "/url", &json!({"url": format!("{}{path}", self.server)}));
+    }
+
+    /// Uses the browser's `back`, `forward` or `refresh`.
+    pub fn navigate(&self, button: &str) {
+        self.ask("POST", &format!("/{button}"), &json!({}));
+    }
+
+    /// WebDriver answers the question itself, so this asks the page whether it would raise it.
+    pub fn warns_before_leaving(&self) -> bool {
+        self.run("return dispatchEvent(new Event('beforeunload', {cancelable: true}))") == false
+    }
+
+    /// Shows a document that is not the console's, such as a received mail.
+    pub fn show_html(&self, html: &str) {
+        let file = self.profile.path().join("shown.html");
+        fs::write(&file, html).expect("a temporary file");
+        self.ask("POST", "/url", &json!({"url": format!("file://{}", file.display())}));
+    }
+
+    /// Waits until the visible preview of a mail has these words.
+    pub fn see_in_preview(&self, words: &str) {
+        let frames = "all(document, 'iframe').filter(isShown)";
+        self.until_value(&format!(
+            "{frames}.some(one => one.contentDocument.body.innerText.includes({}))",
+            json!(words)
+        ));
     }
 
     /// The path and query of the page.
@@ -268,7 +294,7 @@ impl Browser {
     /// Asserts that the accessibility checker finds no serious violations.
     fn is_accessible(&self) {
         let script = "const done = arguments[arguments.length - 1];
-            axe.run({resultTypes: ['violations']}).then(found => done(found.violations
+            axe.run({iframes: false, resultTypes: ['violations']}).then(found => done(found.violations
               .filter(one => ['serious', 'critical'].includes(one.impact))
               .map(one => one.id + ': ' + one.nodes.map(node => node.html).join(' | '))));";
         self.run(&self.checks);

@@ -28,9 +28,11 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
     browser.fill("Value 2", "30");
     browser.fill("Control group size", "10");
     browser.tick("SMS");
-    browser.fill("SMS text", "10 GB this weekend for EUR ");
-    browser.choose("Insert placeholder", "Price");
-    browser.see("About 35 characters · 1 part");
+    browser.fill("SMS text", "10 GB this weekend for just ");
+    browser.press("Insert placeholder");
+    browser.choose("Placeholder", "Price");
+    browser.press("Insert");
+    browser.see("About 36 characters · 1 part");
     browser.fill("SMS text (German)", "10 GB am Wochenende für {{ price }} EUR");
     browser.tick("App");
     browser.fill("App title", "Weekend 10 GB");

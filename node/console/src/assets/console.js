@@ -24,6 +24,42 @@ addEventListener("beforeunload", (event) => {
   if (document.querySelector("form[data-changed]")) event.preventDefault();
 });
 
+// Browsers do not restore fields that a script has added, so a submitted form is kept in its entry of the history.
+const REBUILT = ".rule-builder, .blocks";
+/** @param {HTMLFormElement} form */
+const typedFields = (form) => /** @type {HTMLInputElement[]} */ ([...form.querySelectorAll("[name]:not(button, [type=hidden], [type=password], [type=file])")]);
+addEventListener("submit", ({ target: form }) => {
+  if (!(form instanceof HTMLFormElement) || !form.querySelector(REBUILT)) return;
+  const parts = [...form.querySelectorAll(REBUILT)].map((part) => part.innerHTML);
+  const fields = typedFields(form).map(({ name, value, checked }) => ({ name, value, checked }));
+  form.autocomplete = "off";
+  history.replaceState({ parts, fields, base: new FormData(form).get("began_from") }, "");
+});
+function restoreForm() {
+  const form = document.querySelector(REBUILT)?.closest("form");
+  const { parts, fields, base } = history.state ?? {};
+  // After a publication the old values could undo somebody's change.
+  if (!form || parts?.length !== form.querySelectorAll(REBUILT).length || base !== new FormData(form).get("began_from")) return;
+  form.querySelectorAll(REBUILT).forEach((part, at) => {
+    part.innerHTML = parts[at];
+    for (const filter of part.querySelectorAll("[data-transient]")) filter.remove();
+  });
+  typedFields(form).forEach((field, at) => { if (field.name === fields[at]?.name) Object.assign(field, fields[at]); });
+  form.toggleAttribute("data-restored", true);
+}
+restoreForm();
+
+/** Leaves an element with `data-keep` in place, because moving it would reload its frames. @param {Element} old @param {ParentNode} fresh */
+function replaceContent(old, fresh) {
+  const [kept, twin] = [old, fresh].map((parent) => [...parent.children].find((child) => child.matches("[data-keep], :has([data-keep])")));
+  const nodes = [...fresh.childNodes];
+  if (!kept || !twin) return old.replaceChildren(...nodes);
+  for (const node of [...old.childNodes]) if (node !== kept) node.remove();
+  kept.before(...nodes.slice(0, nodes.indexOf(twin)));
+  kept.after(...nodes.slice(nodes.indexOf(twin) + 1));
+  if (!kept.matches("[data-keep]")) replaceContent(kept, twin);
+}
+
 /**
  * Replaces a part: `data-load` with the fragment at that address, `data-refresh` with the same element of this page.
  * @param {HTMLElement} part
@@ -40,7 +76,7 @@ async function load(part) {
   }
   if (html !== undefined) {
     const open = [...part.querySelectorAll("details")].map((one) => one.open);
-    part.innerHTML = html;
+    replaceContent(part, Object.assign(document.createElement("template"), { innerHTML: html }).content);
     part.querySelectorAll("details").forEach((one, at) => { one.open = open[at] ?? one.open; });
   }
   part.classList.toggle("old", html === undefined);

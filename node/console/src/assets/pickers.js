@@ -79,7 +79,7 @@ document.addEventListener("keydown", (event) => {
 });
 
 function enhanceGroups() {
-  for (const group of document.querySelectorAll(":is(.choices, .rule-checks):not(:has(> input[type=search]))")) {
+  for (const group of document.querySelectorAll(":is(.choices, .rule-checks):not(dialog *, :has(> input[type=search]))")) {
     const labels = [...group.querySelectorAll("label")];
     if (labels.length <= PLAIN_MAX) continue;
     labels[0].before(searchField((query) => {

@@ -49,6 +49,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     };
     let ((state, tone), title) = (status(&run), title(&run));
     let refresh_s = REFRESH_S[usize::from(["Scheduled", "Paused"].contains(&state))];
+    let messages = Box::pin(crate::playbook::message::of_campaign(&visit, &run)).await;
     let lookup = deliveries::customer_lookup(&visit, &id).await;
     let body = html! {
         div #run data-refresh=[(run.state != "ended").then_some(refresh_s)] {
@@ -79,7 +80,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
                 }
-                (ui::card("Settings", ui::facts(&settings)))
+                div { (messages) (ui::card("Settings", ui::facts(&settings))) }
             }
         }
         (lookup)

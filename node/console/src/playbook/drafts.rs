@@ -153,9 +153,8 @@ pub(super) async fn act(
 fn editor_path(section: &str, id: &str) -> Option<String> {
     match section {
         "offers" | "journeys" | "audiences" => Some(format!("{PAGES}/{section}/id/{}/edit", encode(id))),
-        "caps" | "holdouts" | "calendar" | "experiments" | "tags" | "events" | "outcomes" | "partners" => {
-            Some(format!("{PAGES}/settings/edit/{section}/{}", encode(id)))
-        }
+        "caps" | "holdouts" | "calendar" | "experiments" | "tags" | "events" | "outcomes" | "partners"
+        | "layouts" => Some(format!("{PAGES}/settings/edit/{section}/{}", encode(id))),
         _ => None,
     }
 }

@@ -1,4 +1,4 @@
-//! Form fields for an item of the playbook, derived from the playbook's schema, so that keys can be set which the item does not have yet.
+//! Form fields for an item of the playbook.
 //!
 //! A field is named by its path in the item. Only fields that were changed are written back.
 
@@ -8,15 +8,7 @@ use crate::formatting::{channel, plain, sentence};
 use crate::numbers;
 use maud::{Markup, html};
 use node_api::value::plain_text;
-use playbook::Playbook;
 use serde_json::{Value as Json, json};
-use std::sync::LazyLock;
-
-/// A longer text gets several lines.
-const LINE_CHARS_MAX: usize = 50;
-
-static SCHEMA: LazyLock<Json> =
-    LazyLock::new(|| serde_json::from_str(node_api::schema::PLAYBOOK).unwrap_or_default());
 
 pub(super) struct Input {
     pub(super) name: String,
@@ -48,74 +40,6 @@ pub(super) enum Kind {
     Select(Vec<(String, String)>),
     /// A list, as check boxes.
     Checks(Vec<(String, String)>),
-}
-
-/// The fields of an item: all that the schema declares outside lists, and within lists and maps those that the item has.
-pub(super) fn of_item(playbook: &Playbook, section: &str, item: &Json) -> Vec<Input> {
-    let mut inputs = Vec::new();
-    collect(playbook, &SCHEMA["properties"][section]["items"], item, &[], &mut inputs);
-    inputs.retain(|input| input.path.last().is_some_and(|key| key != "id"));
-    // What the item is comes first, and where it leads last.
-    inputs.sort_by_key(|input| match input.path.last().map_or("", String::as_str) {
-        "on" | "match" | "limit" | "share" | "from" | "to" | "offer" | "channel" => 0,
-        "then" | "else" | "on_accept" | "on_reject" => 3,
-        _ if input.shown.is_empty() => 2,
-        _ => 1,
-    });
-    inputs
-}
-
-fn collect(playbook: &Playbook, schema: &Json, item: &Json, path: &[&str], inputs: &mut Vec<Input>) {
-    let value = at(item, path);
-    let is_in_list = path.iter().any(|key| key.parse::<usize>().is_ok());
-    let declared = schema["properties"].as_object().filter(|_| !is_in_list);
-    let keys: Vec<String> = match (declared, value) {
-        (Some(fields), _) | (_, Json::Object(fields)) => fields.keys().cloned().collect(),
-        (_, Json::Array(items)) if items.iter().any(Json::is_object) => {
-            (0..items.len()).map(|at| at.to_string()).collect()
-        }
-        (_, Json::Null) if schema["type"] == "object" || schema["items"]["type"] == "object" => Vec::new(),
-        _ => {
-            let mut input = Input::new(item, path, kind(playbook, schema, item, path));
-            let description = schema["description"].as_str().unwrap_or_default();
-            // Links lead into the manual, which the node does not serve.
-            input.hint = description.split("](").next().unwrap_or_default().replace(['[', ']'], "");
-            return inputs.push(input);
-        }
-    };
-    for key in &keys {
-        let known = [&schema["properties"][key], &schema["additionalProperties"], &schema["items"]];
-        let inner = known.into_iter().find(|inner| inner.is_object()).unwrap_or(&Json::Null);
-        collect(playbook, inner, item, &[path, &[key.as_str()]].concat(), inputs);
-    }
-}
-
-fn kind(playbook: &Playbook, schema: &Json, item: &Json, path: &[&str]) -> Kind {
-    let choice = |mut words: Vec<String>| {
-        words.sort();
-        Kind::Choice(words.into_iter().map(|word| (word.clone(), word)).collect())
-    };
-    let (value, title) = (at(item, path), schema["title"].as_str().unwrap_or_default());
-    match (title, schema["type"].as_str().unwrap_or_default(), path) {
-        _ if schema["enum"].is_array() => {
-            choice(schema["enum"].as_array().into_iter().flatten().map(plain_text).collect())
-        }
-        ("event type", ..) => choice(playbook.events.keys().map(ToString::to_string).collect()),
-        ("order", ..) => choice(playbook.orders.keys().map(ToString::to_string).collect()),
-        ("date", ..) if value.as_str().is_none_or(|day| day.len() == 10) => Kind::Date,
-        (.., ["prior", _] | [.., "share"]) => Kind::Percent,
-        ("formula", ..) | (.., ["value", _]) => Kind::Formula,
-        (_, "number" | "integer", _) => Kind::Number,
-        (_, "boolean", _) => Kind::Flag,
-        (_, "array", _) => Kind::List,
-        _ => match value {
-            Json::Number(_) => Kind::Number,
-            Json::Bool(_) => Kind::Flag,
-            Json::Array(_) => Kind::List,
-            Json::String(text) if text.chars().count() > LINE_CHARS_MAX || text.contains('\n') => Kind::Lines,
-            _ => Kind::Text,
-        },
-    }
 }
 
 impl Input {
@@ -265,7 +189,21 @@ pub(super) fn set(target: &mut Json, path: &[&str], value: Json) {
 
 /// What people call a place in an item: `variants.0.content.sms.text` is `SMS text (German)`.
 pub(super) fn label(item: &Json, path: &[&str]) -> String {
+    if let Some(own) = super::offer_settings::label(&path.join(".")) {
+        return own.to_owned();
+    }
     let known = match path {
+        [start @ .., "blocks", place, key] => {
+            let (mail, number) = (label(item, &[start, &["block"]].concat()), label(item, &[*place]));
+            return format!("{mail} {number}: {}", if *key == "alt" { "description" } else { *key });
+        }
+        ["affinity", place, key] => {
+            return format!(
+                "Affinity to {}: {key}",
+                plain(&plain_text(at(item, &["affinity", place, "tag"])))
+            );
+        }
+        ["answer_within", by] => return format!("Response window, {}", channel(by)),
         ["variants", place, rest @ ..] => {
             return format!("{} ({})", label(item, rest), variant_name(member(&item["variants"], place)));
         }
@@ -290,7 +228,6 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["prior", _] => "Expected acceptance rate",
         ["title"] => "Name",
         ["order"] => "Order on acceptance",
-        ["partner_pays"] => "Fee per lead",
         ["cost"] => "Cost per acceptance",
         ["valid", "from"] => "First day",
         ["valid", "to"] => "Last day",
@@ -341,7 +278,7 @@ pub(super) fn place_name(key: &str) -> String {
     }
 }
 
-fn variant_name(variant: &Json) -> String {
+pub(super) fn variant_name(variant: &Json) -> String {
     let parts = variant["language"].as_str().map(language_name).into_iter().chain(variant["tone"].as_str());
     Vec::from_iter(parts).join(", ")
 }

@@ -1,24 +1,23 @@
 //! An offer's messages as customers read them, with their parts and cost, and the test message. Part of the form of the page that shows it.
 
+use super::device::{self, RemoteImages};
 use super::inputs::{language_name, place_name};
 use crate::form::Form;
-use crate::formatting::{decimals, many, plain, sentence};
+use crate::formatting::{decimals, many, sentence};
 use crate::own_api::ApiRefusal;
 use crate::settings::test_recipients;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use maud::{Markup, html};
+use node_api::campaign::CampaignAnswer;
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
 };
 use node_api::url::encode;
-use node_api::value::plain_text;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
-use serde_json::Value as Json;
 
-/// Fields of a content that stand above its text.
-pub(crate) const HEADINGS: [&str; 2] = ["title", "subject"];
+const CAMPAIGN_OFFERS_MAX: usize = 3;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
 pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: MessagePreview) -> Markup {
@@ -37,20 +36,21 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
         Some(message) => send_test(visit, &chosen, &question, message).await,
         None => ui::notice(Tone::Bad, "No channel of this offer sends messages."),
     };
+    let images = if question.customer.is_some() { RemoteImages::Blocked } else { RemoteImages::Loaded };
     // With unsaved changes, the texts shown are not those that an experiment would start from.
     let testable = visit.may(Right::Draft)
         && question.edits.is_empty()
         && visit.formatter.playbook().is_some_and(|playbook| playbook.writes_offer(&question.offer));
     html! {
-        div #previews aria-live="polite" {
+        div #previews {
             @match &answer {
-                Ok(answer) => { (previews(visit, answer, testable.then_some(&*question.offer))) }
+                Ok(answer) => { (previews(visit, answer, images, testable.then_some(&*question.offer))) }
                 Err(why) => { p.warn { "No preview: " (reason(why)) } }
             }
         }
-        (recipient)
+        div data-transient { (recipient) }
         @if visit.may(Right::Look) {
-            div.with-button {
+            div.with-button data-transient {
                 (form.field("preview_customer", "Preview for customer").placeholder("Customer ID")
                     .text())
                 button name="do" value="preview" formnovalidate { "Update preview" }
@@ -59,13 +59,13 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
             button.no-js[!visit.may(Right::Draft)] name="do" value="preview" formnovalidate { "Update preview" }
         }
         @if visit.may(Right::Draft) {
-            div #test-choice {
+            div #test-choice data-transient {
                 @if sent.len() > 1 {
                     (form.field("test_message", "Message to test").select(sent.iter().map(|one| (key(one).trim()
                         .to_owned(), heading(one)))))
                 }
             }
-            div.with-button {
+            div.with-button data-transient {
                 @if visit.may(Right::Publish) {
                     (form.field("test_to", "Send test to").placeholder("Your phone number or address").text())
                 }
@@ -77,54 +77,80 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
 }
 
 pub(crate) fn bubbles(visit: &Visit, answer: &MessagePreviewAnswer) -> Markup {
-    previews(visit, answer, None)
+    previews(visit, answer, RemoteImages::Loaded, None)
 }
 
-/// `tested`: the offer, if its texts get a link to a new experiment. Translations can't have variants.
-fn previews(visit: &Visit, answer: &MessagePreviewAnswer, tested: Option<&str>) -> Markup {
+/// The current messages of a campaign's first offers.
+pub(crate) async fn of_campaign(visit: &Visit, run: &CampaignAnswer) -> Markup {
+    let mut cards = Vec::new();
+    for offer in run.offers.iter().flatten().take(CAMPAIGN_OFFERS_MAX) {
+        let channel = Some(run.channel.clone()).filter(|channel| &**channel != "preferred");
+        let question = MessagePreview { offer: offer.clone(), channel, ..MessagePreview::default() };
+        let body = match visit.api.post("/v1/message-previews", &question).await {
+            Ok(answer) => bubbles(visit, &answer),
+            Err(why) => html! { p.quiet { "No preview: " (reason(&why)) } },
+        };
+        let link = html! { a href=(super::offer_path(offer)) { bdi { (visit.formatter.offer(offer)) } } };
+        cards.push(ui::card_with("Message", link, body));
+    }
     html! {
-        div.previews {
-            @for message in &answer.messages {
-                div {
-                    h3 { (heading(message)) }
-                    (bubble(&message.content))
-                    p.note {
-                        @if let Some(count) = message.characters {
-                            (many(count as u64, "character")) " · " (many(message.parts.into(), "part"))
-                        }
-                        @if let Some(cost) = message.cost.filter(|_| message.is_sent) {
-                            @if message.characters.is_some() { " · " }
-                            (answer.currency) " " (decimals(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 }))
-                            " per message"
-                        }
-                    }
-                    @if message.is_sent && !message.missing.is_empty() {
-                        @let names = message.missing.iter().map(|name| visit.formatter.tag(name.trim_start_matches("t.")));
-                        p.note.warn { "Not sent to customers without: " (Vec::from_iter(names).join(", ")) }
-                    }
-                    @if let Some(offer) = tested.filter(|_| message.language.is_none()) {
-                        a.small href={ (PAGES) "/experiments/new?offer=" (encode(offer)) "&channel=" (encode(&message.channel)) } { "Add variant" }
-                    }
-                }
+        div data-keep {
+            @for card in &cards { (card) }
+            @if cards.is_empty() && run.journey.is_none() {
+                (ui::card("Message", html! { p.quiet { "Each customer gets the message of their best offer." } }))
             }
         }
     }
 }
 
-pub(crate) fn bubble(content: &Json) -> Markup {
-    let fields = Vec::from_iter(content.as_object().into_iter().flatten());
-    html! {
-        div.bubble dir="auto" {
-            @for (_, text)
-            in fields.iter().filter(|(key, _)| HEADINGS.contains(&key.as_str())) { strong { (plain_text(text)) } }
-            @for (key, text) in fields.iter().filter(|(key, _)| !HEADINGS.contains(&key.as_str())) {
-                div {
-                    @if !["text", "body", "script", "prompt"].contains(&key.as_str()) {
-                        span.quiet { (sentence(&plain(key))) ": " }
-                    } (plain_text(text))
+/// `tested`: the offer, if its texts get a link to a new experiment.
+fn previews(
+    visit: &Visit,
+    answer: &MessagePreviewAnswer,
+    images: RemoteImages,
+    tested: Option<&str>,
+) -> Markup {
+    let body = |message: &PreviewedMessage| {
+        html! {
+            @if let Some(why) = &message.not_sent {
+                (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (sentence(&why.detail)) }))
+            } @else if message.is_sent && !message.missing.is_empty() {
+                @let names = message.missing.iter().map(|name| visit.formatter.tag(name.trim_start_matches("t.")));
+                (ui::notice(Tone::Warn, format!("Not sent to customers without: {}. Add a fallback.", Vec::from_iter(names).join(", "))))
+            }
+            (device::show(visit, &message.channel, &message.content, images))
+            p.note {
+                @if let Some(count) = message.characters {
+                    (many(count as u64, "character")) " · " (many(message.parts.into(), "part"))
+                }
+                @if let Some(cost) = message.cost.filter(|_| message.is_sent) {
+                    @if message.characters.is_some() { " · " }
+                    (answer.currency) " " (decimals(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 })) " per message"
                 }
             }
-            @if let Some(text) = content.as_str() { (text) }
+            @if let Some(offer) = tested { (variant_link(offer, &message.channel)) }
+        }
+    };
+    html! {
+        @for warning in &answer.warnings { (ui::notice(Tone::Warn, sentence(warning))) }
+        div.previews {
+            @for message in &answer.messages { (entry(&message.channel, message.language.as_deref(), &body(message))) }
+        }
+        @if images == RemoteImages::Blocked { p.note { "A customer's preview loads no remote images." } }
+    }
+}
+
+/// Leads to a new experiment on the text of an offer or of a `JOURNEY/STEP`.
+pub(super) fn variant_link(key: &str, channel: &str) -> Markup {
+    html! { a.small href={ (PAGES) "/experiments/new?offer=" (encode(key)) "&channel=" (encode(channel)) } { "Add variant" } }
+}
+
+/// One entry of `div.previews`.
+pub(crate) fn entry(channel: &str, language: Option<&str>, body: &Markup) -> Markup {
+    let language = language.map(language_name);
+    html! {
+        div.message data-channel=(channel) data-language=(language.unwrap_or_default()) {
+            h3 { (place_name(channel)) @if let Some(name) = language { " (" (name) ")" } } (body)
         }
     }
 }

@@ -3,11 +3,13 @@
 //! Partners use it to propose offers, with the fields that they may set.
 
 use super::change::{self, Change};
+use super::composer::languages::{self, Location, Translated};
+use super::composer::placeholders;
 use super::edit::{apply_rule, rule_field};
-use super::inputs::{self, Input, Kind, LANGUAGES, place_name};
+use super::inputs::{self, Input, Kind, place_name};
+use super::offer_settings::{self, Group};
 use super::{active, message, offer_path, partner, working_draft};
 use crate::form::{self, Form};
-use crate::formatting::sentence;
 use crate::layout::Place;
 use crate::numbers;
 use crate::own_api::ApiRefusal;
@@ -22,19 +24,15 @@ use node_api::proposal::{PARTNER_KEYS, PartnerOffer};
 use node_api::value::plain_text;
 use node_playbooks::price_check::with_placeholder;
 use node_web::access::rights::Right;
-use node_web::masks::TagMask;
 use node_web::page_session::PAGES;
 use playbook::Playbook;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::Holdout;
-use playbook::text_message::{BASIC, DOUBLE};
 use serde_json::{Value as Json, json};
 
 const RULES: [[&str; 2]; 3] = [["rules", "eligible"], ["rules", "applicable"], ["rules", "suitable"]];
 /// Proposed when the playbook declares no channels.
 const USUAL_CHANNELS: [&str; 5] = ["sms", "email", "push", "app", "web"];
-/// Languages that a form may add to an offer.
-const ADDED_LANGUAGES_MAX: usize = 30;
 
 /// The holdout that is for this offer alone.
 pub(super) fn control_group<'a>(playbook: &'a Playbook, offer: &str) -> Option<&'a Holdout> {
@@ -64,8 +62,11 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
         return Ok(visit.answer(&Box::pin(editor.preview(&form)).await));
     }
     if let Some(price) = editor.item["price"].as_f64().filter(|_| form.text("do") == "placeholder") {
-        for input in editor.texts.iter().flat_map(|(_, inputs)| inputs) {
-            form.set(&input.name, with_placeholder(&form.written(&input.name).unwrap_or_default(), price));
+        let is_text = |name: &str| {
+            name.contains("content.") && !["image", "logo", "link"].iter().any(|key| name.ends_with(key))
+        };
+        for (name, text) in std::mem::take(&mut form).pairs() {
+            form.add(name, if is_text(name) { with_placeholder(text, price) } else { text.clone() });
         }
         form.set("do", "review");
     }
@@ -111,8 +112,8 @@ struct Editor<'a> {
     /// The offer's name in other languages.
     titles: Vec<Input>,
     /// By channel, placement or `default`.
-    texts: Vec<(String, Vec<Input>)>,
-    others: Vec<Input>,
+    texts: Vec<(String, Translated)>,
+    others: Vec<Group>,
     rules: [RuleField; 3],
 }
 
@@ -154,22 +155,19 @@ impl<'a> Editor<'a> {
             let languages = playbook.languages.translated.iter().filter(|_| source.is_none());
             languages.for_each(|language| form.add("languages", language));
         }
-        add_languages(&mut item, form);
+        languages::add(&mut item, form);
         let variants =
             Vec::from_iter((0..item["variants"].as_array().map_or(0, Vec::len)).map(|at| at.to_string()));
         let titles =
             variants.iter().map(|at| Input::new(&item, &["variants", at, "title"], Kind::Text)).collect();
         let texts = places(playbook, &item)
             .into_iter()
-            .map(|place| (place.clone(), text_inputs(playbook, &item, &variants, &place)))
+            .map(|place| {
+                (place.clone(), Translated::open(playbook, &item, &place, Location::ByChannel, form))
+            })
             .collect();
         let mut basics = basics(playbook, &item);
-        let mut others = inputs::of_item(playbook, "offers", &item);
-        basics.extend(others.extract_if(.., |input| input.name == "order" && !playbook.orders.is_empty()));
-        others.retain(|input| {
-            !["rules", "channels", "content", "variants"].contains(&input.path[0].as_str())
-                && !basics.iter().any(|own| own.name == input.name)
-        });
+        let mut others = offer_settings::groups(playbook, &item, &basics);
         if is_partner {
             basics.retain(|input| PARTNER_KEYS.contains(&input.path[0].as_str()));
             let mut fee = Input::new(&item, &["partner_pays"], Kind::Number);
@@ -205,14 +203,13 @@ impl<'a> Editor<'a> {
             others,
             rules,
         };
-        let texts = editor.texts.iter().flat_map(|(_, inputs)| inputs);
-        editor.fields().chain(texts).for_each(|input| input.prefill(form));
+        editor.fields().for_each(|input| input.prefill(form));
         Ok(editor)
     }
 
     /// All inputs but the texts.
     fn fields(&self) -> impl Iterator<Item = &Input> {
-        self.basics.iter().chain(&self.titles).chain(&self.others)
+        self.basics.iter().chain(&self.titles).chain(self.others.iter().flat_map(|group| &group.inputs))
     }
 
     /// What the compiler would accept, but nobody means.
@@ -228,15 +225,12 @@ impl<'a> Editor<'a> {
             form.fail("channels", "Choose at least one channel.");
         }
         let has_default = !self.item["content"][ANY_CHANNEL].is_null();
-        for (place, inputs) in self.texts.iter().filter(|(place, _)| chosen.contains(&place.as_str())) {
-            let own = Vec::from_iter(inputs.iter().filter(|input| input.path[0] == "content"));
+        for (place, texts) in self.texts.iter().filter(|(place, _)| chosen.contains(&place.as_str())) {
             let had_none = !self.item["id"].is_null()
                 && self.item["content"][place].is_null()
                 && offered_in(self.playbook, &self.item).contains(place);
-            if let Some(last) =
-                own.last().filter(|_| !has_default && !had_none && !own.iter().any(|it| form.has(&it.name)))
-            {
-                form.fail(&last.name, "Write a text, or untick this channel.");
+            if !has_default && !had_none && texts.original().content(form).is_null() {
+                form.fail(texts.original().main_field(), "Write a text, or untick this channel.");
             }
         }
     }
@@ -246,9 +240,8 @@ impl<'a> Editor<'a> {
         let (mut item, chosen) = (self.item.clone(), form.all("channels"));
         let texts =
             self.texts.iter().filter(|(place, _)| !is_channel(place) || chosen.contains(&place.as_str()));
-        self.fields()
-            .chain(texts.flat_map(|(_, inputs)| inputs))
-            .for_each(|input| input.apply(form, &mut item));
+        self.fields().for_each(|input| input.apply(form, &mut item));
+        texts.for_each(|(_, texts)| texts.apply(form, &mut item));
         self.rules.iter().zip(&RULES).for_each(|(rule, path)| apply_rule(rule, path, form, &mut item));
         let before = offered_in(self.playbook, &self.item);
         if self.item["id"].is_null()
@@ -257,13 +250,7 @@ impl<'a> Editor<'a> {
         {
             item["channels"] = chosen.into();
         }
-        if let Json::Array(mut variants) = item["variants"].take() {
-            variants.retain(|variant| !variant["title"].is_null() || !variant["content"].is_null());
-            item["variants"] = Some(variants).filter(|all| !all.is_empty()).into();
-        }
-        if item["variants"].is_null() {
-            inputs::set(&mut item, &["variants"], Json::Null);
-        }
+        languages::remove_empty(&mut item);
         if self.is_new {
             ItemEdit::create("offers", &self.id, item)
         } else {
@@ -305,7 +292,9 @@ impl<'a> Editor<'a> {
         let edits = working_draft::with_edits(self.visit, has_changes.then(|| self.edit(&draft)).as_slice());
         let question = MessagePreview { offer: self.id.as_str().into(), edits, ..MessagePreview::default() };
         let messages = match form.has("channels") {
-            true if self.is_partner => partner::messages(&self.edit(&draft).item.unwrap_or_default()),
+            true if self.is_partner => {
+                partner::messages(self.visit, &self.edit(&draft).item.unwrap_or_default())
+            }
             true => message::panel(self.visit, Some(form), question).await,
             false => html! {
                 p.quiet { "Tick a channel and write its text to see it here." }
@@ -332,13 +321,12 @@ impl<'a> Editor<'a> {
             (eligible.show_with_reach(visit, "Eligibility").await, self.preview(form).await);
         let control_hint = "They never get the offer, so that reports can show what it adds.";
         let body = html! {
-            form.offer-editor method="post" action=(visit.request.path()) data-basic=(BASIC) data-double=(DOUBLE) {
+            form.offer-editor method="post" action=(visit.request.path()) {
                 (Header::new(&title).back("Offers", &format!("{PAGES}/offers")).actions(&review))
                 (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors())
                 input type="hidden" name="copy_of" value=(form.text("copy_of"));
                 input type="hidden" name="control_before"
                 value=(form.written("control_before").or_else(|| form.written("control")).unwrap_or_default());
-                @for language in form.all("languages") { input type="hidden" name="languages" value=(language); }
                 div.columns {
                     div {
                         (ui::card("Basics", fields(&self.basics)))
@@ -358,43 +346,24 @@ impl<'a> Editor<'a> {
                                         .hint(control_hint).number()) div {}
                                 }
                             }))
-                            details.card open[self.others.iter().any(|input| form.error(&input.name).is_some())] {
-                                summary { "More settings" } (fields(&self.others))
-                            }
+                            (ui::card("More settings", html! { @for group in &self.others {
+                                details.setting-group open[group.inputs.iter().any(|input| form.error(&input.name).is_some())] {
+                                    summary { (group.title) " " span.note { (group.about) } } (fields(&group.inputs))
+                                }
+                            } }))
                         }
                         div.actions { (review) }
                     }
                     div.sticky { (ui::card("Preview", preview)) }
                 }
             }
+            (placeholders::picker(visit, self.playbook, &placeholders::OF_OFFERS))
         };
         visit.form_page(&title, Place::Offers, &body, form)
     }
 
     fn messages(&self, form: &Form) -> Markup {
         let chosen = form.all("channels");
-        let mask = TagMask::of_request(&self.visit.request, &self.visit.core);
-        let mut tags = Vec::from_iter(
-            self.playbook
-                .tags
-                .values()
-                .filter(|tag| !tag.private && !mask.hides(tag))
-                .map(|tag| (sentence(&tag.text), &tag.id)),
-        );
-        tags.sort();
-        let picker = html! {
-            select.js-only data-placeholders aria-label="Insert placeholder" {
-                option value="" { "Insert placeholder…" }
-                option value="price" { "Price" }
-                optgroup label="Customer attributes" {
-                    @for (label, id) in &tags { option value={ "t." (id) } { (label) } }
-                }
-            }
-        };
-        let variants = self.item["variants"].as_array().into_iter().flatten();
-        let present =
-            Vec::from_iter(variants.filter(|it| it["tone"].is_null()).map(|it| plain_text(&it["language"])));
-        let absent = LANGUAGES.into_iter().filter(|(code, _)| !present.iter().any(|own| own == code));
         let body = html! {
             p.hint {
                 "Tick the channels and write their texts. " code { "{{ price }}" } " always shows the current price. "
@@ -402,30 +371,24 @@ impl<'a> Editor<'a> {
             }
             div #f-channels {
                 @if let Some(error) = form.error("channels") { (ui::notice(Tone::Bad, error)) }
-                @for (place, inputs) in &self.texts {
-                    div.channel-texts data-sms[self.playbook.is_sms(place)] {
+                @for (place, texts) in &self.texts {
+                    div.channel-texts {
                         @if is_channel(place) {
                             label.choice {
                                 input type="checkbox" name="channels" value=(place)
                                 checked[chosen.contains(&place.as_str())]; (place_name(place))
                             }
                         } @else { h3 { (place_name(place)) } }
-                        div.texts { @for language in inputs.chunk_by(|one,
-                            next| one.path[0] == next.path[0] && one.path[1] == next.path[1]) {
-                            div { @for input in language { (input.show(form)) } }
-                        } }
+                        (texts.show(form))
                     }
                 }
             }
             div.fields {
                 @for input in &self.titles { (input.show(form)) }
-                div.with-button {
-                    (form.field("new_language", "Another language").select([("", "Choose…")].into_iter().chain(absent)))
-                    button name="do" value="language" formnovalidate { "Add language" }
-                }
+                (languages::chooser(&self.item, form))
             }
         };
-        ui::card_with("Channels and texts", picker, body)
+        ui::card("Channels and texts", body)
     }
 }
 
@@ -453,30 +416,15 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
         (input.unit, input.hint) = (unit.to_owned(), hint.to_owned());
         input
     };
-    fields.into_iter().map(input).collect()
+    let order = offer_settings::input(playbook, item, "order", "").filter(|_| !playbook.orders.is_empty());
+    fields.into_iter().map(input).chain(order).collect()
 }
 
 /// What a publisher sets when approving a partner's offer.
 pub(super) fn terms(playbook: &Playbook, item: &Json) -> Vec<Input> {
     let mut terms = basics(playbook, item);
-    terms.retain(|input| ["value", "prior"].contains(&input.path[0].as_str()));
-    let all = inputs::of_item(playbook, "offers", item).into_iter();
-    terms.extend(all.filter(|input| input.name == "order" && !playbook.orders.is_empty()));
+    terms.retain(|input| ["value", "prior", "order"].contains(&input.path[0].as_str()));
     terms
-}
-
-fn add_languages(item: &mut Json, form: &mut Form) {
-    if form.has("new_language") {
-        form.add("languages", form.text("new_language").to_owned());
-        form.set("new_language", "");
-    }
-    let mut variants = item["variants"].as_array().cloned().unwrap_or_default();
-    for language in form.all("languages").into_iter().take(ADDED_LANGUAGES_MAX) {
-        if !variants.iter().any(|variant| variant["language"] == language && variant["tone"].is_null()) {
-            variants.push(json!({"language": language}));
-        }
-    }
-    item["variants"] = variants.into();
 }
 
 fn is_channel(place: &str) -> bool {
@@ -506,40 +454,4 @@ fn places(playbook: &Playbook, item: &Json) -> Vec<String> {
     });
     places.dedup();
     places.into_iter().map(str::to_owned).collect()
-}
-
-/// The texts of one channel, language by language: those that exist, or else the usual ones.
-fn text_inputs(playbook: &Playbook, item: &Json, variants: &[String], place: &str) -> Vec<Input> {
-    let usual: &[&str] = match place {
-        _ if playbook.is_sms(place) => &["text"],
-        "email" => &["subject", "body"],
-        "push" => &["title", "text"],
-        "desk" => &["script"],
-        "ivr" => &["prompt"],
-        _ => &["title", "body"],
-    };
-    let own = vec!["content", place];
-    let mut inputs = Vec::new();
-    for path in
-        [own.clone()].into_iter().chain(variants.iter().map(|at| vec!["variants", at, "content", place]))
-    {
-        let content = [&path, &own].into_iter().map(|path| inputs::at(item, path)).find(|it| !it.is_null());
-        let mut keys = match content {
-            Some(Json::Object(fields)) => {
-                fields.iter().filter(|(_, text)| text.is_string()).map(|(key, _)| key.as_str()).collect()
-            }
-            Some(_) => {
-                inputs.push(Input::new(item, &path, Kind::Lines));
-                continue;
-            }
-            None => usual.to_vec(),
-        };
-        let is_heading = |key: &str| matches!(key, "title" | "subject");
-        keys.sort_by_key(|key| !is_heading(key));
-        for key in keys {
-            let kind = if is_heading(key) { Kind::Text } else { Kind::Lines };
-            inputs.push(Input::new(item, &[&path[..], &[key]].concat(), kind));
-        }
-    }
-    inputs
 }

@@ -174,7 +174,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
                     (ui::card(&format!("Texts for the tone “{tone}”, {language}"), html! {
                         div.previews { @for key in variant.content.keys() {
                             @if let Some(content) = variant.content.get(key) {
-                            div { h3 { (place_name(key)) } (message::bubble(&to_json(&content.value()))) }
+                            div { h3 { (place_name(key)) } (super::device::show_source(visit, key, &to_json(&content.value()))) }
                         } } }
                     }))
                 }

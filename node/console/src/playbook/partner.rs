@@ -1,8 +1,7 @@
 //! A partner's pages: its offers with their status, audience size and leads. It proposes them in [`super::offer_editor`].
 
 use super::change::Rejected;
-use super::inputs::{language_name, place_name};
-use super::{message, offer_path};
+use super::{device, message, offer_path};
 use crate::form::Form;
 use crate::formatting::{grouped, many};
 use crate::layout::{Place, refusal};
@@ -140,7 +139,7 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiRef
             (ui::figure("Fee per lead", money("partner_pays"), "For each acceptance"))
         }
         div.columns {
-            (ui::card("Messages", messages(item)))
+            (ui::card("Messages", messages(visit, item)))
             div {
                 (ui::card("Details", ui::facts(&facts)))
                 (ui::card("Who can get it", html! {
@@ -175,15 +174,12 @@ pub(crate) async fn audience(visit: &Visit, rule: Option<&str>) -> Markup {
 }
 
 /// An offer's texts as they are written.
-pub(super) fn messages(item: &Json) -> Markup {
+pub(super) fn messages(visit: &Visit, item: &Json) -> Markup {
     html! {
         div.previews {
             @for owner in std::iter::once(item).chain(item["variants"].as_array().into_iter().flatten()) {
                 @for (place, content) in owner["content"].as_object().into_iter().flatten() {
-                    div {
-                        h3 { (place_name(place)) @if let Some(code) = owner["language"].as_str() { " (" (language_name(code)) ")" } }
-                        (message::bubble(content))
-                    }
+                    (message::entry(place, owner["language"].as_str(), &device::show_source(visit, place, content)))
                 }
             }
         }

@@ -207,7 +207,7 @@ fn table(visit: &Visit, at: usize, section: &str, id: &str, both: [&Json; 2]) ->
     for (title, side) in sides {
         table = table.column(title, move |(_, values)| Cell::text(&values[*side]));
     }
-    html! { div.change-review { (table.show(visit)) } }
+    html! { div.change-review { (table.show(visit)) } (super::device::changed_mails(visit, both[0], both[1])) }
 }
 
 /// Collects the scalars, and lists of them, that differ.

@@ -5,14 +5,14 @@ use super::new_experiment::STOP_RULES;
 use super::period::{LIFETIME, Period};
 use super::recent::reports;
 use super::report::{caveats, groups, segment_name};
+use super::tested_text;
 use super::winner::is_in_use;
 use super::{address, label, report_of};
-use crate::formatting::{channel, grouped, many, percent};
+use crate::formatting::{grouped, many, percent};
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
-use crate::playbook::message::bubble;
-use crate::playbook::offer_path;
+use crate::playbook::{device, message};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
@@ -286,11 +286,10 @@ fn setup(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mark
         (ui::facts(&facts))
         @for arm in &experiment.arms {
             h3 { bdi { (label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
-            @for (offer, contents) in arm.content.iter().filter(|_| visit.may(Right::SeePlaybooks)) {
-                @for (key, content) in contents.keys().filter_map(|key| Some((key, contents.get(key)?.value()))) {
-                    p.small.quiet { a href=(offer_path(offer)) { bdi { (visit.formatter.offer(offer)) } } ", " (channel(key)) }
-                    (bubble(&to_json(&content)))
-                }
+            @for text in tested_text::of_arm(arm).iter().filter(|_| visit.may(Right::SeePlaybooks)) {
+                @let by = tested_text::channel(visit, text.key, text.channel);
+                (message::entry(by, text.language, &device::show_source(visit, by, &to_json(&text.content))))
+                p.small { (tested_text::link(visit, text.key)) }
             }
             @if !arm.levers.is_empty() || !arm.list.is_empty() || arm.explore.is_some() {
                 p.quiet { "Ranks offers differently." }

@@ -1,20 +1,23 @@
-//! A new A/B test: variants of one offer's text in one channel, against the text that it has.
+//! A new A/B test: variants of an offer's text in one channel, or of a journey's message, against the current text.
 
 use super::experiments::{all, is_running};
 use super::strategy::active;
+use super::tested_text::{self, by_language, translation};
 use super::{address, label};
 use crate::form::{self, Field, Form};
 use crate::formatting::{channel, sentence};
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
-use crate::playbook::message::{HEADINGS, bubble};
+use crate::playbook::composer::languages::{Location, Translated};
+use crate::playbook::composer::placeholders;
+use crate::playbook::{device, message, working_draft};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
+use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
-use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
 use playbook::Playbook;
@@ -43,54 +46,73 @@ pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Markup {
     field.select([("", "Choose an offer")].into_iter().chain(titles))
 }
 
-/// The text under test.
-struct Tested(Json);
-
-impl Tested {
-    /// What the chosen offer shows in the chosen channel.
-    fn of(playbook: &Playbook, form: &Form) -> Option<Tested> {
-        let contents = &playbook.offer(form.text("offer"))?.content;
-        let content = contents.get(form.text("channel")).or_else(|| contents.get(ANY_CHANNEL))?;
-        Some(Tested(to_json(&content.value()))).filter(|it| !it.keys().is_empty())
-    }
-
-    /// The keys of its texts, headings first. A content that is only a text has the empty key.
-    fn keys(&self) -> Vec<&str> {
-        let texts = self.0.as_object().into_iter().flatten().filter(|(_, text)| text.is_string());
-        let mut keys = Vec::from_iter(texts.map(|(key, _)| key.as_str()).chain(self.0.as_str().map(|_| "")));
-        keys.sort_by_key(|key| !HEADINGS.contains(key));
-        keys
-    }
-
-    fn write(&self, form: &mut Form, variant: usize, content: &Json) {
-        for key in self.keys() {
-            form.set(
-                &format!("v{variant}.{key}"),
-                content.get(key).unwrap_or(content).as_str().unwrap_or_default(),
-            );
-        }
-    }
-
-    fn read(&self, form: &Form, variant: usize) -> Json {
-        let mut content = self.0.clone();
-        for key in self.keys() {
-            let text = form.required(&format!("v{variant}.{key}")).replace("\r\n", "\n");
-            let old = if key.is_empty() { &mut content } else { &mut content[key] };
-            if old.as_str().map(str::trim) != Some(&text) {
-                *old = text.into();
-            }
-        }
-        content
-    }
-
-    /// The field at which the errors of a variant are shown.
-    fn main_field(&self, variant: usize) -> String {
-        format!("v{variant}.{}", self.keys().last().unwrap_or(&""))
-    }
+/// The text under test, as [`tested_text::editable`] gives it, and the composers of its variants.
+struct Tested {
+    current: Json,
+    /// By the number in the names of their fields, which stays when another variant is removed.
+    variants: Vec<(u32, Translated)>,
 }
 
-fn variant_count(form: &Form) -> usize {
-    form.text("variants").parse().unwrap_or(1).clamp(1, VARIANTS_MAX)
+impl Tested {
+    /// `copied`: the arms whose texts the variants start with.
+    async fn open(visit: &Visit, form: &mut Form, copied: &[Json]) -> Result<Option<Tested>, ApiRefusal> {
+        let playbook = active(visit)?;
+        let Some(current) = tested_text::editable(visit, playbook, form).await? else { return Ok(None) };
+        let [key, named] = ["offer", "channel"].map(|name| form.text(name).to_owned());
+        let kept = form.all("variant").into_iter().filter(|number| *number != form.text("remove"));
+        let mut numbers = Vec::from_iter(kept.filter_map(|number| number.parse::<u32>().ok()));
+        numbers.extend((1..).take(copied.len()));
+        if form.text("do") == "add" || numbers.is_empty() {
+            numbers.push(numbers.last().map_or(1, |last| last.saturating_add(1)));
+        }
+        let mut variants = Vec::new();
+        for (at, number) in numbers.into_iter().take(VARIANTS_MAX).enumerate() {
+            let mut start = current.clone();
+            for (language, content) in copied.get(at).into_iter().flat_map(by_language) {
+                if let Some(text) = content[&key].get(&named) {
+                    translation(&mut start, language)["content"] = text.clone();
+                }
+            }
+            let (channel, name) = (tested_text::channel(visit, &key, &named), format!("v{number}."));
+            variants
+                .push((number, Translated::open(playbook, &start, channel, Location::Single(&name), form)));
+        }
+        Ok(Some(Tested { current, variants }))
+    }
+
+    /// An arm with those texts of a variant that differ from the current ones.
+    fn arm(&self, form: &Form, texts: &Translated) -> Json {
+        let (mut own, mut arm) = (self.current.clone(), json!({}));
+        texts.apply(form, &mut own);
+        for ((language, content), (_, current)) in by_language(&own).zip(by_language(&self.current)) {
+            if content != current && !content.is_null() {
+                translation(&mut arm, language)["content"] =
+                    json!({form.text("offer"): {form.text("channel"): content}});
+            }
+        }
+        arm
+    }
+
+    async fn preview(&self, visit: &Visit, form: &Form) -> Markup {
+        let chosen = self.variants.iter().find(|(number, _)| number.to_string() == form.text("previewed"));
+        let mut arm = self.arm(form, &chosen.unwrap_or(&self.variants[0]).1);
+        (arm["id"], arm["share"]) = (json!("variant"), json!(0.5));
+        let experiment = json!({"salt": "preview", "arms": [{"id": "current", "share": 0.5}, arm]});
+        let question = MessagePreview {
+            offer: form.text("offer").into(),
+            channel: Some(form.text("channel"))
+                .filter(|by| *by != ANY_CHANNEL && !by.contains(':'))
+                .map(Into::into),
+            arm: Some("preview/variant".into()),
+            edits: working_draft::with_edits(
+                visit,
+                &[ItemEdit::replace("experiments", "preview", experiment)],
+            ),
+            ..MessagePreview::default()
+        };
+        let messages = Box::pin(message::panel(visit, Some(form), question)).await;
+        html! { div #preview-panel { (messages) } }
+    }
 }
 
 /// `GET /console/experiments/new`: the choice of a text, the form for `offer` and `channel`, or a copy of `from`.
@@ -99,51 +121,41 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let (playbook, query) = (active(&visit)?, visit.query());
     let mut form = Form::of(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
     ["offer", "channel"].into_iter().for_each(|name| form.set(name, query.text(name)));
-    let source = playbook.experiments.iter().find(|one| *one.id == *query.text("from"));
-    let mut variants = source.map(|source| copy(source, &mut form)).unwrap_or_default();
-    let Some(tested) = Tested::of(playbook, &form) else { return Ok(choice_page(&visit, playbook, &form)) };
-    if variants.is_empty() {
-        variants.push(tested.0.clone());
+    let mut arms = Vec::new();
+    if let Some(source) = playbook.experiments.iter().find(|one| *one.id == *query.text("from")) {
+        copy(source, &mut form);
+        let item = change::item(&visit, None, "experiments", &source.id).await?;
+        let has_texts =
+            |arm: &&Json| by_language(arm).any(|(_, content)| !content[form.text("offer")].is_null());
+        arms.extend(item["arms"].as_array().into_iter().flatten().filter(has_texts).cloned());
     }
-    form.set("variants", variants.len());
-    variants.iter().zip(1..).for_each(|(content, variant)| tested.write(&mut form, variant, content));
-    page(&visit, &form, &tested).await
+    match Tested::open(&visit, &mut form, &arms).await? {
+        Some(tested) => page(&visit, &form, &tested).await,
+        None => Ok(choice_page(&visit, playbook, &form)),
+    }
 }
 
-/// Fills in the form from the first text that an experiment tests, and returns its variants.
-fn copy(source: &Experiment, form: &mut Form) -> Vec<Json> {
+/// Fills in the form from an experiment and the first text that it tests.
+fn copy(source: &Experiment, form: &mut Form) {
     form.set("name", format!("{} copy", label(&source.id)));
     form.set("hypothesis", source.hypothesis.as_deref().unwrap_or_default());
     form.set("kpi", source.kpi.as_deref().unwrap_or("accepted"));
     source.guardrails.iter().for_each(|id| form.add("guardrails", id));
-    let mut texts = source.arms.iter().flat_map(|arm| &arm.content);
-    let Some((offer, channel)) = texts.find_map(|(offer, all)| Some((offer, all.keys().next()?))) else {
-        return Vec::new();
-    };
-    form.set("offer", offer);
-    form.set("channel", channel);
-    source
-        .arms
-        .iter()
-        .filter_map(|arm| Some(to_json(&arm.content.get(offer)?.get(channel)?.value())))
-        .collect()
+    if let Some(text) = source.arms.iter().flat_map(tested_text::of_arm).next() {
+        form.set("offer", text.key);
+        form.set("channel", text.channel);
+    }
 }
 
 /// `POST /console/experiments/new`
 pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Draft)?;
     let (playbook, mut form) = (active(&visit)?, visit.read_form(payload).await?);
-    let Some(tested) = Tested::of(playbook, &form) else { return Ok(choice_page(&visit, playbook, &form)) };
-    let count = variant_count(&form);
-    if form.text("do") == "add" && count < VARIANTS_MAX {
-        tested.write(&mut form, count + 1, &tested.0);
-        form.set("variants", count + 1);
-    } else if let Ok(removed @ 1..) = form.text("remove").parse::<usize>() {
-        for variant in removed..count {
-            let next = tested.read(&form.clone(), variant + 1);
-            tested.write(&mut form, variant, &next);
-        }
-        form.set("variants", count - 1);
+    let Some(tested) = Tested::open(&visit, &mut form, &[]).await? else {
+        return Ok(choice_page(&visit, playbook, &form));
+    };
+    if form.has("fragment") {
+        return Ok(visit.answer(&tested.preview(&visit, &form).await));
     }
     if !change::is_submitted(&form) {
         return page(&visit, &form, &tested).await;
@@ -163,12 +175,16 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
         {
             Ok(response) => return Ok(response),
             Err(rejected) => {
-                let variants = (1..=count).map(|at| (format!("arms.{at}"), tested.main_field(at)));
-                for (path, field) in variants.chain([("until".to_owned(), "until".to_owned())]) {
+                let variants = tested
+                    .variants
+                    .iter()
+                    .zip(1..)
+                    .map(|((_, texts), at)| (format!("arms.{at}"), texts.original().main_field()));
+                for (path, field) in variants.chain([("until".to_owned(), "until")]) {
                     rejected
                         .at(&format!("experiments.{id}.{path}"))
                         .into_iter()
-                        .for_each(|it| form.fail(&field, it));
+                        .for_each(|it| form.fail(field, it));
                 }
                 if form.is_valid() {
                     form.refuse(rejected.refusal(), &[]);
@@ -181,22 +197,22 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
 
 /// The experiment as the form has it. Records the errors of fields.
 fn item(form: &Form, tested: &Tested, id: &str) -> Json {
-    let (count, share) = (variant_count(form), form.number("share").unwrap_or(100.0));
+    let (count, share) = (tested.variants.len(), form.number("share").unwrap_or(100.0));
     if share <= 0.0 || share > 100.0 {
         form.fail("share", "Enter a share above 0 and up to 100.");
     }
     let each = BUCKETS / (count as u64 + 1);
     let part = |buckets: u64| buckets as f64 / BUCKETS as f64;
     let mut arms = vec![json!({"id": "current-text", "share": part(BUCKETS - each * count as u64)})];
-    let mut seen = vec![tested.0.clone()];
-    for variant in 1..=count {
-        let content = tested.read(form, variant);
-        if seen.contains(&content) {
-            form.fail(&tested.main_field(variant), "Change this variant: it is the same as a text above.");
+    let mut seen = vec![json!({})];
+    for ((_, texts), at) in tested.variants.iter().zip(1..) {
+        let mut arm = tested.arm(form, texts);
+        if seen.contains(&arm) {
+            form.fail(texts.original().main_field(), "Change this variant: it is the same as a text above.");
         }
-        let texts = json!({form.text("offer"): {form.text("channel"): content}});
-        arms.push(json!({"id": format!("variant-{variant}"), "share": part(each), "content": texts}));
-        seen.push(content);
+        seen.push(arm.clone());
+        (arm["id"], arm["share"]) = (json!(format!("variant-{at}")), json!(part(each)));
+        arms.push(arm);
     }
     let mut item = json!({"salt": id, "share": share / 100.0, "kpi": form.text("kpi"), "arms": arms});
     for name in ["hypothesis", "stop", "until"].into_iter().filter(|name| form.has(name)) {
@@ -226,7 +242,7 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
             (offer_field(playbook, form.field("offer", "Offer").required()))
             (form.field("channel", "Channel").select(channels))
         }
-        p.hint { "You can also choose “Add variant” beside a text on an offer's page." }
+        p.hint { "You can also choose “Add variant” beside a text on an offer's page, or beside a message in the journey editor." }
     };
     let body = html! {
         (header())
@@ -249,22 +265,20 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
         "A customer takes part in one experiment at a time, and running ones come first: " bdi { (names) } ". "
         @if takes_all { strong { "They take all customers, so this one gets nobody until you stop them." } }
     };
-    let count = variant_count(form);
+    let count = tested.variants.len();
+    let by = tested_text::channel(visit, form.text("offer"), form.text("channel"));
     let variants = html! {
-        h3 { "Current text" } (bubble(&tested.0))
-        @for variant in 1..=count {
-            fieldset.variant {
-                legend { "Variant " (variant) }
-                @for key in tested.keys() {
-                    @let (name, title) = (format!("v{variant}.{key}"), label(if key.is_empty() { "text" } else { key }));
-                    @let field = form.field(&name, &title).required();
-                    (if HEADINGS.contains(&key) { field.text() } else { field.area(3) })
-                }
-                @if count > 1 { button.small name="remove" value=(variant) formnovalidate { "Remove variant " (variant) } }
+        details { summary { "Current text" } (device::show_source(visit, by, &tested.current["content"])) }
+        @for ((number, texts), at) in tested.variants.iter().zip(1_usize..) {
+            fieldset.variant data-variant=(number) {
+                legend { "Variant " (at) }
+                input type="hidden" name="variant" value=(number);
+                (texts.show(form))
+                @if count > 1 { button.small name="remove" value=(number) formnovalidate { "Remove variant " (at) } }
             }
         }
         @if count < VARIANTS_MAX { p { button name="do" value="add" formnovalidate { "Add variant" } } }
-        p.hint { "Customers are split evenly between the texts. Those who get a translation keep it and are not counted." }
+        p.hint { "Customers are split evenly between the texts. A translation that no variant changes is not tested." }
     };
     let measure = html! {
         (form.field("name", "Name").required().text())
@@ -278,18 +292,27 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
             (form.field("until", "Last day").input("date"))
         }
     };
-    let about =
-        html! { bdi { (visit.formatter.offer(form.text("offer"))) } ", " (channel(form.text("channel"))) };
+    let about = html! { (tested_text::link(visit, form.text("offer"))) ", " (channel(by)) };
+    let messages = tested.preview(visit, form).await;
+    let choices = tested.variants.iter().zip(1..).map(|((number, _), at)| (number, format!("Variant {at}")));
+    let preview = html! { @if count > 1 { (form.field("previewed", "Show").select(choices)) } (messages) };
+    let own =
+        if active(visit)?.offer(form.text("offer")).is_some() { &placeholders::OF_OFFERS[..] } else { &[] };
+    let picker = placeholders::picker(visit, active(visit)?, own);
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
         form method="post" action={ (PAGES) "/experiments/new" } {
             (header().about(about).actions(&review))
             (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors())
-            @for name in ["offer", "channel", "variants"] { input type="hidden" name=(name) value=(form.text(name)); }
+            @for name in ["offer", "channel"] { input type="hidden" name=(name) value=(form.text(name)); }
             @if !running.is_empty() { (ui::notice(if takes_all { Tone::Warn } else { Tone::Info }, others)) }
-            div.halves { div { (ui::card("Texts", variants)) } div { (ui::card("What to find out", measure)) } }
+            div.columns {
+                div { (ui::card("Texts", variants)) (ui::card("What to find out", measure)) }
+                div.sticky { (ui::card("Preview", preview)) }
+            }
             div.actions { (review) }
         }
+        (picker)
     };
     Ok(visit.form_page("New experiment", Place::Experiments, &body, form))
 }

@@ -1,6 +1,7 @@
-//! Ends an A/B test of texts by making one variant's texts those of the offers.
+//! Ends an A/B test of texts by making one variant's texts those of the offers and journeys.
 
-use super::{address, label};
+use super::strategy::active;
+use super::{address, label, tested_text};
 use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
 use crate::visit::Visit;
@@ -10,13 +11,16 @@ use node_web::error::Problem;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::ExperimentArm;
 use serde_json::Value as Json;
+use std::collections::btree_map::{BTreeMap, Entry};
 
-/// Whether the offers already have the variant's texts.
+/// Whether customers outside the experiment already get the variant's texts.
 pub(super) fn is_in_use(visit: &Visit, arm: &ExperimentArm) -> bool {
-    arm.content.iter().all(|(offer, texts)| {
-        let offer = visit.formatter.playbook().and_then(|playbook| playbook.offer(offer));
-        let own = |key: &str| Some(offer?.content.get(key)?.value());
-        texts.keys().all(|key| own(key) == texts.get(key).map(|text| text.value()))
+    tested_text::of_arm(arm).into_iter().all(|text| {
+        let current = visit
+            .formatter
+            .playbook()
+            .and_then(|playbook| tested_text::current(playbook, text.key, text.channel));
+        current.is_some_and(|all| all.contains(&(text.language, text.content)))
     })
 }
 
@@ -32,16 +36,27 @@ pub(super) async fn adopt(
     let arm = arms.find(|arm| node_api::value::plain_text(&arm["id"]) == form.text("variant"));
     let arm = arm
         .ok_or_else(|| Problem::bad("unknown_arm", "the experiment has no such variant; reload its page"))?;
-    let mut edits = Vec::new();
-    for (id, texts) in arm["content"].as_object().into_iter().flatten() {
-        let mut offer = change::item(&visit, Some(&form), "offers", id).await?;
-        texts
-            .as_object()
-            .into_iter()
-            .flatten()
-            .for_each(|(channel, text)| set_text(&mut offer, channel, text));
-        edits.push(ItemEdit::replace("offers", id, offer));
+    let mut items = BTreeMap::new();
+    for (language, content) in tested_text::by_language(arm) {
+        for (key, texts) in content.as_object().into_iter().flatten() {
+            let (section, id, step) = tested_text::locate(active(&visit)?, key);
+            let item = match items.entry((section, id.to_owned())) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => entry.insert(change::item(&visit, Some(&form), section, id).await?),
+            };
+            let owner = tested_text::owner(item, step, language).ok_or_else(|| {
+                Problem::bad("bad_request", "the journey has changed; reload the experiment's page")
+            })?;
+            for (channel, text) in texts.as_object().into_iter().flatten() {
+                match step {
+                    Some(_) => owner["content"] = text.clone(),
+                    None => set_text(owner, channel, text),
+                }
+            }
+        }
     }
+    let mut edits =
+        Vec::from_iter(items.into_iter().map(|((section, id), item)| ItemEdit::replace(section, &id, item)));
     experiment["enabled"] = false.into();
     edits.push(ItemEdit::replace("experiments", &id, experiment));
     let summary = format!("Use {} and stop the experiment {}", label(form.text("variant")), label(&id));

@@ -5,8 +5,8 @@ use super::panel::{labelled, tags, value_kind};
 use super::steps::{self, name};
 use crate::form::Form;
 use crate::formatting::{plain, sentence};
+use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::{Input, Kind, place_name};
-use crate::playbook::message::bubble;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use maud::{Markup, html};
@@ -126,7 +126,7 @@ impl<'a> DryRun<'a> {
                     li {
                         div.row { strong { bdi { (name(&json!(reached.step))) } } span.note { (formatter.moment(reached.at)) } }
                         @if let (Some(content), Some(channel)) = (&reached.content, &reached.channel) {
-                            (bubble(content))
+                            (device::show(self.visit, channel, content, RemoteImages::Blocked))
                             p.note { (place_name(channel)) ", " (formatter.moment(reached.sent_at)) }
                         } @else if let Some(step) = step { p.note { bdi { (steps::describe(self.visit, step)) } } }
                         @if let Some(code) = &reached.obstacle { p.note.warn { "Not sent: " (reason(code)) "." } }

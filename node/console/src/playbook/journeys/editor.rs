@@ -12,21 +12,27 @@ use crate::form::{self, Form};
 use crate::layout::Place;
 use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
-use crate::playbook::{active, inputs, journey_path, working_draft};
+use crate::playbook::composer::placeholders;
+use crate::playbook::{active, inputs, journey_path, message, working_draft};
 use crate::ui::Header;
 use crate::visit::{IdPath, Visit};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
+use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
 use playbook::Playbook;
-use playbook::text_message::{BASIC, DOUBLE};
-use serde_json::Value as Json;
+use playbook::contents::ANY_CHANNEL;
+use playbook::experiments::step_key;
+use serde_json::{Value as Json, json};
 
 /// The names of the fields of [`Panel`] begin with these.
-const PANEL_FIELDS: [&str; 7] = ["entry", "steps", "purpose", "group", "worth", "use_case", "ways"];
+const PANEL_FIELDS: [&str; 8] =
+    ["entry", "steps", "purpose", "group", "worth", "use_case", "ways", "languages"];
+/// The id of the journey, and of its only step, in which a message is previewed.
+const PREVIEW: &str = "preview";
 
 struct Editor<'a> {
     visit: &'a Visit,
@@ -69,7 +75,11 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
     form.text("panel").clone_into(&mut editor.panel);
     if let Some(panel) = editor.fields(&mut form).filter(|_| form.text("do") != "remove") {
         let item = panel.apply(&form);
-        if !form.is_valid() || panel.is_editing() {
+        if form.has("fragment") {
+            return Ok(visit.answer(&Box::pin(editor.preview(&item, &form)).await));
+        }
+        // An empty translation exists only in the form.
+        if !form.is_valid() || panel.is_editing() || form.text("do") == "language" {
             return Ok(Box::pin(editor.page(form)).await);
         }
         editor.item = item;
@@ -187,9 +197,39 @@ impl<'a> Editor<'a> {
         Ok(None)
     }
 
+    /// Of the open step's message, in a journey of its own, because the other steps may be incomplete.
+    async fn preview(&self, item: &Json, form: &Form) -> Markup {
+        let Some(step) = self.step().map(|at| &item["steps"][at]).filter(|step| step["message"].is_object())
+        else {
+            return html! {};
+        };
+        let has_entry = steps::describe_entry(self.visit, item).is_some();
+        let mut journey = json!({
+            "entry": if has_entry { item["entry"].clone() } else { json!({"when": "true"}) },
+            "steps": [{"id": PREVIEW, "message": step["message"], "then": steps::END}],
+        });
+        inputs::set(&mut journey, &["purpose"], item["purpose"].clone());
+        let edits = working_draft::with_edits(self.visit, &[ItemEdit::replace("journeys", PREVIEW, journey)]);
+        let question =
+            MessagePreview { offer: step_key(PREVIEW, PREVIEW).into(), edits, ..MessagePreview::default() };
+        let messages = match steps::lacks(self.visit, step) {
+            Some(_) => html! { p.quiet { "Write the message to see it here." } },
+            None => message::panel(self.visit, Some(form), question).await,
+        };
+        let key = step_key(&self.id(form), &steps::text(&step["id"]));
+        html! {
+            div.step-preview {
+                h2 { "Preview" } div #preview-panel { (messages) }
+                @if self.playbook.message_step(&key).is_some() { (message::variant_link(&key, ANY_CHANNEL)) }
+            }
+        }
+    }
+
     async fn page(&self, mut form: Form) -> HttpResponse {
         let (visit, is_test) = (self.visit, self.panel == "test");
         let fields = self.fields(&mut form);
+        let edited = fields.as_ref().map(|fields| fields.apply(&form.clone())).unwrap_or_default();
+        let preview = Box::pin(self.preview(&edited, &form)).await;
         let mut dry_run = is_test.then(|| DryRun::new(visit, self.playbook, &self.item, &form));
         if let Some(dry_run) = dry_run.as_mut().filter(|_| form.text("do") == "run") {
             let id = self.id(&form);
@@ -223,8 +263,7 @@ impl<'a> Editor<'a> {
             button.primary name="do" value="review" { "Review" }
         };
         let body = html! {
-            form.journey-editor method="post" action=(visit.request.path()) novalidate data-changed[form.has("do")]
-                data-basic=(BASIC) data-double=(DOUBLE) {
+            form.journey-editor method="post" action=(visit.request.path()) novalidate data-changed[form.has("do")] {
                 // The Enter key presses a form's first button.
                 button hidden name="do" value=(if is_test { "run" } else { "apply" }) {}
                 (Header::new(&title).back("Journeys", &format!("{PAGES}/journeys")).actions(actions))
@@ -239,9 +278,10 @@ impl<'a> Editor<'a> {
                 }
                 div.journey {
                     div.card.canvas role="group" aria-label="Steps" { (diagram) }
-                    section.card.panel tabindex="-1" autofocus[form.has("do") && form.is_valid()] { h2 { (heading) } (panel) }
+                    section.card.panel tabindex="-1" autofocus[form.has("do") && form.is_valid()] { div { h2 { (heading) } (panel) } (preview) }
                 }
             }
+            @if !preview.0.is_empty() { (placeholders::picker(visit, self.playbook, &[])) }
         };
         visit.form_page(&title, Place::Journeys, &body, &form)
     }

@@ -3,8 +3,10 @@
 use super::steps::{self, END, KINDS, name, text};
 use crate::form::{Form, id_from};
 use crate::formatting::{plain, sentence};
+use crate::playbook::composer::languages::{self, Location, Translated};
 use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, place_name};
+use crate::playbook::offer_settings::purposes;
 use crate::rules::RuleField;
 use crate::visit::Visit;
 use maud::{Markup, html};
@@ -27,6 +29,8 @@ pub(super) struct Panel<'a> {
     fields: Vec<Field>,
     /// How many of the fields are shown unfolded.
     basic_count: usize,
+    /// Of a message step.
+    texts: Option<Translated>,
 }
 
 struct Field {
@@ -50,11 +54,29 @@ impl<'a> Panel<'a> {
         step: Option<usize>,
         form: &mut Form,
     ) -> Self {
-        let mut panel =
-            Panel { visit, playbook, item: item.clone(), step, fields: Vec::new(), basic_count: 0 };
+        let mut panel = Panel {
+            visit,
+            playbook,
+            item: item.clone(),
+            step,
+            fields: Vec::new(),
+            basic_count: 0,
+            texts: None,
+        };
         match step {
             Some(at) => panel.add_step_fields(&item["steps"][at], form),
             None => panel.add_entry_fields(form),
+        }
+        if let Some(at) = step.filter(|at| item["steps"][*at]["message"].is_object()) {
+            let (message, start) = (&mut panel.item["steps"][at]["message"], format!("steps.{at}.message."));
+            languages::add(message, form);
+            panel.texts = Some(Translated::open(
+                playbook,
+                message,
+                &text(&message["channel"]),
+                Location::Single(&start),
+                form,
+            ));
         }
         for field in &panel.fields {
             if let Control::Input(input) = &field.control {
@@ -92,7 +114,7 @@ impl<'a> Panel<'a> {
         );
         self.duration("entry.within", "Ignore events older than", "Empty: 1 day.");
         let hint = "Service and regulatory journeys read attributes without consent to profiling.";
-        self.input("purpose", "Purpose", hint, self.purposes());
+        self.input("purpose", "Purpose", hint, purposes(self.playbook));
         self.input(
             "group",
             "Exclusive group",
@@ -112,7 +134,7 @@ impl<'a> Panel<'a> {
     fn add_step_fields(&mut self, step: &Json, form: &Form) {
         let (playbook, kind) = (self.playbook, steps::kind(self.visit, step));
         match kind {
-            "message" => self.add_message_fields(&step["message"]["content"]),
+            "message" => self.add_message_fields(),
             "offer" => {
                 let mut offers =
                     Vec::from_iter(playbook.offers.iter().take(OFFERS_MAX + 1).map(|it| (&it.id, &it.title)));
@@ -226,29 +248,10 @@ impl<'a> Panel<'a> {
         }
     }
 
-    fn add_message_fields(&mut self, content: &Json) {
+    fn add_message_fields(&mut self) {
         self.input("message.channel", "Channel", "", self.channels()).is_required = true;
-        let written = content.as_object().into_iter().flatten().filter(|(_, field)| field.is_string());
-        let mut keys = Vec::from_iter(written.map(|(key, _)| key.as_str()));
-        for usual in [["title", "subject"], ["text", "body"]] {
-            if !content.is_string() && !usual.iter().any(|key| keys.contains(key)) {
-                keys.push(usual[0]);
-            }
-        }
-        keys.sort_by_key(|key| (!matches!(*key, "title" | "subject"), !matches!(*key, "text" | "body")));
-        for key in keys {
-            let (hint, control) = match key {
-                "text" | "body" => ("The message, or the ID of a shared text.", Kind::Lines),
-                "title" | "subject" => ("For e-mails and push messages.", Kind::Text),
-                _ => ("", Kind::Text),
-            };
-            self.input(&format!("message.content.{key}"), &sentence(&plain(key)), hint, control);
-        }
-        if content.is_string() {
-            self.input("message.content", "Text", "", Kind::Lines);
-        }
         let hint = "Consents, frequency caps and quiet hours apply by purpose.";
-        self.input("message.purpose", "Purpose", hint, self.purposes()).is_required = true;
+        self.input("message.purpose", "Purpose", hint, purposes(self.playbook)).is_required = true;
     }
 
     /// The path in the item of a dotted key of the step or the journey.
@@ -311,13 +314,6 @@ impl<'a> Panel<'a> {
         choice([preferred].into_iter().chain(sending.map(|(id, _)| (&**id, place_name(id)))))
     }
 
-    fn purposes(&self) -> Kind {
-        let usual = ["marketing", "service", "regulatory"];
-        let declared =
-            self.playbook.vocabulary.of_messages.iter().map(|id| &**id).filter(|id| !usual.contains(id));
-        choice(usual.into_iter().chain(declared).map(|id| (id, sentence(&plain(id)))))
-    }
-
     /// Whether a button of a rule builder submitted the form.
     pub(super) fn is_editing(&self) -> bool {
         self.fields
@@ -342,6 +338,10 @@ impl<'a> Panel<'a> {
             }
             return item;
         };
+        if let Some(texts) = &self.texts {
+            texts.apply(form, &mut item["steps"][at]["message"]);
+            languages::remove_empty(&mut item["steps"][at]["message"]);
+        }
         if !form.is_valid() {
             return item;
         }
@@ -386,7 +386,6 @@ impl<'a> Panel<'a> {
     pub(super) fn show(&self, form: &Form, first: &Markup) -> (String, Markup) {
         let step = self.step.map(|at| &self.item["steps"][at]);
         let kind = step.map_or("entry", |step| steps::kind(self.visit, step));
-        let by = step.and_then(|step| step["message"]["channel"].as_str()).unwrap_or_default();
         let (basics, others) = self.fields.split_at(self.basic_count);
         let needs_attention = |field: &Field| match &field.control {
             Control::Input(input) => form.error(&input.name).is_some(),
@@ -396,19 +395,8 @@ impl<'a> Panel<'a> {
         let body = html! {
             (first)
             @if step.is_some() { (form.field(STEP_NAME, "Step name").text()) }
-            @for field in basics {
-                @let is_text = matches!(&field.control, Control::Input(input) if input.name.contains(".content"));
-                @let is_body = matches!(&field.control, Control::Input(Input { kind: Kind::Lines, .. }));
-                div.texts[is_text] data-sms[is_text && (by == "preferred" || self.playbook.is_sms(by))] {
-                    (field.show(self.visit, form))
-                    @if is_text && is_body {
-                        select.js-only data-placeholders aria-label="Insert placeholder" {
-                            option value="" { "Insert placeholder…" }
-                            @for (id, label) in attributes() { option value={ "t." (id) } { (label) } }
-                        }
-                    }
-                }
-            }
+            @for field in basics { (field.show(self.visit, form)) }
+            @if let Some((texts, step)) = self.texts.as_ref().zip(step) { (texts.show(form)) (languages::chooser(&step["message"], form)) }
             @if kind == "set_tag" {
                 div.with-button {
                     (form.field(NEW_TAG, "Attribute").select([("", "Choose…".to_owned())].into_iter().chain(attributes())))
@@ -417,7 +405,7 @@ impl<'a> Panel<'a> {
             }
             @if !others.is_empty() {
                 details open[others.iter().any(needs_attention)] {
-                    summary { "More settings" }
+                    summary { "More settings " span.note { (if step.is_some() { "Paths and conditions" } else { "Re-entry, purpose and priority" }) } }
                     @if step.is_none() {
                         (form.field(EVENT_RULE, "Add a condition on the event").hint("Such as `data.amount >= 20`.").text())
                     }
@@ -439,8 +427,7 @@ impl Field {
             Control::Rule { builder, path, .. } => return apply_rule(builder, &borrowed(path), form, item),
             Control::Input(input) => input,
         };
-        let before = at(item, &input.path).clone();
-        if self.is_required && before != "" {
+        if self.is_required && at(item, &input.path) != "" {
             form.required(&input.name);
         }
         input.apply(form, item);

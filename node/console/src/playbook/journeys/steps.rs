@@ -106,7 +106,7 @@ pub(super) fn describe(visit: &Visit, step: &Json) -> String {
     match kind(visit, step) {
         "message" => {
             let content = &message["content"];
-            let words = ["text", "body", "title", "subject"].iter().find_map(|key| content[key].as_str());
+            let words = ["subject", "text", "body", "title"].iter().find_map(|key| content[key].as_str());
             let by = text(&message["channel"]);
             let by = if by == "preferred" { "Send".to_owned() } else { sentence(&channel(&by)) };
             format!("{by}: “{}”", unfilled(words.or(content.as_str()).unwrap_or_default()))

@@ -179,6 +179,14 @@ pub(super) const SETTINGS: &[Setting] = &[
         ])],
     },
     Setting {
+        section: "layouts", noun: "layout", list: ("E-mail layouts", "settings/layouts"), required: &[], template: "{}",
+        groups: &[("Frame", &[
+            ("logo", "Logo URL", Text, ""),
+            ("footer", "Footer", Lines, "Your company and its address."),
+            ("html", "HTML", Lines, "With `{{ content }}`, `{{ logo }}`, `{{ footer }}` and `{{ unsubscribe_link }}`. Empty: the built-in frame."),
+        ])],
+    },
+    Setting {
         section: "channels", noun: "channel", list: ("Channels", "settings/channels"), template: r#"{"kind": "inbound"}"#,
         required: &["host", "system_id", "sender", "from", "url", "brokers", "topic", "path"],
         groups: &[],

@@ -19,7 +19,7 @@ use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
 use playbook::Playbook;
 
-/// `GET /console/settings/{attributes|events|outcomes|partners|channels}`
+/// `GET /console/settings/{attributes|events|outcomes|partners|layouts|channels}`
 pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
     let playbook = active(&visit)?;
     let setting =
@@ -29,6 +29,7 @@ pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpRe
         "events" => events(&visit, playbook),
         "outcomes" => outcomes(&visit, playbook),
         "partners" => partners(&visit, playbook),
+        "layouts" => layouts(&visit, playbook),
         _ => channels(&visit, playbook, &used_by::load(&visit, UsedSection::Channels, None).await?),
     };
     let header = Header::new(setting.list.0).back("Settings", &format!("{PAGES}/settings"));
@@ -85,6 +86,14 @@ fn partners(visit: &Visit, playbook: &Playbook) -> Markup {
             html! { (edit::link(visit, "partners", &one.id)) @if visit.may(Right::Access) { " " a href=(token) { "Create token" } } }
         })
         .empty(ui::empty("No partners", "Partners propose their own offers, which you approve.", ""))
+        .show(visit)
+}
+
+fn layouts(visit: &Visit, playbook: &Playbook) -> Markup {
+    Table::new("layouts", &playbook.layouts)
+        .column("Layout", |id| Cell::text(sentence(&plain(id))))
+        .actions(|id| edit::link(visit, "layouts", id))
+        .empty(ui::empty("No layouts", "E-mails use the built-in one, without your logo.", ""))
         .show(visit)
 }
 

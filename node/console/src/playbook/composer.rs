@@ -1,0 +1,209 @@
+//! The fields of one message in one language, for offers, journey steps and experiment variants.
+//!
+//! Only what was changed is written back, and keys that the composer does not know are kept. `assets/composer.js` adds the live parts.
+
+mod blocks;
+pub(crate) mod languages;
+pub(crate) mod placeholders;
+
+use super::device::Medium;
+use super::inputs::{self, Input, Kind};
+use crate::form::Form;
+use crate::formatting::{plain, sentence};
+use maud::{Markup, html};
+use playbook::Playbook;
+use playbook::text_message::{BASIC, DOUBLE};
+use serde_json::Value as Json;
+
+const FORMATS: [(&str, &str); 3] = [("blocks", "Blocks"), ("html", "Pasted HTML"), ("plain", "Plain text")];
+/// The keys of a mail that choose and fill its layout.
+const LAYOUT_KEYS: [&str; 4] = ["layout", "logo", "footer", "unsubscribe_label"];
+const BUILT_IN_LAYOUT: &str = "builtin";
+
+/// Which message a composer edits.
+pub(crate) struct Slot<'a> {
+    /// The start of its fields' names.
+    pub name: String,
+    pub channel: &'a str,
+    /// The start of its labels, on a page with several channels.
+    pub prefix: &'a str,
+    /// The name of a translation's language; empty for the original.
+    pub language: String,
+    pub content: &'a Json,
+    /// A new translation gets the same fields.
+    pub original: &'a Json,
+}
+
+pub(crate) struct Composer {
+    name: String,
+    channel: String,
+    language: String,
+    medium: Medium,
+    before: Json,
+    inputs: Vec<Input>,
+    /// A mail's entry of [`FORMATS`] before the form's changes.
+    format: Option<&'static str>,
+}
+
+impl Composer {
+    /// Fills in what the form does not have yet.
+    pub(crate) fn open(playbook: &Playbook, slot: Slot<'_>, form: &mut Form) -> Composer {
+        let model = if slot.content.is_null() { slot.original } else { slot.content };
+        let medium = Medium::of(playbook, slot.channel, model);
+        let inputs = Vec::from_iter(keys(medium, model).into_iter().map(|key| input(playbook, &slot, key)));
+        inputs.iter().for_each(|input| input.prefill(form));
+        let format = (medium == Medium::Mail && !model.is_string()).then(|| format_of(model));
+        let (channel, before) = (slot.channel.to_owned(), slot.content.clone());
+        let composer =
+            Composer { name: slot.name, channel, language: slot.language, medium, before, inputs, format };
+        if let Some(format) = format.filter(|_| !form.has(&composer.format_field())) {
+            form.set(&composer.format_field(), format);
+            blocks::prefill(&composer.name, &composer.before["blocks"], form);
+        }
+        composer
+    }
+
+    /// The message as the form has it; null if it is empty.
+    pub(crate) fn content(&self, form: &Form) -> Json {
+        let (mut content, format) = (self.before.clone(), form.text(&self.format_field()));
+        for input in &self.inputs {
+            if self.formats_of(input).is_none_or(|formats| formats.contains(format)) {
+                input.apply(form, &mut content);
+            } else if self.format != Some(format) || content[key(input)] == "" {
+                inputs::set(&mut content, &[key(input)], Json::Null);
+            }
+        }
+        if self.format.is_some() {
+            let blocks = if format == "blocks" { blocks::read(&self.name, form) } else { Json::Null };
+            if !blocks.is_null() && content["layout"].is_null() {
+                inputs::set(&mut content, &["layout"], BUILT_IN_LAYOUT.into());
+            }
+            inputs::set(&mut content, &["blocks"], blocks);
+        }
+        if content.as_object().is_some_and(serde_json::Map::is_empty) { Json::Null } else { content }
+    }
+
+    /// The field at which an error of the whole message is shown.
+    pub(crate) fn main_field(&self) -> &str {
+        let text =
+            self.inputs.iter().find(|input| matches!(input.kind, Kind::Lines) && self.format.is_none());
+        text.or(self.inputs.first()).map_or("", |input| input.name.as_str())
+    }
+
+    pub(crate) fn show(&self, form: &Form) -> Markup {
+        let is_mail = self.format.is_some();
+        let (layout, mut texts): (Vec<&Input>, Vec<&Input>) =
+            self.inputs.iter().partition(|input| is_mail && LAYOUT_KEYS.contains(&key(input)));
+        let headings =
+            Vec::from_iter(texts.extract_if(.., |input| matches!(key(input), "subject" | "preheader")));
+        let fields = |inputs: &[&Input]| {
+            html! {
+                @for input in inputs { div data-formats=[self.formats_of(input)] data-key=(key(input)) { (input.show(form)) } }
+            }
+        };
+        let is_sms = self.medium == Medium::Sms || self.channel == "preferred";
+        html! {
+            div.composer.mail[is_mail] data-name=(self.name) data-channel=(self.channel) data-language=(self.language)
+                data-basic=[is_sms.then_some(BASIC)] data-double=[is_sms.then_some(DOUBLE)] {
+                (fields(&headings))
+                @if is_mail {
+                    (form.field(&self.format_field(), "Format").radios(FORMATS))
+                    div data-formats="blocks" { (blocks::show(&self.name, form)) }
+                }
+                (fields(&texts))
+                @if is_mail {
+                    details data-formats="blocks html" open[layout.iter().any(|input| form.error(&input.name).is_some())] {
+                        summary { "Layout, logo and footer" } div.fields { (fields(&layout)) }
+                    }
+                }
+                div.tools.js-only {
+                    button.small type="button" data-action="placeholder" { "Insert placeholder" }
+                    @if !self.language.is_empty() { button.small type="button" data-action="copy" { "Copy the original" } }
+                }
+            }
+        }
+    }
+
+    fn format_field(&self) -> String {
+        format!("{}-format", self.name)
+    }
+
+    /// The formats of a mail that have this field; `None`: all.
+    fn formats_of(&self, input: &Input) -> Option<&'static str> {
+        match (key(input), self.format?) {
+            ("html", _) => Some("html"),
+            // A text beside the HTML replaces the generated one.
+            (key @ ("text" | "body"), "html" | "blocks") if has_text(&self.before[key]) => None,
+            ("text" | "body", _) => Some("plain"),
+            (key, _) => (key == "preheader" || LAYOUT_KEYS.contains(&key)).then_some("blocks html"),
+        }
+    }
+}
+
+fn key(input: &Input) -> &str {
+    input.path.first().map_or("text", String::as_str)
+}
+
+fn has_text(value: &Json) -> bool {
+    value.as_str().is_some_and(|text| !text.is_empty())
+}
+
+fn format_of(mail: &Json) -> &'static str {
+    if has_text(&mail["html"]) {
+        "html"
+    } else if mail["blocks"].is_null() && (has_text(&mail["text"]) || has_text(&mail["body"])) {
+        "plain"
+    } else {
+        "blocks"
+    }
+}
+
+/// The medium's usual keys, then the content's own. `None` is a content that is only a text.
+fn keys(medium: Medium, content: &Json) -> Vec<Option<&str>> {
+    if content.is_string() {
+        return vec![None];
+    }
+    let body =
+        |usual| [usual, "text", "body"].into_iter().find(|key| content[*key].is_string()).unwrap_or(usual);
+    let mut keys = match medium {
+        Medium::Sms => vec![body("text")],
+        Medium::Push => vec!["title", body("text")],
+        Medium::Card => vec!["title", body("body"), "image", "button"],
+        Medium::Mail => [["subject", "preheader", body("body"), "html"], LAYOUT_KEYS].concat(),
+        Medium::Speech(usual) => vec![body(usual)],
+    };
+    for key in content.as_object().into_iter().flat_map(serde_json::Map::keys) {
+        if !keys.contains(&key.as_str()) {
+            keys.push(key);
+        }
+    }
+    keys.retain(|key| content[*key].is_null() || content[*key].is_string());
+    keys.into_iter().map(Some).collect()
+}
+
+fn input(playbook: &Playbook, slot: &Slot<'_>, key: Option<&str>) -> Input {
+    let word = key.unwrap_or("text");
+    let (label, hint, kind) = match word {
+        "title" | "subject" | "button" | "link" | "url" => (word, "", Kind::Text),
+        "preheader" => (word, "Inboxes show it after the subject.", Kind::Text),
+        "image" => ("image URL", "", Kind::Text),
+        "logo" => ("logo URL", "Empty: the layout's.", Kind::Text),
+        "footer" => (word, "Your company and its address. Empty: the layout's.", Kind::Lines),
+        "unsubscribe_label" => (word, "The words of the unsubscribe link.", Kind::Text),
+        "html" => ("HTML", "Without a layout, add a link to `{{ unsubscribe_url }}`.", Kind::Lines),
+        "layout" => {
+            let own = playbook.layouts.iter().map(|id| (id.to_string(), sentence(&plain(id))));
+            let all = own.chain([(BUILT_IN_LAYOUT.to_owned(), "Built-in".to_owned())]).collect();
+            (word, "Not set: the built-in one for blocks, and none for HTML.", Kind::Choice(all))
+        }
+        _ => (word, "", Kind::Lines),
+    };
+    let mut input = Input::new(slot.content, key.as_slice(), kind);
+    input.name = key.map_or_else(|| slot.name.clone(), |key| format!("{}.{key}", slot.name));
+    input.label = sentence(format!("{} {}", slot.prefix, label.replace('_', " ")).trim());
+    if !slot.language.is_empty() {
+        input.label = format!("{} ({})", input.label, slot.language);
+    }
+    input.hint = hint.to_owned();
+    input
+}

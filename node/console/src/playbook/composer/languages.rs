@@ -1,0 +1,131 @@
+//! A message with its translations. Their owner is an offer or a journey's message: anything with `content` and `variants`.
+
+use super::{Composer, Slot};
+use crate::form::Form;
+use crate::playbook::inputs::{self, LANGUAGES, place_name, variant_name};
+use maud::{Markup, html};
+use playbook::Playbook;
+use serde_json::{Value as Json, json};
+
+/// Languages that one form may add.
+const ADDED_MAX: usize = 30;
+
+/// Where an owner keeps a message.
+#[derive(Clone, Copy)]
+pub(crate) enum Location<'a> {
+    /// Under its channel, as an offer does.
+    ByChannel,
+    /// Directly under `content`. The names of the fields start with this.
+    Single(&'a str),
+}
+
+/// The composers of the original and of each translation, with their paths in the owner.
+pub(crate) struct Translated(Vec<(Vec<String>, Composer)>);
+
+impl Translated {
+    pub(crate) fn open(
+        playbook: &Playbook,
+        owner: &Json,
+        channel: &str,
+        location: Location<'_>,
+        form: &mut Form,
+    ) -> Self {
+        let (own, start, prefix) = match location {
+            Location::ByChannel => (vec!["content", channel], "", place_name(channel)),
+            Location::Single(start) => (vec!["content"], start, String::new()),
+        };
+        let mut open = |path: &[&str], language: String| {
+            let (content, original) = (inputs::at(owner, path), inputs::at(owner, &own));
+            let slot = Slot {
+                name: format!("{start}{}", path.join(".")),
+                channel,
+                prefix: &prefix,
+                language,
+                content,
+                original,
+            };
+            (Vec::from_iter(path.iter().map(ToString::to_string)), Composer::open(playbook, slot, form))
+        };
+        let mut all = vec![open(&own, String::new())];
+        for (at, variant) in variants(owner).iter().enumerate() {
+            all.push(open(
+                &[&["variants", at.to_string().as_str()][..], &own[..]].concat(),
+                variant_name(variant),
+            ));
+        }
+        Translated(all)
+    }
+
+    pub(crate) fn original(&self) -> &Composer {
+        &self.0[0].1
+    }
+
+    pub(crate) fn apply(&self, form: &Form, owner: &mut Json) {
+        for (path, composer) in &self.0 {
+            inputs::set(owner, &Vec::from_iter(path.iter().map(String::as_str)), composer.content(form));
+        }
+    }
+
+    /// A mail is long, so its translations are folded.
+    pub(crate) fn show(&self, form: &Form) -> Markup {
+        html! {
+            div.texts {
+                @for (_, composer) in &self.0 {
+                    @if composer.format.is_some() && !composer.language.is_empty() {
+                        details.translation open[!form.is_valid() || form.text("do") == "language"] {
+                            summary { (composer.language) " translation" } (composer.show(form))
+                        }
+                    } @else { (composer.show(form)) }
+                }
+            }
+        }
+    }
+}
+
+pub(crate) fn variants(owner: &Json) -> &[Json] {
+    owner["variants"].as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// The position of a language's translation among the variants.
+pub(crate) fn position(owner: &Json, language: &str) -> Option<usize> {
+    variants(owner).iter().position(|variant| variant["language"] == language && variant["tone"].is_null())
+}
+
+/// The same, after adding an empty translation if there is none.
+pub(crate) fn insert(owner: &mut Json, language: &str) -> usize {
+    position(owner, language).unwrap_or_else(|| {
+        let mut all = variants(owner).to_vec();
+        all.push(json!({"language": language}));
+        inputs::set(owner, &["variants"], all.into());
+        variants(owner).len() - 1
+    })
+}
+
+/// Gives the owner a translation for each language that the form adds.
+pub(crate) fn add(owner: &mut Json, form: &mut Form) {
+    if form.has("new_language") {
+        form.add("languages", form.text("new_language").to_owned());
+        form.set("new_language", "");
+    }
+    for language in form.all("languages").into_iter().take(ADDED_MAX) {
+        insert(owner, language);
+    }
+}
+
+pub(crate) fn remove_empty(owner: &mut Json) {
+    let mut all = variants(owner).to_vec();
+    all.retain(|variant| !variant["title"].is_null() || !variant["content"].is_null());
+    inputs::set(owner, &["variants"], Some(all).filter(|all| !all.is_empty()).into());
+}
+
+/// The fields that [`add`] reads.
+pub(crate) fn chooser(owner: &Json, form: &Form) -> Markup {
+    let absent = LANGUAGES.into_iter().filter(|(code, _)| position(owner, code).is_none());
+    html! {
+        div.with-button {
+            @for language in form.all("languages") { input type="hidden" name="languages" value=(language); }
+            (form.field("new_language", "Another language").select([("", "Choose…")].into_iter().chain(absent)))
+            button name="do" value="language" formnovalidate autofocus[form.text("do") == "language"] { "Add language" }
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! An offer's less common settings, grouped by purpose.
+
+use super::inputs::{self, Input, Kind};
+use crate::formatting::{plain, sentence};
+use playbook::Playbook;
+use serde_json::Value as Json;
+
+/// A dotted path, its label and its hint. `*` stands for each entry that the offer has.
+type Setting = (&'static str, &'static str, &'static str);
+
+const IDS: &str = "Offer IDs, separated by commas.";
+
+/// Each group's title, purpose and settings.
+#[rustfmt::skip]
+const GROUPS: [(&str, &str, &[Setting]); 7] = [
+    ("Category", "What it is, and which consent it needs", &[
+        ("kind", "Kind", "Not set: an offer."),
+        ("purpose", "Purpose", "Not set: marketing. Service and regulatory messages need no consent, and must not sell."),
+        ("family", "Family", "Offers of one family replace each other, such as data plans."),
+        ("group", "Group", "A wider grouping, for the strategy and the contact policy."),
+        ("owner", "Owner", "Not set: your company."),
+        ("partner_pays", "Fee per lead", "What the partner pays."),
+    ]),
+    ("Ranking", "How it competes with other offers", &[
+        ("lever", "Boost", "Added to its priority. At -100 it comes last."),
+        ("value.*", "", ""), ("prior.*", "", ""), ("affinity.*.*", "", ""),
+    ]),
+    ("Product", "Its size, and how it relates to what the customer owns", &[
+        ("requires", "Customer owns all of", IDS),
+        ("follows", "Customer owns or accepted one of", IDS),
+        ("excludes", "Customer owns none of", IDS),
+        ("components", "Parts of this bundle", IDS),
+        ("volume", "Volume", "Such as its data allowance, to compare with the customer's usage."),
+        ("price_plan", "Personal price plan", "Its ID. It computes a volume and a price for each customer."),
+    ]),
+    ("Rollout", "Which programme it belongs to", &[
+        ("use_case", "Use case", "The offer goes live with it."),
+        ("campaign", "Calendar entry", "Its ID in the campaign calendar."),
+        ("journey_only", "Only in journeys", ""),
+        ("audience_min", "Smallest audience", "It can't be published if fewer customers are eligible."),
+    ]),
+    ("Place and moment", "Only near a place, or soon after something happened", &[
+        ("place.lat", "Latitude", ""), ("place.lon", "Longitude", ""), ("place.within_m", "Radius", ""),
+        ("place.zone", "Time zone of the place", "Such as Europe/Berlin."),
+        ("trigger.at", "Available after", "A date attribute."),
+        ("trigger.lives", "Available for", "Such as 2 hours."),
+        ("hours.*.*", "", ""),
+    ]),
+    ("Response", "How long customers have to respond", &[
+        ("answer_within", "Response window", "Empty: 14 days for messages, and 24 hours in the app and on the web."),
+        ("answer_within.*", "", ""),
+    ]),
+    ("Challenge", "Accepted by doing something, such as “top up 15 within 3 days”", &[
+        ("accepted_by.event", "Event that counts", ""),
+        ("accepted_by.when", "Counts only if", "Such as `data.amount >= 5`."),
+        ("accepted_by.sum", "Each event adds", "Such as `data.amount`. Empty: 1."),
+        ("accepted_by.at_least", "Target", "Empty: one event is enough."),
+        ("accepted_by.within", "Time to reach the target", "Such as 3 days."),
+        ("accepted_by.reversed_by", "Event that reverses it", "Such as a refund."),
+        ("accepted_by.on_reversal", "Order after a reversal", "Takes the reward back."),
+    ]),
+];
+
+pub(super) struct Group {
+    pub title: &'static str,
+    pub about: &'static str,
+    pub inputs: Vec<Input>,
+}
+
+/// Leaves out what the form shows elsewhere.
+pub(super) fn groups(playbook: &Playbook, item: &Json, shown: &[Input]) -> Vec<Group> {
+    let group = |(title, about, settings): (&'static str, &'static str, &[Setting])| {
+        let paths = settings
+            .iter()
+            .flat_map(|(path, _, hint)| expand(item, path).into_iter().map(move |path| (path, *hint)));
+        let inputs = paths.filter_map(|(path, hint)| input(playbook, item, &path, hint));
+        Group {
+            title,
+            about,
+            inputs: inputs.filter(|input| !shown.iter().any(|own| own.name == input.name)).collect(),
+        }
+    };
+    GROUPS.map(group).into()
+}
+
+/// The form's label of a setting, for reviews.
+pub(super) fn label(path: &str) -> Option<&'static str> {
+    GROUPS.iter().flat_map(|group| group.2).find(|setting| setting.0 == path).map(|setting| setting.1)
+}
+
+/// `None`: the offer has a map there.
+pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) -> Option<Input> {
+    let path = Vec::from_iter(name.split('.'));
+    let kind = match (&path[..], inputs::at(item, &path)) {
+        (_, Json::Object(_)) => return None,
+        (["kind"], _) => choice(["offer", "service", "retention", "info", "survey", "nothing"]),
+        (["purpose"], _) => purposes(playbook),
+        (["owner"], _) => choice(playbook.partners.iter().map(|one| format!("partner:{}", one.id))),
+        (["use_case"], _) => choice(playbook.use_cases.iter().map(|one| &one.id)),
+        (["order"] | [_, "on_reversal"], _) => choice(playbook.orders.keys()),
+        ([_, "event" | "reversed_by"], _) => choice(playbook.events.keys()),
+        (["trigger", "at"], _) => {
+            let dates =
+                playbook.tags.values().filter(|tag| tag.kind == playbook::TagKind::Time && !tag.private);
+            Kind::Choice(dates.map(|tag| (format!("t.{}", tag.id), sentence(&tag.text))).collect())
+        }
+        (["prior", _], _) => Kind::Percent,
+        (["value", _] | [_, "sum" | "at_least"], _) => Kind::Formula,
+        (["answer_within", ..] | [_, "lives" | "within"], _) => Kind::Duration,
+        (["requires" | "follows" | "excludes" | "components"], _) | (_, Json::Array(_)) => Kind::List,
+        (["journey_only"], _) | (_, Json::Bool(_)) => Kind::Flag,
+        (["partner_pays" | "lever" | "volume" | "audience_min"] | [_, "lat" | "lon" | "within_m"], _)
+        | (_, Json::Number(_)) => Kind::Number,
+        _ => Kind::Text,
+    };
+    let mut input = Input::new(item, &path, kind);
+    input.hint = hint.to_owned();
+    match name {
+        "lever" => input.unit = "%".to_owned(),
+        "place.within_m" => input.unit = "m".to_owned(),
+        "partner_pays" => input.unit = playbook.tenant.currency.to_string(),
+        _ => {}
+    }
+    Some(input)
+}
+
+pub(super) fn purposes(playbook: &Playbook) -> Kind {
+    choice(playbook.vocabulary.of_messages.iter().map(|id| &**id).chain([
+        "marketing",
+        "service",
+        "regulatory",
+    ]))
+}
+
+fn choice(ids: impl IntoIterator<Item = impl ToString>) -> Kind {
+    let ids = std::collections::BTreeSet::from_iter(ids.into_iter().map(|id| id.to_string()));
+    Kind::Choice(ids.into_iter().map(|id| (id.clone(), sentence(&plain(&id)))).collect())
+}
+
+fn expand(item: &Json, path: &str) -> Vec<String> {
+    let Some((start, rest)) = path.split_once(".*") else { return vec![path.to_owned()] };
+    let keys: Vec<String> = match inputs::at(item, &Vec::from_iter(start.split('.'))) {
+        Json::Object(fields) => fields.keys().filter(|key| !key.contains(['.', '*'])).cloned().collect(),
+        Json::Array(entries) => (0..entries.len()).map(|at| at.to_string()).collect(),
+        _ => Vec::new(),
+    };
+    keys.iter().flat_map(|key| expand(item, &format!("{start}.{key}{rest}"))).collect()
+}

@@ -1,0 +1,209 @@
+//! The composer: a designed mail through a real SMTP server, pasted HTML in its sandbox, and variants of a journey's translation.
+
+use super::browser::Browser;
+use crate::harness::node::free_port;
+use crate::harness::{Client, Gateway, Home, Node, tools, until};
+use serde_json::{Value as Json, json};
+use std::fs::{self, File};
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+
+const PLAYBOOK: &str = "
+tags: [{id: first_name, type: string, text: first name}, {id: language, type: string}, {id: address, type: string}]
+languages: {tag: language}
+events: [{type: joined}]
+offers: [{id: pack, value: {clv: 1}, channels: [email], content: {email: {subject: Pack, text: 'Hi {{ t.first_name }}'}}}]
+journeys: [{id: welcome, entry: {on: joined}, steps: [{id: greet, message: {channel: push, purpose: service, content: {text: Hi}}}]}]
+channels:
+  push: {kind: file, path: push.ndjson}
+  email: {kind: smtp, to: t.address, host: 127.0.0.1, port: PORT, tls: none, from: 'Telco <news@telco.example>'}
+";
+
+struct Site {
+    node: Node,
+    home: Home,
+    relay: Child,
+}
+
+impl Site {
+    fn start() -> (Site, Browser) {
+        let (http, port) = (format!("127.0.0.1:{}", free_port()), free_port());
+        let home = Home::with(&[("RAPPORT_LINKS_URL", &format!("http://{http}"))]).listening_at(http);
+        let playbook = home.path().join("playbook");
+        fs::create_dir(&playbook).unwrap();
+        fs::write(playbook.join("all.yaml"), PLAYBOOK.replace("PORT", &port.to_string())).unwrap();
+        let home = home.playing(playbook);
+        let node = home.start();
+        let relay = Command::new("python3")
+            .arg(tools::pip_install("relay").join("relay.py"))
+            .args([&port.to_string(), "none"])
+            .stdout(File::create(home.path().join("mails")).unwrap())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("Python runs");
+        let site = Site { node, home, relay };
+        until("the relay to listen", || TcpStream::connect(("127.0.0.1", port)).ok());
+        let browser = Browser::start(site.node.server());
+        (site, browser)
+    }
+
+    fn mails(&self) -> Vec<Json> {
+        let lines = fs::read_to_string(self.home.path().join("mails")).unwrap();
+        lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        // An error means that it has ended already.
+        let _ = self.relay.kill();
+        let _ = self.relay.wait();
+    }
+}
+
+fn item(client: &Client, path: &str) -> Json {
+    client.get(&format!("/v1/playbooks/active/items/{path}")).ok()["item"].take()
+}
+
+fn unsubscribe(browser: &Browser, mail: &Json, picture: &str, link: &str) {
+    browser.show_html(mail["parts"]["text/html"].as_str().unwrap());
+    browser.picture(picture);
+    browser.press(link);
+    browser.picture("unsubscribe");
+    browser.click("button");
+}
+
+#[test]
+#[ignore = "needs browser, pip3, --long"]
+fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
+    let (site, browser) = Site::start();
+    let (client, image) = (site.node.client(), format!("{}/console/assets/demo-tv.svg", site.node.server()));
+    browser.open("/console/offers/new");
+    assert!(!browser.warns_before_leaving());
+    browser.fill("Name", "Family TV");
+    assert!(browser.warns_before_leaving());
+    browser.fill("Value", "50");
+    browser.tick("E-mail");
+    browser.fill("E-mail subject", "TV for the whole family");
+    browser.fill("Image URL", &image);
+    browser.fill("Heading", "Hi ");
+    browser.press("Insert placeholder");
+    browser.fill("Search attributes", "first");
+    browser.fill("Fallback", "there");
+    browser.look_over("placeholder");
+    browser.press("Insert");
+    browser.fill("Paragraph", "Films & series on <four> devices.");
+    browser.fill("Button label", "Start watching");
+    browser.fill("Button link", "https://telco.example/tv");
+    browser.press("Add text");
+    browser.fill("Paragraph", "Cancel at any time.");
+    browser.see_in_preview("Hi there");
+    browser.press("Review");
+    browser.navigate("back");
+    assert_eq!(browser.value("Paragraph"), "Cancel at any time.");
+
+    browser.choose("Another language", "German");
+    browser.press("Add language");
+    browser.press("Copy the original");
+    browser.fill("E-mail subject (German)", "Fernsehen für alle");
+    browser.fill("Heading", "Hallo {{ t.first_name | default: 'zusammen' }}");
+    browser.see_in_preview("Hallo zusammen");
+    browser.choose("Message to test", "E-mail (German)");
+    browser.fill("Send test to", "me@example.org");
+    browser.press("Send test message");
+    for habit in ["refresh", "back", "forward"] {
+        browser.navigate(habit);
+    }
+    browser.see("Test message sent to me@example.org");
+    browser.look_over("composer");
+    browser.press("Review");
+    browser.picture("composer-review");
+    browser.press("Publish");
+    let blocks = json!([
+        {"image": image}, {"heading": "Hi {{ t.first_name | default: 'there' }}"}, {"text": "Films & series on <four> devices."},
+        {"button": "Start watching", "link": "https://telco.example/tv"}, {"text": "Cancel at any time."},
+    ]);
+    assert_eq!(item(client, "offers/family-tv")["content"]["email"]["blocks"], blocks);
+    let [test] = &site.mails()[..] else { panic!("{:?}", site.mails()) };
+    assert!(test["parts"]["text/plain"].as_str().unwrap().contains("Hallo zusammen"), "{test}");
+    unsubscribe(&browser, test, "mail-german", "Abmelden");
+
+    client.grant("ann");
+    client.tag("ann", &json!({"first_name": "Ann", "address": "ann@example.org"})).ok();
+    let request =
+        json!({"channel": "email", "direction": "outbound", "deliver": true, "offers": ["family-tv"]});
+    client.decide("ann", &request).ok();
+    let mail = until("Ann's mail", || site.mails().into_iter().nth(1));
+    assert!(mail["parts"]["text/html"].as_str().unwrap().contains("Hi Ann"), "{mail}");
+    unsubscribe(&browser, &mail, "mail", "Unsubscribe");
+    assert_eq!(client.decide("ann", &request).ok()["withheld"][0]["code"], "consent");
+}
+
+#[test]
+#[ignore = "needs browser, pip3, --long"]
+fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
+    let ((site, browser), remote) = (Site::start(), Gateway::new());
+    let client = site.node.client();
+    client.tag("ann", &json!({"first_name": "Ann", "address": "ann@example.org"})).ok();
+    browser.open("/console/offers/id/pack/edit");
+    browser.fill("Preview for customer", "ann");
+    browser.press("Update preview");
+    browser.see("Not sent to this customer");
+    assert!(browser.text().contains("consent") && !browser.text().contains("without: first name"));
+    browser.choose("Format", "Pasted HTML");
+    let html = format!(
+        "<script>parent.hasRun = true</script><img alt='' src='{}' onerror='parent.hasRun = true'><p style='color:navy'>Pasted</p>",
+        remote.url("pixel")
+    );
+    browser.fill("E-mail HTML", &html);
+    browser.see_in_preview("Pasted");
+    browser.see("no unsubscribe link");
+    browser.look_over("composer-html");
+    let colour = "getComputedStyle(frames[0].document.querySelector('p')).color";
+    assert_eq!(browser.run(&format!("return [window.hasRun, {colour}]")), json!([null, "rgb(0, 0, 128)"]));
+    assert!(remote.received().is_empty());
+    let policy = client.get("/console/preview-frame/blocked").header("content-security-policy").to_owned();
+    assert!(policy.ends_with("img-src 'self' data:") && !policy.contains("script"), "{policy}");
+    browser.press("Challenge");
+    browser.choose("Event that counts", "Joined");
+    browser.fill("Time to reach the target", "3 days");
+    browser.press("Review");
+    browser.see("Time to reach the target");
+    browser.press("Publish");
+    let offer = item(client, "offers/pack");
+    assert_eq!(offer["content"]["email"], json!({"subject": "Pack", "html": html}));
+    assert_eq!(offer["accepted_by"], json!({"event": "joined", "within": "3d"}));
+}
+
+#[test]
+#[ignore = "needs browser, pip3, --long"]
+fn a_journeys_message_is_translated_and_its_translation_gets_a_variant() {
+    let (site, browser) = Site::start();
+    let message = || item(site.node.client(), "journeys/welcome")["steps"][0]["message"].take();
+    browser.open("/console/journeys/id/welcome/edit");
+    browser.press("Greet");
+    browser.choose("Another language", "German");
+    browser.press("Add language");
+    browser.fill("Text (German)", "Guten Tag");
+    browser.see("Guten Tag");
+    browser.look_over("composer-journey");
+    browser.press("Review");
+    browser.press("Publish");
+    assert_eq!(message()["variants"], json!([{"language": "de", "content": {"text": "Guten Tag"}}]));
+
+    browser.open("/console/journeys/id/welcome/edit");
+    browser.press("Greet");
+    browser.press("Add variant");
+    browser.fill("Name", "Informal");
+    browser.fill("Text (German)", "Servus");
+    browser.see("Servus");
+    browser.look_over("composer-variant");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.press("Use this text");
+    browser.press("Publish");
+    assert_eq!(
+        [&message()["content"]["text"], &message()["variants"][0]["content"]["text"]],
+        ["Hi", "Servus"]
+    );
+}
