@@ -73,6 +73,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     let options = NodeOptions {
         data_dir: data_dir.clone(),
         http: args.http.clone(),
+        links_url: Some(format!("http://{}", args.http)),
         log: "error".to_owned(),
         admin_token_file: token_file.clone(),
         shard_count: SHARD_COUNT,

@@ -51,6 +51,10 @@ segments:
   - {id: first-two-years, match: "t.tenure_months < 24"}
   - {id: long-standing, match: "t.tenure_months >= 24"}
 
+# The demo works offline, so the console serves its images. Real messages need full URLs.
+layouts:
+  - {id: brand, logo: /console/assets/demo-logo.svg, footer: "Demo Mobile, 1 Example Street, Berlin"}
+
 offers:
   - id: bonus-data
     title: "Bonus data, 5 GB"
@@ -63,12 +67,12 @@ offers:
     rules: {applicable: "!owns('bonus-data')"}
     channels: [sms]
     content:
-      sms: {text: "5 GB of bonus data is now available for {{ price }} a month. You can find it in the app."}
+      sms: {text: "5 GB of bonus data is now available for {{ price | money }} a month. You can find it in the app."}
     variants:
       - language: de
         title: "Bonusdaten, 5 GB"
         content:
-          sms: {text: "5 GB Bonusdaten gibt es jetzt für {{ price }} im Monat. Sie finden das Angebot in der App."}
+          sms: {text: "5 GB Bonusdaten gibt es jetzt für {{ price | money }} im Monat. Sie finden das Angebot in der App."}
 
   - id: family-tv
     title: "Family TV"
@@ -81,16 +85,40 @@ offers:
     rules: {eligible: "in_audience('families')", applicable: "!owns('family-tv')"}
     channels: [email, sms, app]
     content:
-      email: {subject: "TV for the whole family", body: "Films, series and children's TV on four devices, for {{ price }} a month."}
-      sms: {text: "Family TV: films, series and children's TV on four devices, for {{ price }} a month. Book it in the app."}
-      app: {title: "Family TV", body: "Films, series and children's TV on four devices, for {{ price }} a month."}
+      email:
+        layout: brand
+        subject: "TV for the whole family"
+        preheader: "Four screens, one price"
+        blocks:
+          - {image: /console/assets/demo-tv.svg, alt: "A film on three screens"}
+          - {heading: "Film night, in every room"}
+          - {text: "Hi {{ t.first_name | default: 'there' }}, watch films, series and children's TV on four devices, for {{ price | money }} a month."}
+          - {button: "Start watching", link: "https://mobile.example/tv"}
+      sms: {text: "Family TV: films, series and children's TV on four devices, for {{ price | money }} a month. Book it in the app."}
+      app:
+        title: "Family TV"
+        body: "Films, series and children's TV on four devices, for {{ price | money }} a month."
+        image: /console/assets/demo-tv.svg
+        button: "Add to my plan"
     variants:
       - language: de
         title: "Familien-TV"
         content:
-          email: {subject: "Fernsehen für die ganze Familie", body: "Filme, Serien und Kinder-TV auf vier Geräten, für {{ price }} im Monat."}
-          sms: {text: "Familien-TV: Filme, Serien und Kinder-TV auf vier Geräten, für {{ price }} im Monat. In der App buchen."}
-          app: {title: "Familien-TV", body: "Filme, Serien und Kinder-TV auf vier Geräten, für {{ price }} im Monat."}
+          email:
+            layout: brand
+            subject: "Fernsehen für die ganze Familie"
+            preheader: "Vier Bildschirme, ein Preis"
+            blocks:
+              - {image: /console/assets/demo-tv.svg, alt: "Ein Film auf drei Bildschirmen"}
+              - {heading: "Filmabend in jedem Zimmer"}
+              - {text: "Hallo {{ t.first_name | default: 'zusammen' }}, Filme, Serien und Kinder-TV gibt es jetzt auf vier Geräten, für {{ price | money }} im Monat."}
+              - {button: "Jetzt ansehen", link: "https://mobile.example/tv"}
+          sms: {text: "Familien-TV: Filme, Serien und Kinder-TV auf vier Geräten, für {{ price | money }} im Monat. In der App buchen."}
+          app:
+            title: "Familien-TV"
+            body: "Filme, Serien und Kinder-TV auf vier Geräten, für {{ price | money }} im Monat."
+            image: /console/assets/demo-tv.svg
+            button: "Jetzt buchen"
 
   - id: travel-plus
     title: "Travel Plus"
@@ -103,14 +131,22 @@ offers:
     rules: {eligible: "in_audience('travellers')", applicable: "!owns('travel-plus')"}
     channels: [sms, app]
     content:
-      sms: {text: "Travel Plus: 10 GB in 90 countries for {{ price }} a month. Book it in the app."}
-      app: {title: "Travel Plus", body: "10 GB in 90 countries for {{ price }} a month."}
+      sms: {text: "Travel Plus: 10 GB in 90 countries for {{ price | money }} a month. Book it in the app."}
+      app:
+        title: "Travel Plus"
+        body: "10 GB in 90 countries for {{ price | money }} a month."
+        image: /console/assets/demo-travel.svg
+        button: "Add to my plan"
     variants:
       - language: de
         title: "Reise Plus"
         content:
-          sms: {text: "Reise Plus: 10 GB in 90 Ländern für {{ price }} im Monat. In der App buchen."}
-          app: {title: "Reise Plus", body: "10 GB in 90 Ländern für {{ price }} im Monat."}
+          sms: {text: "Reise Plus: 10 GB in 90 Ländern für {{ price | money }} im Monat. In der App buchen."}
+          app:
+            title: "Reise Plus"
+            body: "10 GB in 90 Ländern für {{ price | money }} im Monat."
+            image: /console/assets/demo-travel.svg
+            button: "Jetzt buchen"
 
 experiments:
   - id: call-to-action
@@ -124,7 +160,7 @@ experiments:
     until: FIRST_TEST_ENDS
     arms:
       - {id: find-it-in-the-app, share: 0.5}
-      - {id: reply-yes, share: 0.5, content: {bonus-data: {sms: {text: "Get 5 GB of bonus data for {{ price }} a month. Reply YES and it is yours."}}}}
+      - {id: reply-yes, share: 0.5, content: {bonus-data: {sms: {text: "Get 5 GB of bonus data for {{ price | money }} a month. Reply YES and it is yours."}}}}
   - id: insurance-first
     salt: ins-1
     share: 0.5
