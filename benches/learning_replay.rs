@@ -14,8 +14,9 @@ use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use learning::active::Active;
+use learning::sampling::TAGS_MAX;
 use learning::schedule::{self, BETWEEN_MODELS};
-use learning::training::{ChallengerChecks, TAGS_MAX, Training, lay_out};
+use learning::training::{ChallengerChecks, Training, lay_out};
 use learning::upper::UpperTiers;
 use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -168,9 +169,16 @@ impl Node {
         self.training_examples.truncate(TAGS_MAX / self.training_examples[0].tags.len().max(1));
         let (training_examples, outcomes, before) =
             (&self.training_examples[..], self.outcomes, interactions.as_deref());
-        let table =
-            Training { training_examples, outcomes, before, playbook, now, upper: UpperTiers::default() }
-                .run(&mut self.gates);
+        let table = Training {
+            training_examples,
+            sums: None,
+            outcomes,
+            before,
+            playbook,
+            now,
+            upper: UpperTiers::default(),
+        }
+        .run(&mut self.gates);
         let took = Duration::from_secs_f64(benches::cpu_seconds() - began);
         (self.learned_at, self.pause) =
             (now.plus_ms(took.as_millis() as i64), schedule::pause_after_training(took));

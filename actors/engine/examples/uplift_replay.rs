@@ -60,6 +60,7 @@ fn main() {
             let (outcomes, upper) = (training_examples.len() as u64, UpperTiers::default());
             let table = Training {
                 training_examples: &training_examples,
+                sums: None,
                 outcomes,
                 before,
                 playbook: &playbook,

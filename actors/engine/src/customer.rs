@@ -240,7 +240,13 @@ impl Customer {
     /// The tag's value if rules may use it: declared, present, not stale, and with a valid lawful basis.
     pub fn fresh_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> Option<&TagValue> {
         let Some(tag) = playbook.tags.get(&number) else { return self.list_tag(number, playbook) };
-        let entry = self.tags.get(number)?;
+        self.declared_tag(tag, now)
+    }
+
+    /// The same for a caller that has the tag's declaration.
+    #[inline]
+    pub(crate) fn declared_tag(&self, tag: &playbook::Tag, now: Timestamp) -> Option<&TagValue> {
+        let entry = self.tags.get(tag.number)?;
         (!is_stale(tag.age_max_ms, entry.as_of, now) && self.may_use(tag, now)).then_some(&entry.value)
     }
 

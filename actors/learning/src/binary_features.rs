@@ -43,6 +43,13 @@ pub enum TagTest {
 /// Numbers of the questions that a customer answers with yes.
 pub type ActiveFeatures = SmallVec<[u16; 64]>;
 
+impl BinaryFeature {
+    /// `None`: it tests the channel.
+    pub fn tag(&self) -> Option<TagNumber> {
+        if let BinaryFeature::Tag(tag, _) = self { Some(*tag) } else { None }
+    }
+}
+
 impl TagTest {
     pub(crate) fn holds(&self, value: &TagValue) -> bool {
         match self {

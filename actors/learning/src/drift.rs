@@ -4,7 +4,7 @@
 //! level or in how far the model's predictions hold, is tested for a structural break (Andrews 1993). Examples from before a break keep
 //! the weight at which their bias equals the variance that they save, so a small change forgets little.
 
-use crate::regression::{Loss, Regression, Row};
+use crate::regression::{KEPT_AFTER_CHANGE, Loss, Regression, Row};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,11 @@ struct Side {
 }
 
 impl Drift {
+    /// The last change that accumulated sums have shown.
+    pub(crate) fn since(changed_at: Option<Timestamp>) -> Drift {
+        Drift(changed_at.map(|at| Change { at, weight: KEPT_AFTER_CHANGE }).into_iter().collect())
+    }
+
     /// Fits the rows, observed at `times`, with weights for their age, and again if they show a new change. Also returns the changes.
     pub fn fit(&self, rows: &[Row<'_>], times: &[Timestamp], loss: Loss) -> (Regression, Drift) {
         let oldest = times.iter().min();

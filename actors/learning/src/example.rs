@@ -7,6 +7,8 @@ use playbook::{TagNumber, TagValue};
 /// One matured outcome.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TrainingExample {
+    /// A hash of the customer's id.
+    pub customer: u64,
     /// What was shown first.
     pub offer: Name,
     pub family: Name,
@@ -27,6 +29,8 @@ pub struct TrainingExample {
     pub accepted: bool,
     /// Its sampling weight, scaled so that the examples of one fit average 1.
     pub weight: f64,
+    /// What sampling has added to its log-odds. Regression offsets by this, which loses less information than weighting.
+    pub oversampling: f64,
     /// When the decision was taken.
     pub at: Timestamp,
 }
@@ -34,6 +38,7 @@ pub struct TrainingExample {
 impl Default for TrainingExample {
     fn default() -> Self {
         TrainingExample {
+            customer: 0,
             offer: Name::default(),
             family: Name::default(),
             group: Name::default(),
@@ -45,6 +50,7 @@ impl Default for TrainingExample {
             value: 0.0,
             accepted: false,
             weight: 1.0,
+            oversampling: 0.0,
             at: Timestamp::from_ms(0),
         }
     }

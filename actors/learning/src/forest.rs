@@ -58,7 +58,7 @@ impl Forest {
         let others = derive_features(&known, OTHERS_MAX).into_iter().filter(|one| !relevant.contains(one));
         let mut traits: Vec<BinaryFeature> =
             relevant.iter().cloned().chain(others).take(FEATURES_MAX).collect();
-        traits.shared_sort_by_key(|one| if let BinaryFeature::Tag(tag, _) = one { Some(*tag) } else { None });
+        traits.shared_sort_by_key(BinaryFeature::tag);
         let ages = drift.weights(&training_examples.iter().map(|example| example.at).collect::<Vec<_>>());
         let mut counts: BTreeMap<OfferFeature, usize> = BTreeMap::new();
         for example in training_examples {

@@ -1,12 +1,13 @@
 //! The second model tier as an immutable, content-addressed table of interactions between tags and offers.
 //!
-//! Each table is trained from scratch on the latest outcomes. Decisions log its id so that they can be replayed. For scoring, see
+//! A table is fitted to the sample until there are accumulated sums. Decisions log its id so that they can be replayed. For scoring, see
 //! [`crate::offer_model`].
 
 use crate::TrainingExample;
 use crate::binary_features::{BinaryFeature, held_of};
 use crate::challenger::Standing;
-use crate::regression::{Linear, Loss, Regression, Row};
+use crate::drift::Drift;
+use crate::regression::{Linear, Loss, Regression, Row, Sums};
 use crate::table::content_id;
 use crate::upper::{Touchpoint, UpperTiers};
 use playbook::base::msgpack;
@@ -15,10 +16,14 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Offers with weights of their own at most; of more, those that were shown most often.
 const OFFERS_MAX: usize = 2_048;
+/// Features times offers of an accumulated model at most: about a byte each in a table.
+const WEIGHTS_MAX: usize = 1_000_000;
+/// Features of an accumulated model at most: those of 512 numbers.
+const ACCUMULATED_FEATURES_MAX: usize = 4_096;
 /// Weights are kept in thousandths: a table is small, and the same on every machine.
 const STEPS: f64 = 1_000.0;
 /// Outcomes in a channel before it gets weights of its own.
@@ -65,7 +70,7 @@ impl InteractionTable {
         standing: Standing,
         upper: UpperTiers,
     ) -> InteractionTable {
-        let (body, upper) = fit(training_examples, outcomes, now, upper);
+        let (body, upper) = fit(training_examples, None, outcomes, now, upper);
         InteractionTable::freeze(InteractionBody { standing, ..body }, upper)
     }
 
@@ -114,28 +119,51 @@ impl InteractionTable {
     }
 }
 
+/// Adds a batch of examples to the sums.
+pub fn accumulate(sums: &mut Sums, examples: &[TrainingExample]) {
+    let Some(at) = examples.iter().map(|example| example.at).max() else { return };
+    let rows: Vec<Row<'_>> = examples.iter().map(row).collect();
+    let pools = sums.counts().map(|(pools, _)| pools).chain(rows.iter().map(|row| row.pools));
+    let offers = pools.map(|[.., offer]| offer).collect::<BTreeSet<_>>().len().min(OFFERS_MAX);
+    sums.add(&rows, at, Loss::Logistic, ACCUMULATED_FEATURES_MAX.min(WEIGHTS_MAX / offers));
+}
+
+fn row(example: &TrainingExample) -> Row<'_> {
+    Row {
+        customer: example.customer,
+        known: (Some(&example.channel), &example.tags),
+        pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
+        offset: example.foretold + example.oversampling,
+        target: f64::from(example.accepted),
+        weight: 1.0,
+    }
+}
+
 /// One regression gives the weights of all offers, pooled by family, and what each channel adds. Goes on from the drift of `upper`.
 pub(crate) fn fit(
     training_examples: &[&TrainingExample],
+    sums: Option<&Sums>,
     outcomes: u64,
     now: Timestamp,
     mut upper: UpperTiers,
 ) -> (InteractionBody, UpperTiers) {
-    let rows = training_examples.iter().map(|example| Row {
-        known: (Some(&example.channel), &example.tags),
-        pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
-        offset: example.foretold,
-        target: f64::from(example.accepted),
-        weight: example.weight,
-    });
-    let times: Vec<Timestamp> = training_examples.iter().map(|example| example.at).collect();
-    let (mut model, drift) = upper.drift.fit(&rows.collect::<Vec<_>>(), &times, Loss::Logistic);
-    upper.touchpoints = touchpoints(training_examples, &mut model);
     // Exploration goes by these counts, so it widens after a change.
     let mut counts: BTreeMap<&Name, (f64, &Name)> = BTreeMap::new();
-    for example in training_examples {
-        counts.entry(&example.offer).or_insert((0.0, &example.family)).0 += drift.kept(example.at);
-    }
+    let (mut model, drift) = if let Some(sums) = sums {
+        for (pools, rows) in sums.counts() {
+            let [_, Some(family), Some(offer)] = pools else { continue };
+            counts.entry(offer).or_insert((0.0, family)).0 += rows;
+        }
+        (sums.model(), Drift::since(sums.changed_at))
+    } else {
+        let (rows, times): (Vec<_>, Vec<_>) = training_examples.iter().map(|one| (row(one), one.at)).unzip();
+        let (model, drift) = upper.drift.fit(&rows, &times, Loss::Logistic);
+        for example in training_examples {
+            counts.entry(&example.offer).or_insert((0.0, &example.family)).0 += drift.kept(example.at);
+        }
+        (model, drift)
+    };
+    upper.touchpoints = touchpoints(training_examples, &mut model);
     let mut most: Vec<_> = counts.into_iter().collect();
     most.shared_sort_by(|(_, (a, _)), (_, (b, _))| b.total_cmp(a));
     most.truncate(OFFERS_MAX);
@@ -152,7 +180,8 @@ pub(crate) fn fit(
     let (start, shared) = stored(&model.shared);
     upper.outcomes_of = most.iter().map(|(_, (count, _))| count.round() as u32).collect();
     (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
-    let (learned_from, standing) = (training_examples.len() as u64, Standing::default());
+    let (learned_from, standing) =
+        (sums.map_or(training_examples.len() as u64, |sums| sums.rows), Standing::default());
     let traits = model.traits;
     (
         InteractionBody { traits, start, shared, offers, outcomes, learned_from, learned_at: now, standing },

@@ -3,10 +3,11 @@
 //! Weights are stored in rows by offer index, so a score takes a few dozen additions. An offer without outcomes gets the mean
 //! weights of its family, or else of its group.
 
-use crate::binary_features::{ActiveFeatures, BinaryFeature, held};
+use crate::binary_features::{ActiveFeatures, BinaryFeature, FEATURES_MAX, held};
 use crate::boosting::Answers;
 use crate::forest::{Forest, OfferAnswers};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
+use crate::sparse_weights::SparseWeights;
 use crate::tiers::Scorer;
 use crate::upper::Touchpoint;
 use playbook::affinity::logit;
@@ -38,6 +39,8 @@ pub struct OfferModel {
     of_offers: Box<[OfferAnswers]>,
     /// By place in the playbook: outcomes of the offer. Empty where the table does not say.
     outcomes_of: Box<[u32]>,
+    /// The rows and then the touchpoints of a large table. Small ones are summed by feature, as their logged decisions were.
+    sparse: Option<SparseWeights>,
 }
 
 /// What a customer answers a model.
@@ -48,6 +51,8 @@ pub struct HeldAnswers {
     answers: Answers,
     /// The place of what the channel adds.
     touchpoint: Option<usize>,
+    /// By tag of the sparse weights, which leave only channels to `held`.
+    bins: Vec<u8>,
 }
 
 impl OfferModel {
@@ -59,13 +64,17 @@ impl OfferModel {
             weights: touchpoint.weights.iter().map(|weight| log_odds(*weight) as f32).collect(),
         };
         let touchpoints = table.upper.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
-        let touchpoints = touchpoints.map(|(channel, one)| (Name::clone(channel), added(one))).collect();
+        let touchpoints: Vec<_> =
+            touchpoints.map(|(channel, one)| (Name::clone(channel), added(one))).collect();
         let forest = table.upper.forest.as_ref().filter(|_| scorer == Scorer::Trees);
         let of_offers = forest.map_or_else(Box::default, |forest| {
             playbook.offers.iter().map(|offer| forest.offer_features(offer)).collect()
         });
         let outcomes_of = outcomes_by_place(playbook, &table);
-        OfferModel { scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }
+        let all = rows.iter().chain(touchpoints.iter().map(|(_, row)| row)).map(|row| &*row.weights);
+        let sparse =
+            (table.body.traits.len() > FEATURES_MAX).then(|| SparseWeights::new(&table.body.traits, all));
+        OfferModel { sparse, scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }
     }
 
     /// The table that it was made of.
@@ -98,11 +107,18 @@ impl OfferModel {
                 let answers = held(&forest.traits, channel, tag).into_iter().collect();
                 HeldAnswers { answers, ..HeldAnswers::default() }
             }
-            None => HeldAnswers {
-                held: held(&self.table.body.traits, channel, tag),
-                touchpoint: self.touchpoints.iter().position(|(name, _)| **name == *channel),
-                answers: Answers::default(),
-            },
+            None => {
+                let features = &self.table.body.traits;
+                let (held, bins) = match &self.sparse {
+                    None => (held(features, channel, tag), Vec::new()),
+                    Some(sparse) => {
+                        let channels = &features[..features.partition_point(|one| one.tag().is_none())];
+                        (held(channels, channel, |_| None), sparse.bins(tag))
+                    }
+                };
+                let touchpoint = self.touchpoints.iter().position(|(name, _)| **name == *channel);
+                HeldAnswers { held, bins, touchpoint, answers: Answers::default() }
+            }
         }
     }
 
@@ -113,6 +129,7 @@ impl OfferModel {
             held: all(&self.table.body.traits).collect(),
             answers: self.forest().map_or_else(Answers::default, |forest| all(&forest.traits).collect()),
             touchpoint: self.touchpoints.first().map(|_| 0),
+            bins: vec![1; self.table.body.traits.len()],
         }
     }
 
@@ -171,6 +188,13 @@ impl OfferModel {
     }
 
     fn weights(&self, offer_ix: usize, held: &HeldAnswers, mut each: impl FnMut(TagNumber, f64)) {
+        if let Some(sparse) = &self.sparse {
+            let rows = [Some(self.row_of[offer_ix] as usize), held.touchpoint.map(|ix| self.rows.len() + ix)];
+            return rows
+                .into_iter()
+                .flatten()
+                .for_each(|row| sparse.contributions(row, &held.bins, &mut each));
+        }
         let row = &self.rows[self.row_of[offer_ix] as usize];
         let touchpoint = held.touchpoint.map(|place| &self.touchpoints[place].1.weights);
         for one in &held.held {

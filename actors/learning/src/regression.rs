@@ -3,7 +3,7 @@
 //! A prediction is a sum over the pools that a row belongs to, such as all rows, its family and its offer. Each pool has a mean
 //! and an effect for each tag. Most effects are zero: they have a spike-and-slab prior (`effect`), whose parameters are estimated
 //! from all tags together (empirical Bayes). Effects are updated one tag at a time (Carbonetto and Stephens 2012). Training is
-//! deterministic.
+//! deterministic. [`Sums`] fits the same model batch by batch.
 //!
 //! For interactions between tags, see [`crate::boosting`]; for weighting by age, [`crate::drift`].
 
@@ -11,9 +11,14 @@ mod effect;
 mod features;
 mod solver;
 
+pub(crate) use features::is_anonymous;
+pub use solver::sums::Sums;
+pub(crate) use solver::sums::{HALF_LIFE_MS, KEPT_AFTER_CHANGE};
+
 use crate::binary_features::{BinaryFeature, Known};
 use playbook::TagNumber;
 use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// What is predicted.
@@ -31,6 +36,8 @@ pub type Pools<'a> = [Option<&'a Name>; 3];
 /// A training example.
 #[derive(Clone, Copy, Debug)]
 pub struct Row<'a> {
+    /// A hash of the customer's id.
+    pub customer: u64,
     /// The channel and the tags.
     pub known: Known<'a>,
     /// Whose effects it shares.
@@ -44,7 +51,7 @@ pub struct Row<'a> {
 }
 
 /// A linear function of features.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Linear {
     /// The intercept.
     pub start: f64,
@@ -55,7 +62,7 @@ pub struct Linear {
 /// A fitted model.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Regression {
-    /// The selected features: channels first, then by tag. At most [`FEATURES_MAX`](crate::binary_features::FEATURES_MAX).
+    /// The selected features: channels first, then by tag.
     pub traits: Vec<BinaryFeature>,
     /// For all rows.
     pub shared: Linear,

@@ -2,9 +2,11 @@
 //!
 //! For when a round is due, see [`crate::schedule`].
 
+use crate::binary_features::FEATURES_MAX;
 use crate::calibration::Calibration;
 use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
+use crate::regression::Sums;
 use crate::tiers::Scorer;
 use crate::upper::{UpperStandings, UpperTiers};
 use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
@@ -13,8 +15,6 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::sync::Arc;
 
-/// Tags in all examples at most: some 100 MB.
-pub const TAGS_MAX: usize = 4_000_000;
 /// Fewer examples grow no trees.
 const TREES_MIN: u64 = 500;
 /// Trees are retrained once the number of examples has grown by this fraction.
@@ -26,6 +26,8 @@ const JUDGED: [Scorer; 3] = [Scorer::Interactions, Scorer::Touchpoint, Scorer::T
 pub struct Training<'a> {
     /// The sample of matured examples.
     pub training_examples: &'a [TrainingExample],
+    /// The accumulated examples, once there are enough. The sample then trains only the trees.
+    pub sums: Option<&'a Sums>,
     /// All examples so far, sampled or not.
     pub outcomes: u64,
     /// The last table.
@@ -49,11 +51,11 @@ pub struct ChallengerChecks {
 impl Training<'_> {
     /// Learns the table. After a change in customers' behaviour the gates start over: they have judged models that are gone.
     pub fn run(self, gates: &mut ChallengerChecks) -> InteractionTable {
-        let Training { training_examples, outcomes, before, playbook, now, upper } = self;
+        let Training { training_examples, sums, outcomes, before, playbook, now, upper } = self;
         let all: Vec<&TrainingExample> = training_examples.iter().collect();
         let known = before.map(|table| table.upper.drift.clone()).unwrap_or_default();
         let (mut body, mut upper) =
-            interactions::fit(&all, outcomes, now, UpperTiers { drift: known.clone(), ..upper });
+            interactions::fit(&all, sums, outcomes, now, UpperTiers { drift: known.clone(), ..upper });
         let has_changed = upper.drift.has_changed_since(&known);
         if has_changed {
             *gates = ChallengerChecks::new(None);
@@ -67,9 +69,14 @@ impl Training<'_> {
                 && news > 0
                 && (news as f64) < forest.learned_from as f64 * NEWS_PART
         };
+        let mut relevant = body.traits.clone();
+        if relevant.len() > FEATURES_MAX {
+            let importance = || upper.report.importance.iter();
+            relevant.sort_by_cached_key(|feature| importance().position(|one| Some(one.0) == feature.tag()));
+        }
         upper.forest = match before.and_then(|table| table.upper.forest.as_ref()) {
             Some(forest) if is_fresh(forest) || size < TREES_MIN => Some(forest.clone()),
-            _ => (size >= TREES_MIN).then(|| Forest::learn(&all, &body.traits, &upper.drift)),
+            _ => (size >= TREES_MIN).then(|| Forest::learn(&all, &relevant, &upper.drift)),
         };
         let changed_at = upper.drift.changed_at();
         let recent = || training_examples.iter().filter(|one| Some(one.at) >= changed_at);

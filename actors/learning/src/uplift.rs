@@ -3,21 +3,23 @@
 //! A doubly robust learner (Kennedy 2023). Two outcome models and the logged probability of treatment turn each trial into an
 //! unbiased, noisy estimate of its own effect. These are regressed on customer and offer, weighted by the overlap p (1 - p), so
 //! that an unlikely treatment adds little noise. All three regressions are sums of rules (`rules`, `search`). For how trials are
-//! randomised, see `engine::decision::incremental`.
+//! randomised, see `engine::decision::incremental`. Once there are more trials than fit into memory, [`EffectSums`] takes over.
 
 mod check;
 mod rules;
 mod search;
+mod sums;
 
 pub use check::{EffectCheck, Prediction};
 pub use rules::{Pools, Rules};
+pub use sums::EffectSums;
 
 use crate::interactions::{self, InteractionTable};
-use crate::regression::{Loss, Regression, Row};
+use crate::regression::{HALF_LIFE_MS, Loss, Regression, Row};
 use crate::tiers::TierFault;
 use crate::upper::UpperTiers;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 use search::{Fit, Table};
@@ -32,8 +34,6 @@ pub const OUTCOMES_MIN: u64 = 50;
 const TAGS_MAX: usize = 16;
 /// Each trial is evaluated by a model of the customers in the other folds.
 const FOLDS: u64 = 3;
-/// A trial that is this much older than the latest counts half.
-const HALF_LIFE_MS: f64 = 30.0 * DAY_MS as f64;
 /// Standard errors on each side of a 95 % confidence interval.
 const Z: f64 = 1.96;
 
@@ -105,12 +105,10 @@ impl EffectModel {
     /// Learns, and evaluates by cross-validation with an [`EffectCheck`].
     pub fn learn(trials: &[TrialExample], before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
         let treated = trials.iter().filter(|one| one.is_treated).count() as u64;
-        let examined: BTreeSet<TagNumber> =
-            trials.iter().flat_map(|one| &one.tags).map(|(tag, _)| *tag).collect();
         let empty = EffectModel {
             rules: Rules::default(),
             without_tags: Rules::default(),
-            examined: examined.into_iter().collect(),
+            examined: tags_of(trials),
             learned_at: now,
             treated,
             untreated: trials.len() as u64 - treated,
@@ -128,37 +126,24 @@ impl EffectModel {
         let weight =
             |one: &TrialExample| one.weight * (-latest.since_ms(one.at) as f64 / HALF_LIFE_MS).exp2();
         let weights: Vec<f64> = trials.iter().map(weight).collect();
-        let table_for =
-            |rows: &[usize]| Table::new(trials, &relevant_tags(trials, rows, &weights, &empty.examined));
-        let all: Vec<usize> = (0..trials.len()).collect();
-
-        // Predicted and observed effect, less the cost.
-        let (mut held_out, mut check) = (vec![(0.0, 0.0); trials.len()], EffectCheck::default());
-        for fold in 0..FOLDS {
-            let (test, train): (Vec<usize>, Vec<usize>) =
-                all.iter().partition(|row| trials[**row].customer % FOLDS == fold);
-            let table = table_for(&train);
-            let (fit, observed, baseline) = Learner { trials, weights: &weights, table: &table }.fit(&train);
-            for row in test {
-                let (effect, trial) = (fit.value(&table, row), &trials[row]);
-                held_out[row] = (effect - trial.cost, observed[row] - trial.cost);
-                let mut one = EffectCheck::default();
-                one.judge(trial, Prediction { baseline: baseline.value(&table, row), effect: Some(effect) });
-                one.decay(weights[row] / trial.weight);
-                check.add(&one);
-            }
+        let (predictions, mut check) = (cross_validate(trials, &weights), EffectCheck::default());
+        for ((one, weight), prediction) in trials.iter().zip(&weights).zip(&predictions) {
+            let mut own = EffectCheck::default();
+            own.judge(one, *prediction);
+            own.decay(weight / one.weight);
+            check.add(&own);
         }
-        let (average, table) = (check.average(), table_for(&all));
+        let (untagged, all) = (Table::new(trials, &[]), Vec::from_iter(0..trials.len()));
+        let table = Table::new(trials, &relevant_tags(trials, &all, &weights));
         let learner = Learner { trials, weights: &weights, table: &table };
         let (fit, observed, _) = learner.fit(&all);
-        let untagged = Table::new(trials, &[]);
         let without_tags = untagged.fit_effect(&all, &observed, &learner.overlap(), Vec::new());
         EffectModel {
             rules: fit.rules(&table),
             without_tags: without_tags.rules(&untagged),
-            average,
+            average: check.average(),
             gain: check.gain(),
-            qini: Estimate::of(&qini_terms(&held_out, &weights, average.mean), &weights),
+            qini: qini(trials, &predictions, &weights),
             leads: check.leads(before.is_some_and(|model| model.leads)),
             ..empty
         }
@@ -192,7 +177,7 @@ pub fn with_effects(
     }
     let (body, upper) = match base {
         Some(table) => (table.body.clone(), table.upper.clone()),
-        None => interactions::fit(&[], 0, effects.as_ref()?.learned_at, UpperTiers::default()),
+        None => interactions::fit(&[], None, 0, effects.as_ref()?.learned_at, UpperTiers::default()),
     };
     Some(InteractionTable::freeze(body, UpperTiers { effects, ..upper }))
 }
@@ -222,7 +207,7 @@ struct Learner<'a> {
 }
 
 impl Learner<'_> {
-    /// The effect model of these rows, the doubly robust estimate of every trial's effect, and the model of untreated customers.
+    /// The effect model of these rows, the doubly robust estimate of every trial's effect, and the model of the worth without contact.
     fn fit(&self, rows: &[usize]) -> (Fit, Vec<f64>, Fit) {
         let Learner { trials, weights, table } = *self;
         let worths: Vec<f64> = trials.iter().map(|one| one.worth).collect();
@@ -250,18 +235,37 @@ impl Learner<'_> {
     }
 }
 
+/// What a model of the other folds predicts for each trial.
+fn cross_validate(trials: &[TrialExample], weights: &[f64]) -> Vec<Prediction> {
+    let mut predictions = vec![Prediction::default(); trials.len()];
+    for fold in 0..FOLDS {
+        let (test, train): (Vec<usize>, Vec<usize>) =
+            (0..trials.len()).partition(|row| trials[*row].customer % FOLDS == fold);
+        let table = Table::new(trials, &relevant_tags(trials, &train, weights));
+        let (effect, _, baseline) = Learner { trials, weights, table: &table }.fit(&train);
+        for row in test {
+            predictions[row] =
+                Prediction { baseline: baseline.value(&table, row), effect: Some(effect.value(&table, row)) };
+        }
+    }
+    predictions
+}
+
+fn tags_of(trials: &[TrialExample]) -> Vec<TagNumber> {
+    let mut tags = BTreeSet::new();
+    tags.extend(trials.iter().flat_map(|one| &one.tags).map(|(tag, _)| *tag));
+    tags.into_iter().collect()
+}
+
 /// All tags if they are few, else those that matter most to the outcome of treated or untreated customers.
-fn relevant_tags(
-    trials: &[TrialExample],
-    rows: &[usize],
-    weights: &[f64],
-    all: &[TagNumber],
-) -> Vec<TagNumber> {
+fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Vec<TagNumber> {
+    let all = tags_of(trials);
     if all.len() <= TAGS_MAX {
-        return all.to_vec();
+        return all;
     }
     let (treated, untreated) = (Name::from("treated"), Name::from("untreated"));
     let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(one, weight)| Row {
+        customer: one.customer,
         known: (None, &one.tags[..]),
         pools: match one.is_treated {
             true => [Some(&treated), Some(&one.pools[0]), Some(&one.pools[1])],
@@ -275,9 +279,18 @@ fn relevant_tags(
     importance.into_iter().take(TAGS_MAX).map(|(tag, _)| tag).collect()
 }
 
-/// What each trial adds to the area between the Qini curve and the diagonal: its effect beyond the average, times the share of trials
+/// The area between the Qini curve and the diagonal. Each trial adds its effect beyond the average, times the share of trials
 /// that are ranked behind it, less a half. Ties share their rank.
-fn qini_terms(held_out: &[(f64, f64)], weights: &[f64], average: f64) -> Vec<f64> {
+fn qini(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) -> Estimate {
+    let net = |(one, prediction): (&TrialExample, &Prediction)| {
+        let (effect, treated) = (prediction.effect.unwrap_or(0.0), f64::from(one.is_treated));
+        let correction =
+            (one.worth - prediction.baseline - treated * effect) / (treated + one.probability - 1.0);
+        (effect - one.cost, effect + correction - one.cost)
+    };
+    // Predicted and observed effect, less the cost.
+    let held_out: Vec<(f64, f64)> = trials.iter().zip(predictions).map(net).collect();
+    let average = Estimate::of(&held_out.iter().map(|one| one.1).collect::<Vec<_>>(), weights).mean;
     let mut order: Vec<usize> = (0..held_out.len()).collect();
     order.shared_sort_by(|a, b| held_out[*a].0.total_cmp(&held_out[*b].0));
     let (total, mut behind, mut terms) = (weights.iter().sum::<f64>(), 0.0, vec![0.0; held_out.len()]);
@@ -288,7 +301,7 @@ fn qini_terms(held_out: &[(f64, f64)], weights: &[f64], average: f64) -> Vec<f64
         }
         behind += share;
     }
-    terms
+    Estimate::of(&terms, weights)
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use playbook::base::decision_request::Delivery;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::{Facts, Playbook, TagNumber, TagValue};
+use playbook::{Playbook, TagNumber, TagValue};
 use std::sync::Arc;
 
 /// Longer strings are unlikely to be categorical values.
@@ -48,7 +48,7 @@ impl LoggedDecision {
         else {
             return Ok(None);
         };
-        let customer = self.customer(customer, playbook)?;
+        let (hash, customer) = (customer.hash64(), self.customer(customer, playbook)?);
         let (offer, now) = (&playbook.offers[offer_ix], decision.at);
         let (request, basis) = (&self.request, decision.basis);
         let facts = CaseFacts { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
@@ -63,6 +63,7 @@ impl LoggedDecision {
         });
         let learned = learned.collect();
         let example = TrainingExample {
+            customer: hash,
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
@@ -74,6 +75,7 @@ impl LoggedDecision {
             value: shown.value,
             accepted,
             weight: 1.0,
+            oversampling: 0.0,
             at: now,
         };
         let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
@@ -119,6 +121,7 @@ pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
 impl CaseFacts<'_> {
     /// A tag as learned models see it. One used in training may have been excluded from learning since.
     pub(super) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.tag(tag).filter(|_| self.playbook.is_learnable(tag))
+        let tag = self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
+        self.customer.declared_tag(tag, self.now)
     }
 }

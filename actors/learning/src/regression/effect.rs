@@ -4,6 +4,7 @@
 //! one parameter and a rare flag is not diluted. A tag that matters in some pools is more readily believed to matter in the others.
 
 use super::features::Feature;
+use serde::{Deserialize, Serialize};
 use smallvec::{SmallVec, smallvec};
 
 /// Prior standard deviations of an effect, in log-odds.
@@ -31,7 +32,7 @@ enum Shape {
 }
 
 /// The probabilities of [`SHARES`], shapes and [`SCALES`]; or expected counts of them.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Prior {
     shares: [f64; 4],
     shapes: [f64; 3],

@@ -1,22 +1,29 @@
 //! The candidates for feature selection: every tag, and the channel, with its values sorted into bins.
 
 use super::{Linear, Row};
-use crate::binary_features::{BinaryFeature, Known, TagTest, common_values, side_min, steps, survey};
+use crate::binary_features::{
+    BinaryFeature, Known, TagTest, common_values, held_of, side_min, steps, survey,
+};
 use playbook::affinity::{logit, number};
 use playbook::base::sort::SharedSort;
 use playbook::{TagNumber, TagValue};
+use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// Rows times tags at most, a byte each. Beyond that, the tags that the fewest customers have are left out.
 const CELLS_MAX: usize = 100_000_000;
 /// Bins of a tag at most. Of more values, the most common get one of their own.
 pub(super) const BINS_MAX: usize = 64;
+/// A text that fewer customers have might identify them.
+const TEXT_CUSTOMERS_MIN: usize = 20;
 /// The bin of a missing tag.
 const MISSING: usize = 0;
 /// The bin of the lowest numbers, or of rare values. The bin of each test follows.
 const FIRST: usize = 1;
 
 /// A tag, or the channel.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Feature {
     /// `None`: the channel.
     pub tag: Option<TagNumber>,
@@ -25,7 +32,7 @@ pub(super) struct Feature {
     /// By row: its bin.
     pub bins: Vec<u8>,
     /// By bin: how many rows it has.
-    counts: Vec<usize>,
+    counts: Vec<f64>,
     /// By bin: the normal score of its rank. Empty unless the tag is a number with three bins or more.
     pub trend: Vec<f64>,
     /// Ranges of bins that may differ from all others.
@@ -34,10 +41,18 @@ pub(super) struct Feature {
 
 /// The features that vary among the rows: the channel first, then by tag.
 pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
+    let mut features = candidates(rows, &|_| false);
+    assign_bins(&mut features.iter_mut().collect::<Vec<_>>(), rows, 1.0);
+    features.retain(|feature| feature.used_bins() > 1);
+    features
+}
+
+/// The channel and each common tag, with bins that suit these rows.
+pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> bool) -> Vec<Feature> {
     let known: Vec<Known<'_>> = rows.iter().map(|row| row.known).collect();
     let mut seen = survey(&known);
     let count_min = side_min(seen.customers);
-    seen.values.retain(|(_, values)| values.len() >= count_min);
+    seen.values.retain(|(tag, values)| values.len() >= count_min && !is_skipped(*tag));
     seen.values.shared_sort_by_key(|(_, values)| Reverse(values.len()));
     seen.values.truncate(CELLS_MAX / rows.len());
     seen.values.shared_sort_by_key(|(tag, _)| *tag);
@@ -46,7 +61,7 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
         counted.shared_sort_by_key(|(count, _)| Reverse(*count));
         counted.into_iter().take(BINS_MAX - FIRST - 1).map(|(_, test)| test).collect()
     };
-    let mut features = vec![Feature::new(None, most_common(seen.channels), rows.len())];
+    let mut features = vec![Feature::new(None, most_common(seen.channels))];
     for (tag, values) in seen.values {
         let numbers: Vec<f64> = values.iter().filter_map(|value| number(value)).collect();
         let tests = if numbers.is_empty() {
@@ -58,9 +73,15 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
                 .map(|(_, step)| BinaryFeature::Tag(tag, TagTest::AtLeast(step)))
                 .collect()
         };
-        features.push(Feature::new(Some(tag), tests, rows.len()));
+        features.push(Feature::new(Some(tag), tests));
     }
-    for (row, (channel, tags)) in known.into_iter().enumerate() {
+    features
+}
+
+/// Sorts the rows into the bins. Their counts are added to the share `kept` of the earlier counts.
+pub(super) fn assign_bins(features: &mut [&mut Feature], rows: &[Row<'_>], kept: f64) {
+    features.iter_mut().for_each(|feature| feature.bins = vec![0; rows.len()]);
+    for (row, (channel, tags)) in rows.iter().map(|row| row.known).enumerate() {
         let is_it =
             |test: &BinaryFeature| matches!(test, BinaryFeature::Channel(name) if Some(name) == channel);
         let place = features[0].tests.iter().position(is_it);
@@ -73,14 +94,56 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
             }
         }
     }
-    features.iter_mut().for_each(Feature::describe_bins);
-    features.retain(|feature| feature.used_bins() > 1);
-    features
+    features.iter_mut().for_each(|feature| feature.describe_bins(kept));
+}
+
+/// Whether sums may keep a feature: it has no text, or one that enough of these customers share.
+pub(crate) fn is_anonymous(feature: &BinaryFeature, rows: &[Row<'_>]) -> bool {
+    let mut customers = BTreeSet::new();
+    let mut matching =
+        rows.iter().filter(|row| !held_of(std::slice::from_ref(feature), "", row.known.1).is_empty());
+    !matches!(feature, BinaryFeature::Tag(_, TagTest::Is(TagValue::Text(_))))
+        || matching.any(|row| customers.insert(row.customer) && customers.len() >= TEXT_CUSTOMERS_MIN)
 }
 
 impl Feature {
-    fn new(tag: Option<TagNumber>, tests: Vec<BinaryFeature>, rows: usize) -> Feature {
-        Feature { tag, tests, bins: vec![0; rows], counts: Vec::new(), trend: Vec::new(), splits: Vec::new() }
+    fn new(tag: Option<TagNumber>, tests: Vec<BinaryFeature>) -> Feature {
+        Feature { tag, tests, bins: Vec::new(), counts: Vec::new(), trend: Vec::new(), splits: Vec::new() }
+    }
+
+    pub fn drop_rare_text(&mut self, rows: &[Row<'_>]) {
+        self.tests.retain(|test| is_anonymous(test, rows));
+    }
+
+    /// Gives the new values of a categorical feature a bin, while there is room.
+    pub fn add_values(&mut self, newer: Feature) {
+        for test in newer.tests {
+            if !self.is_number() && self.size() < BINS_MAX && !self.tests.contains(&test) {
+                self.tests.push(test);
+            }
+        }
+    }
+
+    /// Whether it is a number whose values are spread over its bins.
+    pub fn is_settled(&self) -> bool {
+        self.is_number() && self.crowded_bin().is_none()
+    }
+
+    /// Whether most values of a number are in one bin, and most of the newer thresholds would divide that.
+    pub fn is_outdated_by(&self, newer: &Feature) -> bool {
+        let divides = |test: &&BinaryFeature| match test {
+            BinaryFeature::Tag(_, TagTest::AtLeast(threshold)) => {
+                Some(self.bin_of(&TagValue::Number(*threshold))) == self.crowded_bin()
+                    && !self.tests.contains(test)
+            }
+            _ => false,
+        };
+        2 * newer.tests.iter().filter(divides).count() > newer.tests.len()
+    }
+
+    fn crowded_bin(&self) -> Option<usize> {
+        let known: f64 = self.counts[FIRST..].iter().sum();
+        (FIRST..self.counts.len()).find(|bin| self.counts[*bin] > known / 2.0)
     }
 
     /// How many bins it has.
@@ -90,7 +153,7 @@ impl Feature {
 
     /// How many of them have rows.
     pub fn used_bins(&self) -> usize {
-        self.counts.iter().filter(|count| **count > 0).count()
+        self.counts.iter().filter(|count| **count > 0.0).count()
     }
 
     /// How a stored model asks for the bins.
@@ -103,7 +166,7 @@ impl Feature {
 
     /// Appends an effect, given by bin, as weights of [`Feature::traits`]. A bin that no row had gets the average, which is zero.
     pub fn append_weights(&self, effect: &[f64], to: &mut Linear) {
-        let value = |bin: usize| effect.get(bin).filter(|_| self.counts[bin] > 0).copied().unwrap_or(0.0);
+        let value = |bin: usize| effect.get(bin).filter(|_| self.counts[bin] > 0.0).copied().unwrap_or(0.0);
         let rare = if self.tag.is_some() { FIRST } else { MISSING };
         to.start += value(MISSING);
         to.weights.extend(self.tag.map(|_| value(FIRST) - value(MISSING)));
@@ -115,7 +178,7 @@ impl Feature {
     pub fn coarsen(&mut self) {
         self.tests = self.tests.iter().skip(1).step_by(2).cloned().collect();
         self.bins.iter_mut().for_each(|bin| *bin = bin.div_ceil(2));
-        self.describe_bins();
+        self.describe_bins(0.0);
     }
 
     fn is_number(&self) -> bool {
@@ -130,22 +193,23 @@ impl Feature {
         }
     }
 
-    fn describe_bins(&mut self) {
+    fn describe_bins(&mut self, kept: f64) {
         let size = self.size();
-        self.counts = vec![0; size];
-        self.bins.iter().for_each(|bin| self.counts[usize::from(*bin)] += 1);
-        let used = (0..size).filter(|bin| self.counts[*bin] > 0);
+        self.counts.resize(size, 0.0);
+        self.counts.iter_mut().for_each(|count| *count *= kept);
+        self.bins.iter().for_each(|bin| self.counts[usize::from(*bin)] += 1.0);
+        let used = (0..size).filter(|bin| self.counts[*bin] > 0.0);
         let end = |bin: usize| if self.is_number() && bin > MISSING { size } else { bin + 1 };
         // The lowest bin of a number, and the first of only two, would repeat another split.
         let repeated = usize::from(self.is_number() || self.used_bins() == 2);
         self.splits = used.skip(repeated).map(|bin| (bin, end(bin))).collect();
         self.trend.clear();
         if self.is_number() && self.tests.len() > 1 {
-            let (known, mut below) = ((self.bins.len() - self.counts[MISSING]) as f64, 0.0);
+            let (known, mut below) = (self.counts[FIRST..].iter().sum::<f64>(), 0.0);
             self.trend.push(0.0);
             for count in &self.counts[FIRST..] {
-                self.trend.push(logit((below + *count as f64 / 2.0 + 0.5) / (known + 1.0)) / 1.6);
-                below += *count as f64;
+                self.trend.push(logit((below + count / 2.0 + 0.5) / (known + 1.0)) / 1.6);
+                below += count;
             }
         }
     }

@@ -1,13 +1,16 @@
 //! Fits a regression: screens all tags, updates the effects of the promising ones in turn, drops the rest, and calibrates.
 
+pub(super) mod sums;
+
 use super::effect::{ByBin, Effect, Histogram, Prior};
 use super::features::{BINS_MAX, Feature, features_of};
-use super::{Linear, Loss, Regression, Row};
+use super::{Linear, Loss, Pools, Regression, Row};
 use crate::binary_features::FEATURES_MAX;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
-use smallvec::smallvec;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use sums::Cell;
 
 /// For each round: what a tag has to explain to be tried, and to be kept, in units of the noise. One parameter explains 1 by chance.
 const ROUNDS: [(f64, f64); 3] = [(0.006, 0.006), (0.006, 0.03), (0.03, 0.075)];
@@ -18,7 +21,9 @@ const TRIED_MAX: usize = 96;
 /// All rows, and the three levels of pools.
 const LEVELS: usize = 4;
 /// A smaller pool has only a mean.
-const POOL_ROWS_MIN: usize = 8;
+const POOL_ROWS_MIN: f64 = 8.0;
+/// An accumulated effect that explains less is zero, which keeps large models sparse.
+const EXPLAINED_MIN: f64 = 0.1;
 /// Pools of a level with effects of their own at most, and those times the tags: the largest get them.
 const POOLS_MAX: usize = 512;
 const PAIRS_MAX: usize = 400_000;
@@ -37,18 +42,28 @@ const SLOPES: (f64, f64) = (0.5, 1.25);
 struct Pool<'a> {
     name: Option<&'a Name>,
     rows: Vec<u32>,
+    /// Ascending.
+    cells: Vec<u32>,
+    /// Its rows, with those of its cells.
+    size: f64,
     mean: f64,
     variance: f64,
 }
 
 /// A feature with its effects.
+#[derive(Clone, Serialize, Deserialize)]
 struct Term {
     feature: Feature,
     /// By level and pool; all empty unless it is in the model.
+    #[serde(skip)]
     effects: [Vec<Effect>; LEVELS],
     counts: [Prior; LEVELS],
     explained: f64,
     is_in_model: bool,
+    /// By cell and bin: the gradient and curvature of earlier batches.
+    sums: Vec<Vec<[f32; 2]>>,
+    /// The effects between two batches, by level and pool.
+    saved: [BTreeMap<Name, Vec<f64>>; LEVELS],
 }
 
 /// A row, with its prediction so far.
@@ -67,18 +82,15 @@ struct Solver<'a> {
     /// By level, the largest first.
     pools: [Vec<Pool<'a>>; LEVELS],
     pools_max: usize,
+    features_max: usize,
+    /// Whether it fits a batch of [`sums::Sums`], whose bins and weights have to stay as they are.
+    accumulates: bool,
+    cells: Vec<Cell>,
     priors: [Prior; LEVELS],
 }
 
 pub(super) fn fit(rows: &[Row<'_>], loss: Loss) -> Regression {
-    let term = |feature| Term {
-        feature,
-        effects: Default::default(),
-        counts: Default::default(),
-        explained: 0.0,
-        is_in_model: false,
-    };
-    let mut terms: Vec<Term> = features_of(rows).into_iter().map(term).collect();
+    let mut terms: Vec<Term> = features_of(rows).into_iter().map(Term::new).collect();
     let (centre, unit) = standardise(rows, loss);
     let point = |row: &Row<'_>| {
         let (target, prediction) = match loss {
@@ -87,23 +99,12 @@ pub(super) fn fit(rows: &[Row<'_>], loss: Loss) -> Regression {
         };
         Point { target, prediction, weight: row.weight, ..Point::default() }
     };
-    let mut solver = Solver {
-        loss,
-        points: rows.iter().map(point).collect(),
-        pools: pools_of(rows),
-        pools_max: POOLS_MAX.min(PAIRS_MAX / terms.len().max(1)),
-        priors: [Prior::estimate(std::iter::empty(), terms.len()); LEVELS],
-    };
+    let mut solver = Solver::new(rows, rows.iter().map(point).collect(), &[], loss, terms.len());
     for _ in 0..2 * SWEEPS {
-        solver.scale_weights();
+        solver.scale_weights(solver.noise());
         solver.update_means();
     }
-    for (tried_min, kept_min) in ROUNDS {
-        solver.screen(&mut terms, tried_min);
-        (0..SWEEPS).for_each(|_| solver.sweep(&mut terms));
-        solver.select(&mut terms, kept_min);
-    }
-    (0..SWEEPS).for_each(|_| solver.sweep(&mut terms));
+    solver.search(&mut terms);
     let examined = terms.iter().filter_map(|term| term.feature.tag).collect();
     // The channel feature is always kept.
     terms.retain(|term| term.is_in_model || term.feature.tag.is_none());
@@ -115,16 +116,44 @@ pub(super) fn fit(rows: &[Row<'_>], loss: Loss) -> Regression {
     model
 }
 
-impl Solver<'_> {
-    /// Scales the weights so that the curvature of the likelihood matches the variance of its gradient (the sandwich estimate). That
-    /// accounts for the noise of a number, and for the information that unequal weights lose.
-    fn scale_weights(&mut self) {
+impl<'a> Solver<'a> {
+    fn new(rows: &[Row<'a>], points: Vec<Point>, cells: &'a [Cell], loss: Loss, terms: usize) -> Self {
+        Solver {
+            loss,
+            points,
+            pools: pools_of(rows, cells),
+            pools_max: POOLS_MAX.min(PAIRS_MAX / terms.max(1)),
+            features_max: FEATURES_MAX,
+            accumulates: false,
+            cells: cells.to_vec(),
+            priors: [Prior::estimate(std::iter::empty(), terms); LEVELS],
+        }
+    }
+
+    /// Fits the effects, starting from none.
+    fn search(&mut self, terms: &mut [Term]) {
+        for (tried_min, kept_min) in ROUNDS {
+            self.screen(terms, tried_min);
+            (0..SWEEPS).for_each(|_| self.sweep(terms));
+            self.select(terms, kept_min);
+        }
+        (0..SWEEPS).for_each(|_| self.sweep(terms));
+    }
+
+    /// The curvature of the likelihood, and the variance of its gradient.
+    fn noise(&self) -> [f64; 2] {
         let (mut expected, mut observed) = (0.0, 0.0);
         for point in &self.points {
             let squared = self.loss.residual(point.target, point.prediction).0.powi(2) + 1e-3;
             expected += point.weight * if self.loss == Loss::Logistic { squared } else { 1.0 };
             observed += point.weight * point.weight * squared;
         }
+        [expected, observed]
+    }
+
+    /// Scales the weights so that the two match (the sandwich estimate). That accounts for the noise of a number, and for the
+    /// information that unequal weights lose.
+    fn scale_weights(&mut self, [expected, observed]: [f64; 2]) {
         for point in &mut self.points {
             point.weight *= expected / observed;
             point.shift(0.0, self.loss);
@@ -145,13 +174,15 @@ impl Solver<'_> {
             };
             for pool in pools {
                 let points = pool.rows.iter().map(|row| &self.points[*row as usize]);
+                let cells = pool.cells.iter().map(|cell| &self.cells[*cell as usize]);
+                let earlier =
+                    cells.fold((0.0, 0.0), |sum, cell| (sum.0 + cell.gradient, sum.1 + cell.curvature));
                 let (gradient, curvature) =
-                    points.fold((0.0, 0.0), |sum, point| (sum.0 + point.gradient, sum.1 + point.curvature));
+                    points.fold(earlier, |sum, point| (sum.0 + point.gradient, sum.1 + point.curvature));
                 pool.variance = 1.0 / (curvature + 1.0 / prior_variance);
                 let step =
                     ((gradient - pool.mean / prior_variance) * pool.variance).clamp(-step_max, step_max);
-                pool.mean += step;
-                pool.rows.iter().for_each(|row| self.points[*row as usize].shift(step, self.loss));
+                pool.shift(step, &mut self.points, &mut self.cells, self.loss);
             }
         }
     }
@@ -186,8 +217,8 @@ impl Solver<'_> {
             }
             term.explained = term.effects.iter().flatten().map(|effect| effect.explained).sum();
         }
-        if self.loss == Loss::Squared {
-            self.scale_weights();
+        if self.loss == Loss::Squared && !self.accumulates {
+            self.scale_weights(self.noise());
         }
         self.update_means();
         let estimate = |level| Prior::estimate(terms.iter().map(|term| term.counts[level]), terms.len());
@@ -207,11 +238,11 @@ impl Solver<'_> {
             let (size, has_trend) = (term.feature.size() as f64, !term.feature.trend.is_empty());
             term.explained / size * if has_trend { 2.0 / size } else { 1.0 }
         };
-        while terms.iter().map(|term| size(term).saturating_sub(1)).sum::<usize>() > FEATURES_MAX {
+        while terms.iter().map(|term| size(term).saturating_sub(1)).sum::<usize>() > self.features_max {
             let tags = terms.iter_mut().filter(|term| term.is_in_model && term.feature.tag.is_some());
             let Some(term) = tags.min_by(|a, b| loss(a).total_cmp(&loss(b))) else { break };
             self.clear(term);
-            match term.feature.trend.is_empty() {
+            match term.feature.trend.is_empty() || self.accumulates {
                 true => term.is_in_model = false,
                 false => term.feature.coarsen(),
             }
@@ -219,6 +250,9 @@ impl Solver<'_> {
     }
 
     fn posterior(&self, term: &Term, level: usize) -> (Vec<Effect>, Prior) {
+        if term.feature.used_bins() < 2 {
+            return Default::default();
+        }
         let histogram = |(at, pool): (usize, &Pool<'_>)| {
             let mut sums = [(0.0, 1e-9); BINS_MAX];
             for row in &pool.rows {
@@ -226,6 +260,7 @@ impl Solver<'_> {
                     (&self.points[*row as usize], &mut sums[usize::from(term.feature.bins[*row as usize])]);
                 *sum = (sum.0 + point.gradient, sum.1 + point.curvature);
             }
+            term.add_cells(&pool.cells, &self.cells, &mut sums);
             let (mut gradient, curvature): (ByBin, ByBin) =
                 sums[..term.feature.size()].iter().copied().unzip();
             let present = term.effects[level].get(at).map_or(&[][..], |effect| &effect.mean);
@@ -233,34 +268,46 @@ impl Solver<'_> {
             Histogram { gradient, curvature }
         };
         let pools =
-            self.pools[level].iter().take(self.pools_max).take_while(|pool| pool.rows.len() >= POOL_ROWS_MIN);
+            self.pools[level].iter().take(self.pools_max).take_while(|pool| pool.size >= POOL_ROWS_MIN);
         let histograms: Vec<Histogram> = pools.enumerate().map(histogram).collect();
-        self.priors[level].posterior(&term.feature, &histograms)
+        let (mut effects, counts) = self.priors[level].posterior(&term.feature, &histograms);
+        let negligible =
+            effects.iter_mut().filter(|effect| self.accumulates && effect.explained < EXPLAINED_MIN);
+        negligible.for_each(|effect| *effect = Effect::default());
+        (effects, counts)
     }
 
     fn clear(&mut self, term: &mut Term) {
         for level in 0..LEVELS {
-            let none = Effect { mean: smallvec![0.0; term.feature.size()], ..Effect::default() };
-            self.replace(term, level, vec![none; term.effects[level].len()], f64::MAX);
+            self.replace(term, level, Vec::new(), f64::MAX);
             term.effects[level].clear();
         }
     }
 
     /// Moves a tag's effects towards new ones, and the predictions with them.
     fn replace(&mut self, term: &mut Term, level: usize, mut effects: Vec<Effect>, step_max: f64) {
+        effects.resize(effects.len().max(term.effects[level].len()), Effect::default());
         for (at, (effect, pool)) in effects.iter_mut().zip(&self.pools[level]).enumerate() {
-            let before = |bin: usize| term.effects[level].get(at).map_or(0.0, |effect| effect.mean[bin]);
-            let mut steps: ByBin =
-                effect.mean.iter().enumerate().map(|(bin, mean)| mean - before(bin)).collect();
+            let present = term.effects[level].get(at).map_or(&[][..], |effect| &effect.mean);
+            let value = |mean: &[f64], bin: usize| mean.get(bin).copied().unwrap_or(0.0);
+            let bins = 0..present.len().max(effect.mean.len());
+            let mut steps: ByBin = bins.map(|bin| value(&effect.mean, bin) - value(present, bin)).collect();
             let largest = steps.iter().fold(0.0, |largest: f64, step| largest.max(step.abs()));
             // A step that changes nothing is not worth a pass over the rows.
-            let part =
-                if largest < 1e-3 && effect.explained > 0.0 { 0.0 } else { (step_max / largest).min(1.0) };
-            for (bin, step) in steps.iter_mut().enumerate() {
-                *step *= part;
-                effect.mean[bin] = before(bin) + *step;
+            let part = match effect.mean.is_empty() {
+                true => f64::from(largest > 0.0),
+                false if largest < 1e-3 && effect.explained > 0.0 => 0.0,
+                false => (step_max / largest).min(1.0),
+            };
+            for (bin, mean) in effect.mean.iter_mut().enumerate() {
+                steps[bin] *= part;
+                *mean = value(present, bin) + steps[bin];
             }
-            for row in pool.rows.iter().take_while(|_| part > 0.0) {
+            if part == 0.0 {
+                continue;
+            }
+            term.shift_cells(&pool.cells, &mut self.cells, &steps);
+            for row in &pool.rows {
                 let step = steps[usize::from(term.feature.bins[*row as usize])];
                 self.points[*row as usize].shift(step, self.loss);
             }
@@ -359,6 +406,21 @@ impl Solver<'_> {
     }
 }
 
+impl Term {
+    fn new(feature: Feature) -> Term {
+        let (effects, counts, sums, saved) = Default::default();
+        Term { feature, effects, counts, explained: 0.0, is_in_model: false, sums, saved }
+    }
+}
+
+impl Pool<'_> {
+    fn shift(&mut self, step: f64, points: &mut [Point], cells: &mut [Cell], loss: Loss) {
+        self.mean += step;
+        self.rows.iter().for_each(|row| points[*row as usize].shift(step, loss));
+        self.cells.iter().for_each(|cell| cells[*cell as usize].shift(step));
+    }
+}
+
 impl Point {
     fn shift(&mut self, step: f64, loss: Loss) {
         self.prediction += step;
@@ -378,28 +440,34 @@ fn standardise(rows: &[Row<'_>], loss: Loss) -> (f64, f64) {
     (mean, ((squares / weights).sqrt() / LOGISTIC_NOISE).max(1e-9))
 }
 
-fn pools_of<'a>(rows: &[Row<'a>]) -> [Vec<Pool<'a>>; LEVELS] {
+fn pools_of<'a>(rows: &[Row<'a>], cells: &'a [Cell]) -> [Vec<Pool<'a>>; LEVELS] {
+    let all: Vec<Pools<'a>> = rows.iter().map(|row| row.pools).chain(cells.iter().map(Cell::pools)).collect();
     let mut named: [BTreeMap<&Name, Vec<u32>>; LEVELS - 1] = Default::default();
-    for (row, at) in rows.iter().zip(0..) {
-        for (pools, name) in named.iter_mut().zip(row.pools) {
+    for (names, at) in all.iter().zip(0..) {
+        for (pools, name) in named.iter_mut().zip(*names) {
             name.into_iter().for_each(|name| pools.entry(name).or_default().push(at));
         }
     }
-    let pool = |name, rows| Pool { name, rows, mean: 0.0, variance: MEAN_VARIANCES.1 };
+    let pool = |name, mut members: Vec<u32>| {
+        let first_cell = members.partition_point(|member| (*member as usize) < rows.len());
+        let own: Vec<u32> = members.drain(first_cell..).map(|member| member - rows.len() as u32).collect();
+        let size = members.len() as f64 + own.iter().map(|cell| cells[*cell as usize].rows).sum::<f64>();
+        Pool { name, rows: members, cells: own, size, mean: 0.0, variance: MEAN_VARIANCES.1 }
+    };
     std::array::from_fn(|level| {
         let Some(own) = level.checked_sub(1) else {
-            return vec![pool(None, (0..rows.len() as u32).collect())];
+            return vec![pool(None, (0..all.len() as u32).collect())];
         };
         let is_repeated = |members: &Vec<u32>| {
-            let finer = named.iter().zip(rows[members[0] as usize].pools).skip(level);
+            let finer = named.iter().zip(all[members[0] as usize]).skip(level);
             finer
                 .filter_map(|(pools, name)| pools.get(name?))
-                .any(|finer| finer == members || members.len() == rows.len())
+                .any(|finer| finer == members || members.len() == all.len())
         };
         let kept = named[own].iter().filter(|(_, members)| !is_repeated(members));
         let mut pools: Vec<Pool<'a>> =
             kept.map(|(name, members)| pool(Some(*name), members.clone())).collect();
-        pools.shared_sort_by_key(|pool| std::cmp::Reverse(pool.rows.len()));
+        pools.shared_sort_by(|a, b| b.size.total_cmp(&a.size));
         pools
     })
 }

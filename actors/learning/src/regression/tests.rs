@@ -4,7 +4,8 @@ use super::*;
 use crate::binary_features::{FEATURES_MAX, held_of};
 use crate::drift::Drift;
 use playbook::TagValue;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::msgpack;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 
 /// In [0, 1).
 fn uniform(customer: usize, what: u64) -> f64 {
@@ -30,6 +31,7 @@ impl World {
 
     fn rows(&self, target: impl Fn(usize) -> f64) -> Vec<Row<'_>> {
         let row = |n: usize| Row {
+            customer: n as u64,
             known: (None, &self.tags[n]),
             pools: [None, None, Some(&self.offers[n % self.offers.len()])],
             offset: 0.0,
@@ -174,4 +176,97 @@ fn a_change_of_tastes_is_found_once_and_none_where_there_is_none() {
         assert!(found == change && error < 0.06, "{drift:?}: {error}");
         assert!(!drift.fit(&rows, &times, Loss::Logistic).1.has_changed_since(&drift));
     }
+}
+
+/// Adds rows in batches, and stores and loads the sums after each.
+fn accumulate(sums: &mut Sums, rows: &[Row<'_>], batch: usize, day: i64) {
+    for batch in rows.chunks(batch) {
+        sums.add(batch, Timestamp::from_ms(day * DAY_MS), Loss::Logistic, FEATURES_MAX);
+        *sums = msgpack::from_slice(&msgpack::to_vec_named(sums)).unwrap();
+    }
+}
+
+#[test]
+fn sums_find_what_no_batch_shows_and_do_not_grow() {
+    let truth = |n: usize| probability(0.7 * uniform(n, [2, 5][n % 2]) - 1.5);
+    let world = World::new(24_000, 8, 2);
+    let (rows, mut sums) = (world.responses(truth), Sums::default());
+    let [early, late] = [&rows[..600], &rows[600..]].map(|part| {
+        accumulate(&mut sums, part, 600, 0);
+        (error(&sums.model(), &rows, 20_000, truth), msgpack::to_vec(&sums).len())
+    });
+    let at_once = error(&Regression::fit(&rows, Loss::Logistic), &rows, 20_000, truth);
+    assert!(
+        late.0 < early.0 / 2.0 && late.0 < at_once + 0.002 && late.1 < 2 * early.1,
+        "{early:?} {late:?} {at_once}"
+    );
+    assert_eq!((most_important(&sums.model(), 2), sums.rows, sums.changed_at), (vec![2, 5], 24_000, None));
+
+    assert!(sums.retain_tags(&|tag| tag.0 != 2) && !sums.retain_tags(&|tag| tag.0 != 2));
+    assert!(sums.model().traits.iter().all(|feature| feature.tag() != Some(TagNumber(2))));
+}
+
+#[test]
+fn copies_of_a_tag_share_its_accumulated_effect() {
+    let truth = |n: usize| probability(0.7 * uniform(n, 0) - 1.5);
+    let mut world = World::new(12_000, 12, 1);
+    for (n, tags) in world.tags.iter_mut().enumerate() {
+        tags.iter_mut().for_each(|tag| tag.1 = TagValue::Number(uniform(n, 0)));
+    }
+    let (rows, mut sums) = (world.responses(truth), Sums::default());
+    accumulate(&mut sums, &rows, 600, 0);
+    let error = error(&sums.model(), &rows, 10_000, truth);
+    assert!(error < 0.015, "{error}");
+}
+
+#[test]
+fn sums_follow_a_change_of_tastes_of_level_and_of_scale() {
+    let before = |n: usize| if uniform(n, 1) < 0.5 { 0.4 } else { 0.1 };
+    let check = |after: &dyn Fn(usize) -> f64, scale: f64, day: i64, has_changed: bool| {
+        let truth = |n: usize| if n < 5_000 { before(n) } else { after(n) };
+        let mut world = World::new(8_000, 2, 1);
+        (5_000..8_000).for_each(|n| world.tags[n][1].1 = TagValue::Number(scale * uniform(n, 1)));
+        let (rows, mut sums) = (world.responses(truth), Sums::default());
+        accumulate(&mut sums, &rows[..5_000], 2_500, 0);
+        accumulate(&mut sums, &rows[5_000..], 1_000, day);
+        let error = error(&sums.model(), &rows, 5_000, truth);
+        assert!(
+            error < 0.03 && (sums.changed_at.is_some() || !has_changed),
+            "{error} at {scale}, {day}, {has_changed}"
+        );
+    };
+    check(&|n| 0.5 - before(n), 1.0, 0, true);
+    check(&|n| probability(playbook::affinity::logit(before(n)) + 1.0), 1.0, 0, false);
+    check(&before, 1_000.0, 90, false);
+}
+
+#[test]
+fn sums_halve_in_thirty_days_and_keep_no_text_of_few_customers() {
+    let mut world = World::new(1_000, 1, 1);
+    for (n, tags) in world.tags.iter_mut().enumerate() {
+        let text = match n % 100 {
+            0..19 => "nineteen",
+            19..39 if n >= 500 => "twenty",
+            _ => "common",
+        };
+        tags[0].1 = TagValue::Text(text.into());
+    }
+    let (mut rows, mut sums) = (world.responses(|n| if n % 100 < 19 { 0.9 } else { 0.1 }), Sums::default());
+    rows.iter_mut().for_each(|row| row.customer %= 100);
+    accumulate(&mut sums, &rows[..500], 500, 0);
+    accumulate(&mut sums, &rows[500..], 500, 30);
+    let stored = String::from_utf8_lossy(&msgpack::to_vec(&sums)).into_owned();
+    assert_eq!(["nineteen", "twenty"].map(|text| stored.contains(text)), [false, true]);
+    assert_eq!(sums.counts().map(|(_, rows)| rows).sum::<f64>(), 750.0);
+}
+
+#[test]
+fn offers_beyond_the_limit_of_the_sums_learn_from_their_family() {
+    let (world, families) = (World::new(22_000, 1, 22_000), ["a", "b"].map(Name::from));
+    let truth = |n: usize| if (uniform(n, 0) < 0.5) == n.is_multiple_of(2) { 0.5 } else { 0.1 };
+    let (mut rows, mut sums) = (world.responses(truth), Sums::default());
+    rows.iter_mut().enumerate().for_each(|(n, row)| row.pools[1] = Some(&families[n % 2]));
+    rows.chunks(21_000).for_each(|batch| sums.add(batch, Timestamp::MIN, Loss::Logistic, FEATURES_MAX));
+    let error = error(&sums.model(), &rows, 21_000, truth);
+    assert!(error < 0.05 && sums.counts().count() == 20_000, "{error}");
 }

@@ -32,7 +32,8 @@ struct Sums {
     weights: f64,
     values: f64,
     squares: f64,
-    /// The variance over both assignments, so that a small group without outcomes does not look certain.
+    /// The variance over both assignments, so that a small group without outcomes does not look certain. It leaves out the
+    /// noise of sampling, which differs between the groups.
     pooled: f64,
 }
 
@@ -44,7 +45,7 @@ impl EffectCheck {
         let residual = trial.worth - prediction.baseline - treated * effect;
         let value = trial.weight * (effect + residual * (treated - trial.probability) / overlap - trial.cost);
         let unchanged = Sums { size: overlap, weights: trial.weight, ..Sums::default() };
-        let pooled = (trial.weight * residual).powi(2) / overlap;
+        let pooled = trial.weight * residual * residual / overlap;
         let contacted = Sums { values: value, squares: value * value, pooled, ..unchanged };
         if !(contacted.squares + pooled).is_finite() {
             return;

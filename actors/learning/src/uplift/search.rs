@@ -222,7 +222,7 @@ impl Fit {
             }
             rules.extend((rule.variance.sqrt() > NEGLIGIBLE * self.spread).then_some(rule));
         }
-        Rules { rules, per_expected }
+        Rules { rules, per_expected, ..Rules::default() }
     }
 }
 

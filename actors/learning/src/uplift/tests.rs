@@ -1,5 +1,6 @@
 use super::*;
 use playbook::arms::tie_break;
+use playbook::base::timestamp::DAY_MS;
 
 const NOW: Timestamp = Timestamp::MIN;
 
@@ -108,4 +109,36 @@ fn few_trials_or_no_outcomes_give_no_model() {
         let model = EffectModel::learn(&trials, None, NOW);
         assert!(model.is_sound() && model.fault() == Some(TierFault::Missing), "{model:?}");
     }
+}
+
+#[test]
+fn accumulated_trials_give_a_conjunction_and_each_family_its_effect() {
+    let world = |tags: &[f64], family: usize| {
+        let shared = if tags[0] > 0.5 && tags[1] > 0.5 { -12.0 } else { 4.0 };
+        [0.3 + 0.6 * tags[0], 20.0 * tags[0], shared + [0.0, 0.0, 0.0, -8.0][family]]
+    };
+    let mut sums = EffectSums::default();
+    for (seed, count) in [("a", 2_000), ("b", 1_500), ("c", 1), ("d", 1_500)] {
+        sums.add(trials(seed, count, 2, world));
+    }
+    let model = sums.model(None, NOW);
+    assert!(model.leads && model.is_sound() && model.treated + model.untreated == 5_001, "{model:?}");
+    for (tags, family, expected) in
+        [([0.8, 0.8], "f0", -12.0), ([0.8, 0.2], "f0", 4.0), ([0.2, 0.8], "f3", -4.0)]
+    {
+        assert_near(effect(&model.rules, tags, family), expected, 2.0);
+    }
+    assert_near(model.average.mean, -2.0, 1.0);
+    assert_near(effect(&model.without_tags, [0.8, 0.8], "f0"), 0.0, 2.0);
+
+    assert!(sums.retain_tags(&|tag| tag.0 == 0) && !sums.retain_tags(&|tag| tag.0 == 0));
+    assert!(sums.model(None, NOW).rules.importance().iter().all(|(tag, _)| tag.0 == 0));
+}
+
+#[test]
+fn accumulated_trials_without_outcomes_give_no_model() {
+    let (mut sums, all) = (EffectSums::default(), trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]));
+    sums.add(all.into_iter().map(|one| TrialExample { worth: 0.0, has_outcome: false, ..one }).collect());
+    let model = sums.model(None, NOW);
+    assert!(model.is_sound() && model.fault() == Some(TierFault::Missing), "{model:?}");
 }

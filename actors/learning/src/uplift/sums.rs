@@ -1,0 +1,223 @@
+//! The incremental model once trials accumulate: an R-learner (Nie and Wager 2021) of two accumulating regressions.
+//!
+//! One predicts the worth, treated or not. Its residual, divided by the residual of the treatment, is the target of the other. Both are
+//! additive, so the rule search proposes conjunctions of conditions, which they see as further tags. Each trial is evaluated before it
+//! is learned from.
+
+use super::rules::{Conjunction, EXPECTED_MAX, RULES_MAX, Rules};
+use super::search::Table;
+use super::{
+    EffectCheck, EffectModel, Estimate, Learner, Prediction, TAGS_MAX, TrialExample, cross_validate, qini,
+    relevant_tags,
+};
+use crate::binary_features::{BinaryFeature, held_of};
+use crate::regression::{Loss, Row, Sums, is_anonymous};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{TagNumber, TagValue};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The tag numbers of conjunctions, which are above those of any playbook.
+const CONJUNCTIONS: std::ops::Range<u32> = 1 << 31..(1 << 31) + 24;
+/// A smaller batch is not searched for conjunctions.
+const SEARCHED_MIN: usize = 2_000;
+/// The prior precision of what a unit of propensity times value adds, and the least that it adds, to break ties.
+const SLOPE_PRECISION: f64 = 4.0;
+const SLOPE_MIN: f64 = 1e-5;
+
+/// Everything that is kept of the trials so far.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct EffectSums {
+    worth: Sums,
+    effect: Sums,
+    conjunctions: BTreeMap<TagNumber, Conjunction>,
+    /// Of the slope on propensity times value: its gradient at zero, its curvature, and the gradient's variance.
+    slope: [f64; 3],
+    /// The propensity times value at which the slope adds nothing.
+    expected_mean: f64,
+    check: EffectCheck,
+    /// The trials' weight, the weighted sum of their Qini terms, and its variance.
+    qini: [f64; 3],
+    /// Trials so far: untreated, treated, and with an outcome.
+    counts: [u64; 3],
+}
+
+impl EffectSums {
+    /// Adds a batch of trials.
+    pub fn add(&mut self, mut trials: Vec<TrialExample>) {
+        let Some(at) = trials.iter().map(|one| one.at).max() else { return };
+        let (kept, is_first) = (self.effect.decay_until(at), self.effect.rows == 0);
+        for one in &mut trials {
+            self.counts[usize::from(one.is_treated)] += 1;
+            self.counts[2] += u64::from(one.has_outcome);
+            one.expected = one.expected.min(EXPECTED_MAX);
+        }
+        // The first batch sets the scale of the priors.
+        if is_first && !trials.iter().any(|one| one.has_outcome) {
+            return;
+        }
+        let weights: Vec<f64> = trials.iter().map(|one| one.weight).collect();
+        let total: f64 = weights.iter().sum();
+        let predictions = if is_first {
+            self.expected_mean = trials.iter().map(|one| one.weight * one.expected).sum::<f64>() / total;
+            cross_validate(&trials, &weights)
+        } else {
+            self.predict(&trials)
+        };
+        self.check.decay(kept);
+        trials.iter().zip(&predictions).for_each(|(one, prediction)| self.check.judge(one, *prediction));
+        let (new, [weight, sum, variance]) = (qini(&trials, &predictions, &weights), self.qini);
+        self.qini = [
+            kept * weight + total,
+            kept * sum + total * new.mean,
+            kept * kept * variance + (total * new.error).powi(2),
+        ];
+
+        self.adopt(self.search(&trials, &weights), &trials);
+        for one in trials.iter_mut().filter(|one| !one.tags.is_empty()) {
+            for (tag, conditions) in &self.conjunctions {
+                let holds =
+                    |feature| !held_of(std::slice::from_ref(feature), &one.channel, &one.tags).is_empty();
+                let is_met = conditions.iter().all(|(feature, wanted)| holds(feature) == *wanted);
+                one.tags.push((*tag, TagValue::Int(is_met.into())));
+            }
+        }
+        let mut rows: Vec<Row<'_>> = trials.iter().map(row).collect();
+        self.worth.add(&rows, at, Loss::Squared, RULES_MAX - 1);
+        for ((row, one), prediction) in rows.iter_mut().zip(&trials).zip(&predictions) {
+            let (treatment, effect) =
+                (f64::from(one.is_treated) - one.probability, prediction.effect.unwrap_or(0.0));
+            row.target = (one.worth - prediction.baseline - one.probability * effect) / treatment;
+            row.weight *= treatment * treatment;
+            row.offset = if is_first { 0.0 } else { effect };
+        }
+        self.update_slope(&rows, &trials, kept);
+        for (row, one) in rows.iter_mut().zip(&trials) {
+            row.offset = self.slope() * (one.expected - self.expected_mean);
+        }
+        self.effect.add(&rows, at, Loss::Squared, RULES_MAX - 1);
+    }
+
+    /// The model of all trials so far.
+    pub fn model(&self, before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
+        let (mut fit, [untreated, treated, with_outcome]) = (self.effect.model(), self.counts);
+        fit.shared.start -= self.slope() * self.expected_mean;
+        let rules = Rules::of(&fit, &self.conjunctions, self.slope());
+        let weight = self.qini[0].max(f64::MIN_POSITIVE);
+        fit.traits.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
+        let model = EffectModel {
+            rules,
+            without_tags: Rules::of(&fit, &self.conjunctions, self.slope()),
+            examined: fit.examined.into_iter().filter(|tag| !CONJUNCTIONS.contains(&tag.0)).collect(),
+            learned_at: now,
+            treated,
+            untreated,
+            with_outcome,
+            average: self.check.average(),
+            gain: self.check.gain(),
+            qini: Estimate { mean: self.qini[1] / weight, error: self.qini[2].sqrt() / weight },
+            leads: self.check.leads(before.is_some_and(|model| model.leads)),
+        };
+        EffectModel { leads: model.leads && model.has_enough_trials(), ..model }
+    }
+
+    /// Drops the sums of all other tags, and of their conjunctions. Returns whether there were any.
+    pub fn retain_tags(&mut self, is_kept: &dyn Fn(TagNumber) -> bool) -> bool {
+        let before = self.conjunctions.len();
+        self.conjunctions
+            .retain(|_, conditions| conditions.iter().filter_map(|one| one.0.tag()).all(is_kept));
+        let is_kept = |tag| is_kept(tag) || self.conjunctions.contains_key(&tag);
+        self.worth.retain_tags(&is_kept)
+            | self.effect.retain_tags(&is_kept)
+            | (self.conjunctions.len() < before)
+    }
+
+    fn slope(&self) -> f64 {
+        let [gradient, curvature, variance] = self.slope;
+        (gradient * curvature / (curvature * curvature + SLOPE_PRECISION * variance + f64::MIN_POSITIVE))
+            .max(SLOPE_MIN)
+    }
+
+    /// Compares only trials of the same offer. The rows' offsets are the predicted effects.
+    fn update_slope(&mut self, rows: &[Row<'_>], trials: &[TrialExample], kept: f64) {
+        let mut means: BTreeMap<&Name, (f64, f64)> = BTreeMap::new();
+        for (row, one) in rows.iter().zip(trials) {
+            let sums = means.entry(&one.pools[2]).or_default();
+            *sums = (sums.0 + row.weight * one.expected, sums.1 + row.weight);
+        }
+        let (slope, [gradient, curvature, variance]) = (self.slope(), self.slope);
+        self.slope = [kept * gradient, kept * curvature, kept * kept * variance];
+        for (row, one) in rows.iter().zip(trials) {
+            let (sum, weight) = means[&one.pools[2]];
+            let centred = one.expected - sum / weight;
+            let (gradient, curvature) =
+                (row.weight * centred * (row.target - row.offset), row.weight * centred * centred);
+            let more = [gradient + curvature * slope, curvature, gradient * gradient];
+            self.slope.iter_mut().zip(more).for_each(|(sum, more)| *sum += more);
+        }
+    }
+
+    fn predict(&self, trials: &[TrialExample]) -> Vec<Prediction> {
+        let (worth, model) =
+            (Rules::of(&self.worth.model(), &self.conjunctions, 0.0), self.model(None, Timestamp::MIN));
+        let predict = |one: &TrialExample| {
+            let effect = if one.tags.is_empty() { &model.without_tags } else { &model.rules }.of_trial(one);
+            Prediction { baseline: worth.of_trial(one) - one.probability * effect, effect: Some(effect) }
+        };
+        trials.iter().map(predict).collect()
+    }
+
+    /// The tags and conjunctions of both models, those of the effect first.
+    fn selected(&self) -> Vec<TagNumber> {
+        let both = [&self.effect, &self.worth].map(|sums| sums.model().importance);
+        both.into_iter().flatten().map(|(tag, _)| tag).collect()
+    }
+
+    fn search(&self, trials: &[TrialExample], weights: &[f64]) -> Rules {
+        if trials.len() < SEARCHED_MIN {
+            return Rules::default();
+        }
+        let mut seen: BTreeSet<TagNumber> = self.conjunctions.keys().copied().collect();
+        let all = Vec::from_iter(0..trials.len());
+        let tags = match self.effect.rows {
+            0 => relevant_tags(trials, &all, weights),
+            _ => self.selected().into_iter().filter(|tag| seen.insert(*tag)).take(TAGS_MAX).collect(),
+        };
+        let table = Table::new(trials, &tags);
+        Learner { trials, weights, table: &table }.fit(&all).0.rules(&table)
+    }
+
+    /// Adds the conjunctions that differ from the known ones in more than thresholds. Unused ones make room.
+    fn adopt(&mut self, proposed: Rules, trials: &[TrialExample]) {
+        if self.conjunctions.len() == CONJUNCTIONS.len() {
+            let selected = self.selected();
+            self.conjunctions.retain(|tag, _| selected.contains(tag));
+            self.retain_tags(&|tag| !CONJUNCTIONS.contains(&tag.0));
+        }
+        let rows: Vec<Row<'_>> = trials.iter().map(row).collect();
+        let shape = |conditions: &Conjunction| -> BTreeSet<_> {
+            conditions.iter().map(|one| (one.0.tag(), one.1)).collect()
+        };
+        for conditions in proposed.rules.into_iter().map(|rule| rule.customer) {
+            let is_new = self.conjunctions.values().all(|known| shape(known) != shape(&conditions));
+            // One condition and its negation are the same feature.
+            let is_useful = conditions.len() > 1 || conditions.iter().any(|one| one.1);
+            let free = CONJUNCTIONS.map(TagNumber).find(|tag| !self.conjunctions.contains_key(tag));
+            if is_new && is_useful && conditions.iter().all(|one| is_anonymous(&one.0, &rows)) {
+                self.conjunctions.extend(free.map(|tag| (tag, conditions)));
+            }
+        }
+    }
+}
+
+fn row(trial: &TrialExample) -> Row<'_> {
+    Row {
+        customer: trial.customer,
+        known: (Some(&trial.channel), &trial.tags),
+        pools: trial.pools.each_ref().map(Some),
+        offset: 0.0,
+        target: trial.worth,
+        weight: trial.weight,
+    }
+}
