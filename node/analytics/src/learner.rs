@@ -2,12 +2,13 @@
 //!
 //! Every node samples its log while counting it (`sources`, `sample`). One node trains at a time: it reads matured decisions with
 //! their point-in-time tags (`examples`, `trials`) and some customers' histories (`histories`), evaluates the tiers and publishes
-//! immutable tables (`shared`). All nodes load the table that its record names. The learner has no other state, so a successor
-//! reads the sample and publishes immediately. For the algorithms, see [`learning`].
+//! immutable tables (`shared`). All nodes load the table that its record names. Its only other state is the sums
+//! (`accumulation`), so a successor reads those and the sample, and publishes immediately. For the algorithms, see [`learning`].
 
 pub mod news;
 pub(crate) mod sample;
 pub(crate) mod sources;
+mod accumulation;
 mod examples;
 mod histories;
 mod trials;
@@ -17,6 +18,7 @@ pub mod model_files;
 
 use crate::counting::{MERGED, UNWOKEN_EVERY, is_woken_within};
 use crate::metrics;
+use accumulation::Accumulated;
 use actors::serving::options::Clock;
 use examples::{CACHED_FOR, Examples};
 use histories::Histories;
@@ -151,12 +153,21 @@ impl Learner {
 
     /// Learns while the playbook does. Starts over whenever another node has learned.
     async fn learn_on(&self, job: &JobContext) -> Result<(), StoreError> {
+        let mut checked = None;
         loop {
             if self.learning_playbook().is_some() {
                 if let Err(error) = self.take_over_table().await {
                     warn!(%error, "the latest interaction model can't be read and will be retrained");
                 }
                 Learning::begin(self).await?.run(job).await?;
+            } else if let Some(active) = self.node.playbook()
+                && checked.as_ref().is_none_or(|playbook| !Arc::ptr_eq(playbook, &active.playbook))
+            {
+                // A tag loses its sums even while nothing is learned.
+                let mut learning = Learning::begin(self).await?;
+                if !learning.sums.retain_learnable(&active.playbook) || learning.store_sums().await? {
+                    checked = Some(active.playbook);
+                }
             }
             is_woken_within(job, TICK).await;
         }
@@ -166,7 +177,9 @@ impl Learner {
 /// A learner at work.
 struct Learning<'a> {
     learner: &'a Learner,
+    state: LearnerState,
     revision: Revision,
+    sums: Accumulated,
     sample: Sample,
     trial_sample: Sample,
     /// The sample as it was read last, and the time by which it had matured.
@@ -188,10 +201,16 @@ struct Learning<'a> {
 
 impl<'a> Learning<'a> {
     async fn begin(learner: &'a Learner) -> Result<Self, StoreError> {
-        let (_, revision) = LearnerState::document(&*learner.store).read().await?;
+        let (state, revision) = LearnerState::document(&*learner.store).read().await?;
+        let state = state.unwrap_or_default();
+        if let Some(checkpoint) = &state.sums {
+            checkpoint.delete_earlier(&*learner.store).await?;
+        }
         let table = learner.node.playbook().and_then(|active| active.interactions);
         Ok(Learning {
             learner,
+            sums: Accumulated::load(&*learner.store, state.sums.as_ref()).await?,
+            state,
             revision,
             sample: Sample::default(),
             trial_sample: Sample::default(),
@@ -224,6 +243,8 @@ impl<'a> Learning<'a> {
             is_stale |= [&self.sample, &self.trial_sample]
                 .iter()
                 .any(|one| one.next_matures_at.is_some_and(|at| at <= now));
+            let mut sums_changed = self.sums.retain_learnable(&active.playbook);
+            is_stale |= self.sums.is_behind(now);
             if is_stale && (Instant::now() >= next_read || job.is_awaited()) {
                 let store = &*self.learner.store;
                 (self.entries, self.matured_at) = (self.sample.read(store, now, None).await?, now);
@@ -233,16 +254,37 @@ impl<'a> Learning<'a> {
                 }
                 self.news =
                     self.entries.iter().filter(|entry| !self.learned.contains(&entry.pointer)).count();
+                while self.sums.is_behind(now) && self.sums.advance(store, &active, now).await? {
+                    sums_changed = true;
+                    if !job.is_awaited() {
+                        break;
+                    }
+                }
                 let pause = schedule::pause_after_reading(self.entries.len() as u64);
                 (is_stale, next_read) = (false, Instant::now() + pause);
             }
-            if self.is_due(job) && !self.publish(&active).await? {
+            if sums_changed && !self.store_sums().await? {
+                break;
+            }
+            if (sums_changed || self.is_due(job)) && !self.publish(&active).await? {
                 break;
             }
             is_woken_within(job, TICK).await;
             is_stale |= job.record_may_have_changed();
         }
         Ok(())
+    }
+
+    /// False: another node has published, and this one has to start over.
+    async fn store_sums(&mut self) -> Result<bool, StoreError> {
+        let store = &*self.learner.store;
+        let checkpoint = self.sums.store(store, self.state.sums.as_ref(), (self.learner.clock)()).await?;
+        self.state.sums = Some(checkpoint.clone());
+        let is_stored = LearnerState::document(store).replace(&mut self.revision, &self.state).await?;
+        if is_stored {
+            checkpoint.delete_earlier(store).await?;
+        }
+        Ok(is_stored)
     }
 
     fn is_due(&self, job: &JobContext) -> bool {
@@ -257,12 +299,21 @@ impl<'a> Learning<'a> {
         (self.learned, self.news) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);
         self.cached.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
         let store = &*self.learner.store;
-        let effects = self.trials.learn(store, &self.entries, active, self.matured_at).await?;
+        let effects = match active.playbook.objective.window_ms().and(self.sums.effects.clone()) {
+            Some(sums) => {
+                let (before, now) = (
+                    active.interactions.as_ref().and_then(|table| table.upper.effects.clone()),
+                    self.matured_at,
+                );
+                Some(apart(move || sums.model(before.as_ref(), now)).await?)
+            }
+            None => self.trials.learn(store, &self.entries, active, self.matured_at).await?,
+        };
         let table = self.learn(active).await?;
         if let Some(table) = with_effects(table, active.interactions.as_deref(), effects) {
             shared::store_table(store, &table, (self.learner.clock)()).await?;
-            let state = LearnerState { table: Some(table.id().clone()) };
-            if !LearnerState::document(store).replace(&mut self.revision, &state).await? {
+            self.state.table = Some(table.id().clone());
+            if !LearnerState::document(store).replace(&mut self.revision, &self.state).await? {
                 return Ok(false);
             }
             self.learner.teach(Arc::new(table)).await?;
@@ -278,7 +329,9 @@ impl<'a> Learning<'a> {
             self.entries.iter().filter(|entry| entry.pointer.stratum == Stratum::Decisions).count() as u64;
         let recent =
             before.as_ref().filter(|table| now.since_ms(table.body.learned_at) < LARGER_TABLE_STAYS_MS);
-        if recent.is_some_and(|table| size < table.body.learned_from.min(MANY_EXAMPLES) / 4) {
+        let sums = self.sums.propensity.clone();
+        if sums.is_none() && recent.is_some_and(|table| size < table.body.learned_from.min(MANY_EXAMPLES) / 4)
+        {
             return Ok(None);
         }
         let examples = self.examples.read(store, &self.entries, &active.playbook).await?;
@@ -286,7 +339,7 @@ impl<'a> Learning<'a> {
         let training_examples =
             self.examples.training_examples(store, &examples, (active, &models), &mut self.gates).await?;
         debug!(examples = examples.len(), impressions = training_examples.len(), "read the learner's sample");
-        if training_examples.is_empty() {
+        if training_examples.is_empty() && sums.is_none() {
             return Ok(None);
         }
         let mut central = None;
@@ -302,14 +355,15 @@ impl<'a> Learning<'a> {
             let is_whole = table.body.outcomes <= training_examples.len() as u64 && size < MANY_EXAMPLES;
             if is_whole { 0 } else { table.body.outcomes + new.count() as u64 }
         });
+        let outcomes = outcomes.max(sums.as_ref().map_or(0, |sums| sums.rows));
         let (outcomes, playbook) =
             (outcomes.max(training_examples.len() as u64), Arc::clone(&active.playbook));
         let upper = UpperTiers { central, ..UpperTiers::default() };
         let (mut gates, last) = (self.gates.clone(), before.clone());
         let (table, gates) = apart(move || {
-            let (training_examples, before) = (&training_examples[..], last.as_deref());
+            let (training_examples, sums, before) = (&training_examples[..], sums.as_ref(), last.as_deref());
             (
-                Training { training_examples, outcomes, before, playbook: &playbook, now, upper }
+                Training { training_examples, sums, outcomes, before, playbook: &playbook, now, upper }
                     .run(&mut gates),
                 gates,
             )

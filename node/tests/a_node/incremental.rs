@@ -2,12 +2,17 @@
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
+use learning::TrainingExample;
+use learning::binary_features::held_of;
+use learning::interactions::accumulate;
+use learning::regression::Sums;
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
-use playbook::Timestamp;
+use playbook::affinity::logit;
+use playbook::{TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Memory, Store};
+use storage::{Memory, RowRange, Store};
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}
@@ -67,6 +72,10 @@ fn call(client: &Client, method: &str, path: &str, body: &Json) -> Json {
 
 /// A new customer's decision. Those with an even number are dormant.
 fn visit(client: &Client, number: usize) -> Json {
+    visit_in(client, number, &json!({"channel": "sms", "direction": "outbound"}))
+}
+
+fn visit_in(client: &Client, number: usize, request: &Json) -> Json {
     let (path, is_dormant) =
         (|rest: &str| format!("/v1/customers/c{number}/{rest}"), number.is_multiple_of(2));
     let consents = ["marketing", "profiling"]
@@ -78,7 +87,7 @@ fn visit(client: &Client, number: usize) -> Json {
         &path("tags"),
         &json!({"source": "crm", "set": {"dormant": is_dormant, "secret": is_dormant}}),
     );
-    call(client, "POST", &path("decisions"), &json!({"channel": "sms", "direction": "outbound"}))
+    call(client, "POST", &path("decisions"), request)
 }
 
 fn explain(client: &Client, decision: &Json) -> Json {
@@ -232,5 +241,87 @@ fn a_decision_whose_inputs_have_expired_is_shown_but_neither_replayed_nor_learne
     };
     wait_until("the backtest ends", || report().is_object());
     assert_eq!(json!([report()["decisions"], report()["inputs_expired"]]), json!([1, 10]));
+    cluster.stop().unwrap();
+}
+
+/// With 4,000 declared tags a batch has 1,000 examples.
+#[test]
+fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
+    let unused: String = (0..4_000).map(|number| format!("{{id: t{number}, type: int}}, ")).collect();
+    let playbook = PLAYBOOK
+        .replace("tags: [", &format!("tags: [{unused}"))
+        .replace("holdouts: [{id: control, share: 0.5, salt: s}]\n", "")
+        .replace("channels: {", "channels: {app: {kind: inbound}, ");
+    let site = Site::new(&playbook, 400);
+    let (cluster, client) = site.start();
+    let play = |client: &Client, number: usize| {
+        let (decision, accepted) =
+            (visit_in(client, number, &json!({"channel": "app"})), [1, 2, 3].contains(&(number % 10)));
+        let propensity = decision["items"][0]["propensity"].as_f64()?;
+        if accepted {
+            let response =
+                json!({"decision_id": decision["decision_id"], "offer": "discount", "response": "accepted"});
+            call(client, "POST", &format!("/v1/customers/c{number}/responses"), &response);
+        }
+        let tags = vec![(TagNumber(0), TagValue::Bool(number.is_multiple_of(2)))];
+        Some(TrainingExample {
+            tags,
+            accepted,
+            foretold: logit(0.3),
+            told: propensity,
+            ..TrainingExample::default()
+        })
+    };
+    let wait_for = |cluster: &TestCluster, client: &Client, expected: [usize; 2]| {
+        let found = || {
+            ["interactions", "incremental"].map(|model| {
+                client.get(&format!("/v1/learning/models/{model}")).json()["learned_from"].take()
+            })
+        };
+        (0..2).for_each(|_| cluster.catch_up().unwrap());
+        assert_eq!(json!(found()), json!(expected));
+    };
+    let first: Vec<TrainingExample> = (0..1_100).filter_map(|number| play(&client, number)).collect();
+    report(&client, "bought", (0..1_100).step_by(7));
+    site.clock.advance(6 * DAY);
+    wait_for(&cluster, &client, [first.len(), 1_100]);
+
+    let second: Vec<TrainingExample> = (1_100..1_120).filter_map(|number| play(&client, number)).collect();
+    let mut sums = Sums::default();
+    accumulate(&mut sums, &first);
+    let model = sums.model();
+    for example in &second {
+        let learned =
+            model.sum([None, None, Some(&example.offer)]).value(&held_of(&model.traits, "", &example.tags));
+        assert!(
+            learned.abs() > 0.3 && (logit(example.told) - logit(0.3) - learned).abs() < 0.01,
+            "{learned}: {example:?}"
+        );
+    }
+
+    // The sample would lose an erased customer.
+    assert_eq!(client.send("DELETE", "/v1/customers/c1", &[], b"").status, 200);
+    cluster.stop().unwrap();
+    site.clock.advance(7 * DAY);
+    let (cluster, client) = site.start();
+    wait_for(&cluster, &client, [first.len() + second.len(), 1_120]);
+    explain(&client, &visit_in(&client, 2_000, &json!({"channel": "app"})));
+
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let has_tag = || {
+        let rows = runtime.block_on(site.store.rows(RowRange::all("learner/sums"), 0)).unwrap();
+        rows.iter().map(|row| String::from_utf8_lossy(&row.value).contains("Bool")).collect::<Vec<_>>()
+    };
+    assert_eq!(has_tag(), [true]);
+    let text = playbook
+        .replace("id: dormant,", "id: dormant, learn: false,")
+        .replace("objective: incremental", "enabled: false");
+    call(
+        &client,
+        "POST",
+        "/v1/playbooks",
+        &json!({"files": [{"name": "all.yaml", "text": text}], "activate": true}),
+    );
+    wait_until("the tag has lost its sums", || has_tag() == [false]);
     cluster.stop().unwrap();
 }

@@ -1,6 +1,6 @@
 //! The training examples of the sample, each with its weight.
 //!
-//! What is read about customers is cached for [`CACHED_FOR`] at most, so an erased customer leaves memory and later models by then.
+//! What is read about customers is cached for [`CACHED_FOR`] at most, so an erased customer leaves memory by then.
 
 use super::news::{logged, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
@@ -8,8 +8,8 @@ use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
 use engine::decision::examples::ScoredExample;
 use futures_util::future::try_join_all;
 use learning::active::Active;
+use learning::sampling::{TAGS_MAX, oversampling};
 use learning::training::ChallengerChecks;
-pub use learning::training::TAGS_MAX;
 use learning::{OfferModel, TrainingExample};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook, Timestamp};
@@ -34,6 +34,8 @@ pub struct Example {
     pub accepted: bool,
     /// For how many decisions it stands: one divided by the probability that it is in the sample.
     pub weight: f64,
+    /// What sampling adds to its log-odds.
+    oversampling: f64,
     /// When it matured.
     pub ripe_at: Timestamp,
     /// Whether it is sampled whatever came of it.
@@ -80,6 +82,10 @@ impl Examples {
                 offer: None,
                 accepted: false,
                 weight: f64::MAX,
+                oversampling: oversampling(
+                    entry.levels[Stratum::Decisions as usize],
+                    entry.levels[Stratum::Accepted as usize],
+                ),
                 ripe_at: entry.ripe_at,
                 is_unconditional: entry.level >= entry.levels[Stratum::Decisions as usize],
             });
@@ -127,6 +133,7 @@ impl Examples {
                 training_examples.extend(row.clone().map(|row| TrainingExample {
                     accepted: example.accepted,
                     weight: example.weight,
+                    oversampling: example.oversampling,
                     ..row
                 }));
                 self.training_examples.insert(example.decision_id.clone(), row);
@@ -143,6 +150,17 @@ impl Examples {
         training_examples.iter_mut().for_each(|row| row.weight /= mean);
         Ok(training_examples)
     }
+}
+
+/// The training examples of a batch for the sums.
+pub async fn read_batch(
+    store: &dyn Store,
+    examples: &[Example],
+    active: &Active,
+) -> Result<Vec<TrainingExample>, StoreError> {
+    Examples::default()
+        .training_examples(store, examples, (active, &[]), &mut ChallengerChecks::new(None))
+        .await
 }
 
 async fn follow(

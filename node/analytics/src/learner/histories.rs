@@ -4,13 +4,13 @@
 //! training time, and an erased customer has none.
 
 use super::apart;
-use super::examples::TAGS_MAX;
 use super::news::{DecidedFact, OfferNews, logged, news_of, turn_at};
 use super::sample::{Entry, Stratum};
 use super::sources::LOOKUPS_AT_ONCE;
 use futures_util::future::try_join_all;
 use learning::active::Active;
 use learning::central::{CentralPolicy, Occasion, STEPS_MIN};
+use learning::sampling::TAGS_MAX;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;

@@ -1,21 +1,21 @@
 //! The learner's sample of decisions, stratified by hour.
 //!
-//! The *level* of a decision is the number of leading zeros in the hash of its id, so those of at least level `n` are a sample with
-//! probability 2<sup>-n</sup>. Each node stores a row for those of its log whose level is high enough for the hour's count so far.
+//! Each node stores a row for the decisions of its log whose level ([`learning::sampling`]) is high enough for the hour's count so far.
 //! Counts only grow, so the rows always include the sample that the final count calls for. The learner raises the levels further,
-//! until its window fits into memory.
+//! until its window fits into memory. The sums take more of a busy hour: those *extra* rows have a partition for each level.
 //!
 //! A row holds the place of a turn in the fact log and no id, so erasing the customer's facts leaves it pointing at nobody. Leaves
 //! out what is sampled ([`sources`](super::sources)).
 
-use crate::counting::progress::{ANY_AGE, decode, for_each_row, unreadable};
+use crate::counting::progress::{decode, for_each_row, unreadable};
 use crate::results::rows::Total;
+use learning::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, impression_level, level_for};
 use playbook::Timestamp;
-use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use storage::{FactPlace, Row, RowRange, Store, StoreError};
 
 /// The partition with the counts of each hour.
@@ -23,14 +23,14 @@ pub const HOURS: &str = "sample/hours";
 /// How long rows are kept: a little longer than contact histories reach back.
 pub const KEPT_MS: i64 = 190 * DAY_MS;
 
-/// The sample of one stratum and hour has at most about this many entries. At 10,000 decisions a second 70,000 rows are written for it.
-const HOUR_MAX: u64 = 10_000;
+/// How long the extra rows of impressions and acceptances are kept after they mature.
+const EXTRA_KEPT_MS: i64 = 7 * DAY_MS;
+/// After their first batch, the sums take this many examples, or fewer that have waited so many hours.
+const STEP_MIN: (usize, i64) = (2_000, 24);
 /// The learner's window has at most about this many entries, by stratum.
 const WINDOW_MAX: [u64; STRATA.len()] = [30_000, 15_000, 15_000, 50_000, 15_000, 15_000];
 /// The window covers at least this many matured hours. It grows by whole days while it has room.
 const WINDOW_HOURS_MIN: i64 = 7 * 24;
-/// One in a million is the smallest sample.
-const LEVEL_MAX: u32 = 20;
 /// Rows written at once.
 const ROWS_AT_ONCE: usize = 500;
 
@@ -86,7 +86,7 @@ pub struct Pointer {
 pub struct Candidate {
     /// Where it is.
     pub pointer: Pointer,
-    /// By [`level_of`].
+    /// By [`learning::sampling::level_of`].
     pub level: u32,
     /// When the decision was taken.
     pub at: Timestamp,
@@ -108,17 +108,21 @@ pub struct Entry {
 }
 
 /// The candidates of one hour, sampled or not.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HourCounts {
     /// By stratum.
     counts: [u64; STRATA.len()],
     /// When the first and the last of them mature, trials aside.
     ripe: Option<(Timestamp, Timestamp)>,
+    /// The impressions by the hour in which they mature. Earlier releases stored neither this nor extra rows.
+    #[serde(default)]
+    maturing: BTreeMap<i64, u64>,
 }
 
 impl Total for HourCounts {
     fn add_all(&mut self, other: &Self) {
         self.counts.iter_mut().zip(other.counts).for_each(|(count, more)| *count += more);
+        self.maturing.add_all(&other.maturing);
         self.ripe = self
             .ripe
             .into_iter()
@@ -136,10 +140,29 @@ impl HourCounts {
             levels[Stratum::Accepted as usize].min(levels[Stratum::Decisions as usize]);
         levels
     }
-}
 
-pub fn level_of(id: &str) -> u32 {
-    CustomerId::hash_of(id).leading_zeros().min(LEVEL_MAX)
+    /// The levels with extra rows, given that of the impressions.
+    fn extra_levels(&self, impressions: u32) -> Levels {
+        let (mut levels, of_positives) = (self.levels(Levels::default()), |stratum: Stratum| {
+            level_for(self.counts[stratum as usize], POSITIVES_MAX)
+        });
+        levels[Stratum::Decisions as usize] = impressions;
+        levels[Stratum::Accepted as usize] = of_positives(Stratum::Accepted).min(impressions);
+        levels[Stratum::Outcomes as usize] = of_positives(Stratum::Outcomes);
+        levels
+    }
+
+    /// The impressions by the hour in which they mature, or the trials by this `hour`.
+    fn due(&self, hour: i64, kind: Stratum) -> Vec<(i64, u64)> {
+        let [impressions, .., treated, untreated] = self.counts;
+        let mut due: Vec<(i64, u64)> = match kind.is_of_trials() {
+            true => vec![(hour, treated + untreated)],
+            false if self.maturing.values().sum::<u64>() < impressions => Vec::new(),
+            false => self.maturing.clone().into_iter().collect(),
+        };
+        due.retain(|(_, count)| *count > 0);
+        due
+    }
 }
 
 /// The key of an hour's counts.
@@ -160,25 +183,37 @@ pub async fn store_rows(
             (!candidate.pointer.stratum.is_of_trials()).then_some((candidate.ripe_at, candidate.ripe_at));
         let mut one = HourCounts { ripe, ..HourCounts::default() };
         one.counts[candidate.pointer.stratum as usize] = 1;
+        if candidate.pointer.stratum == Stratum::Decisions {
+            one.maturing.insert(candidate.ripe_at.ms().div_euclid(HOUR_MS), 1);
+        }
         added.entry(hour_of(candidate)).or_default().add_all(&one);
     }
     let Some(first) = added.keys().next() else { return Ok(added) };
     let mut counts = read_hours(store, *first).await?;
     counts.add_all(&added);
-    let levels: BTreeMap<i64, Levels> =
-        counts.iter().map(|(hour, counts)| (*hour, counts.levels(Levels::default()))).collect();
-    let is_sampled = |one: &&Candidate| one.level >= levels[&hour_of(one)][one.pointer.stratum as usize];
+    let both = |counts: &HourCounts| {
+        let impressions = level_for(counts.counts[Stratum::Decisions as usize], IMPRESSIONS_MAX);
+        (counts.levels(Levels::default()), counts.extra_levels(impressions))
+    };
+    let levels: BTreeMap<i64, _> = counts.iter().map(|(hour, counts)| (*hour, both(counts))).collect();
+    let is_sampled = |one: &&Candidate| one.level >= levels[&hour_of(one)].1[one.pointer.stratum as usize];
     let mut sampled: Vec<&Candidate> = candidates.iter().filter(is_sampled).collect();
     // A learner that reads in between must not find a decision without its acceptance.
     sampled.sort_by_key(|one| one.pointer.stratum == Stratum::Decisions);
     let row = |one: &&Candidate| {
         let Pointer { place, index, stratum } = one.pointer;
+        let extra = (one.level < levels[&hour_of(one)].0[stratum as usize]).then_some(one.level);
+        let is_brief = extra.is_some() && !stratum.is_of_trials();
         Row {
-            partition: partition(hour_of(one), stratum),
+            partition: partition(hour_of(one), stratum, extra),
             key: format!("{:02}/{}/{}/{index}", LEVEL_MAX - one.level, place.at_us, place.log),
             version: 1,
             value: msgpack::to_vec(&one.ripe_at),
-            expires_at_ms: Some(now.ms() + KEPT_MS),
+            expires_at_ms: Some(if is_brief {
+                one.ripe_at.max(now).ms() + EXTRA_KEPT_MS
+            } else {
+                now.ms() + KEPT_MS
+            }),
         }
     };
     for chunk in sampled.chunks(ROWS_AT_ONCE) {
@@ -222,7 +257,7 @@ impl Sample {
         let mut before = std::mem::take(&mut self.hours);
         let mut waiting = Vec::new();
         for (hour, counts) in hours {
-            let state = (counts, counts.levels(floor));
+            let state = (counts.clone(), counts.levels(floor));
             let first_ripe = counts.ripe.map_or(now, |ripe| ripe.0);
             waiting.push(first_ripe);
             let is_read = |stratum: &Stratum| {
@@ -232,9 +267,18 @@ impl Sample {
             for stratum in STRATA.into_iter().filter(is_read) {
                 let entries = match before.remove(&(hour, stratum)) {
                     Some((known, entries)) if known == state => entries,
-                    _ => read_entries(store, hour, stratum, state.1, trials_ms.unwrap_or(0)).await?,
+                    _ => {
+                        read_entries(
+                            store,
+                            &partition(hour, stratum, None),
+                            stratum,
+                            state.1,
+                            trials_ms.unwrap_or(0),
+                        )
+                        .await?
+                    }
                 };
-                self.hours.insert((hour, stratum), (state, entries));
+                self.hours.insert((hour, stratum), (state.clone(), entries));
             }
         }
         let entries = self.hours.values().flat_map(|(_, entries)| entries);
@@ -244,6 +288,70 @@ impl Sample {
             .filter(|entry| entry.ripe_at <= now || entry.pointer.stratum == Stratum::Histories)
             .copied()
             .collect())
+    }
+}
+
+/// The sample as the sums take it, hour by hour. A `kind` is any stratum of the impressions, or of the trials.
+pub struct Backlog {
+    hours: BTreeMap<i64, HourCounts>,
+    now: Timestamp,
+}
+
+impl Backlog {
+    pub async fn read(store: &dyn Store, now: Timestamp) -> Result<Backlog, StoreError> {
+        Ok(Backlog { hours: read_hours(store, (now.ms() - KEPT_MS).div_euclid(HOUR_MS) + 1).await?, now })
+    }
+
+    /// The first of these hours that fill a batch. Sums that exist already also take less.
+    pub fn next_step(
+        &self,
+        kind: Stratum,
+        hours: Range<i64>,
+        batch: usize,
+        has_sums: bool,
+    ) -> Option<Range<i64>> {
+        let all = self.hours.iter().flat_map(|(hour, counts)| counts.due(*hour, kind));
+        let mut due: Vec<(i64, u64)> = all.filter(|(hour, _)| hours.contains(hour)).collect();
+        due.sort_unstable();
+        let (first, mut total) = (due.first()?.0, 0);
+        for (hour, count) in due {
+            total += count as usize;
+            if total >= batch {
+                return Some(first..hour + 1);
+            }
+        }
+        (has_sums && (total >= STEP_MIN.0 || hours.end - first > STEP_MIN.1)).then_some(first..hours.end)
+    }
+
+    /// The entries of a step.
+    pub async fn entries(
+        &self,
+        store: &dyn Store,
+        kind: Stratum,
+        step: &Range<i64>,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let has_extras = kind.is_of_trials() || self.now.ms() - step.start * HOUR_MS < EXTRA_KEPT_MS - DAY_MS;
+        let is_of_kind =
+            |one: &Stratum| *one != Stratum::Histories && one.is_of_trials() == kind.is_of_trials();
+        let mut entries = Vec::new();
+        for (hour, counts) in &self.hours {
+            if !counts.due(*hour, kind).iter().any(|(due, _)| step.contains(due)) {
+                continue;
+            }
+            let (plain, [impressions, accepted, ..]) = (counts.levels(Levels::default()), counts.counts);
+            let levels =
+                if has_extras { counts.extra_levels(impression_level(impressions, accepted)) } else { plain };
+            for stratum in STRATA.into_iter().filter(is_of_kind) {
+                for extra in (levels[stratum as usize]..plain[stratum as usize]).map(Some).chain([None]) {
+                    let found =
+                        read_entries(store, &partition(*hour, stratum, extra), stratum, levels, 0).await?;
+                    entries.extend(
+                        found.into_iter().filter(|one| step.contains(&one.ripe_at.ms().div_euclid(HOUR_MS))),
+                    );
+                }
+            }
+        }
+        Ok(entries)
     }
 }
 
@@ -274,13 +382,9 @@ fn window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
     (first_hour, floor)
 }
 
-/// The lowest level at which about `max` of `count` candidates remain, or fewer.
-fn level_for(count: u64, max: u64) -> u32 {
-    count.div_ceil(max).next_power_of_two().ilog2().min(LEVEL_MAX)
-}
-
-fn partition(hour: i64, stratum: Stratum) -> String {
-    format!("sample/{hour}/{}", stratum as usize)
+fn partition(hour: i64, stratum: Stratum, extra_level: Option<u32>) -> String {
+    let extra = extra_level.map(|level| format!("/{level}")).unwrap_or_default();
+    format!("sample/{hour}/{}{extra}", stratum as usize)
 }
 
 async fn read_hours(store: &dyn Store, first: i64) -> Result<BTreeMap<i64, HourCounts>, StoreError> {
@@ -295,14 +399,13 @@ async fn read_hours(store: &dyn Store, first: i64) -> Result<BTreeMap<i64, HourC
 
 async fn read_entries(
     store: &dyn Store,
-    hour: i64,
+    partition: &str,
     stratum: Stratum,
     levels: Levels,
     matures_in_ms: i64,
 ) -> Result<Vec<Entry>, StoreError> {
-    let (partition, end) =
-        (partition(hour, stratum), format!("{:02}", LEVEL_MAX + 1 - levels[stratum as usize]));
-    let range = RowRange { to: Some(&end), limit: 2 * HOUR_MAX as usize, ..RowRange::all(&partition) };
+    let end = format!("{:02}", LEVEL_MAX + 1 - levels[stratum as usize]);
+    let range = RowRange { to: Some(&end), limit: 2 * HOUR_MAX as usize, ..RowRange::all(partition) };
     let entry = |row: &Row| {
         let parts: Vec<i64> = row.key.split('/').filter_map(|part| part.parse().ok()).collect();
         let [rank, at_us, log, index] = parts[..] else {
@@ -317,16 +420,19 @@ async fn read_entries(
             levels,
         })
     };
-    store.rows(range, ANY_AGE).await?.iter().map(entry).collect()
+    let mut entries = Vec::new();
+    for_each_row(store, range, &mut |row| entry(&row).map(|entry| entries.push(entry))).await?;
+    Ok(entries)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use learning::sampling::level_of;
     use storage::{Memory, RowStore};
 
     /// Stores the sample of a steady stream of impressions, of which one in fifty is accepted, as the merger and one log would.
-    async fn simulate(per_second: i64, hours: i64) -> Vec<Entry> {
+    async fn simulate(per_second: i64, hours: i64) -> Memory {
         let (store, mut counts) = (Memory::new(), BTreeMap::<i64, HourCounts>::new());
         for minute in 0..hours * 60 {
             let (mut candidates, now) = (Vec::new(), Timestamp::from_ms((minute + 1) * 60_000));
@@ -350,11 +456,12 @@ mod tests {
                 Row { partition: HOURS.to_owned(), key, version: minute + 1, value, expires_at_ms: None };
             store.write_rows(vec![row], 0).await.unwrap();
         }
-        Sample::default().read(&store, Timestamp::from_ms(hours * HOUR_MS + DAY_MS), None).await.unwrap()
+        store
     }
 
     async fn check_hours_and_weights(per_second: i64) {
-        let entries = simulate(per_second, 24).await;
+        let store = simulate(per_second, 24).await;
+        let entries = Sample::default().read(&store, Timestamp::from_ms(2 * DAY_MS), None).await.unwrap();
         assert!((20_000..50_000).contains(&entries.len()), "{} entries", entries.len());
         for hour in 0..24 {
             let of_hour = entries.iter().filter(|entry| entry.pointer.place.at_us / 1_000 / HOUR_MS == hour);
@@ -371,6 +478,59 @@ mod tests {
                 "the weights of {stratum:?} add up to {estimate} of {all}"
             );
         }
+    }
+
+    #[tokio::test]
+    async fn the_sums_get_every_acceptance_of_a_busy_hour_once() {
+        let (store, now) = (Memory::new(), Timestamp::from_ms(0));
+        let (mut total, numbers) = (HourCounts::default(), Vec::from_iter(0..54_000));
+        for (part, version) in numbers.chunks(9_000).zip(1..) {
+            // A fifth are acceptances, and half of all mature five hours later.
+            let candidate = |number: &i64| {
+                let stratum = if number % 5 == 0 { Stratum::Accepted } else { Stratum::Decisions };
+                let pointer = Pointer { place: FactPlace { at_us: *number, log: 0 }, index: 0, stratum };
+                Candidate {
+                    pointer,
+                    level: level_of(&number.to_string()),
+                    at: now,
+                    ripe_at: now.plus_ms(number % 2 * 5 * HOUR_MS),
+                }
+            };
+            total.add_all(
+                &store_rows(&store, &part.iter().map(candidate).collect::<Vec<_>>(), now).await.unwrap()[&0],
+            );
+            let (key, value) = (hour_key(0), msgpack::to_vec_named(&total));
+            store
+                .write_rows(
+                    vec![Row { partition: HOURS.to_owned(), key, version, value, expires_at_ms: None }],
+                    0,
+                )
+                .await
+                .unwrap();
+        }
+        let (backlog, kind) = (Backlog::read(&store, now.plus_ms(DAY_MS)).await.unwrap(), Stratum::Decisions);
+        assert_eq!(
+            [0..24, 1..5, 1..24, 6..24].map(|hours| backlog.next_step(kind, hours, 15_000, true)),
+            [Some(0..1), None, Some(5..6), None]
+        );
+        assert_eq!(
+            [false, true].map(|has_sums| backlog.next_step(kind, 0..24, 50_000, has_sums)),
+            [None, Some(0..24)]
+        );
+        let mut found = Vec::new();
+        for step in [0..1, 5..6] {
+            found.extend(
+                backlog.entries(&store, kind, &step).await.unwrap().iter().map(|one| one.pointer.place.at_us),
+            );
+        }
+        found.sort_unstable();
+        assert!(found == numbers, "{} entries", found.len());
+        let late = Backlog::read(&store, now.plus_ms(EXTRA_KEPT_MS)).await.unwrap();
+        assert_eq!(
+            late.entries(&store, kind, &(0..1)).await.unwrap()[0].levels[..2],
+            [3, 1],
+            "without the extra rows"
+        );
     }
 
     #[tokio::test]
@@ -416,6 +576,7 @@ mod tests {
                     HourCounts {
                         counts: [per_hour, 0, 0, 0, 0, 0],
                         ripe: Some((ripe[0].plus_ms(2), ripe[1])),
+                        ..HourCounts::default()
                     },
                 )
             };

@@ -1,5 +1,6 @@
 //! What learners and nodes share: the document that names the active table, and the tables themselves.
 
+use super::accumulation::Checkpoint;
 use actors::serving::tables::Chain;
 use learning::InteractionTable;
 use node_runtime::store::kv::Document;
@@ -15,6 +16,8 @@ pub const LEARNER: &str = "learner";
 pub struct LearnerState {
     /// The active table.
     pub table: Option<Name>,
+    /// The accumulated sums.
+    pub sums: Option<Checkpoint>,
 }
 
 impl LearnerState {

@@ -1,11 +1,12 @@
 //! Which decisions a turn brings to the learner's sample. The node that counts a log and the learner find them in the same way.
 
 use super::news::{ImpressionFact, OfferNews, customer_key, logged, news_of, ripe_at};
-use super::sample::{Candidate, Pointer, Stratum, level_of};
+use super::sample::{Candidate, Pointer, Stratum};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;
+use learning::sampling::level_of;
 use playbook::base::decision_request::Direction;
 use playbook::{ModelChoice, Name, Playbook, Timestamp};
 use storage::{Page, Store, StoreError, StoredFacts};

@@ -3,13 +3,13 @@
 //! A trial is known by its customer, time and offer. What followed is read from that customer's facts, so an erased customer has no trial.
 
 use super::apart;
-use super::examples::TAGS_MAX;
 use super::news::{OfferNews, customer_key, logged, news_of, turn_at};
 use super::sample::{Entry, Pointer};
 use super::sources::{LOOKUPS_AT_ONCE, trials_of};
 use engine::customer::results::LATE_OUTCOME_MS;
 use futures_util::future::try_join_all;
 use learning::active::Active;
+use learning::sampling::TAGS_MAX;
 use learning::uplift::{EffectModel, TrialExample};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook, Timestamp};
@@ -23,7 +23,7 @@ const TURNS_AT_ONCE: usize = 128;
 const PAGES_MAX: usize = 32;
 
 /// A hash that gives a pseudo-random order, the customer, the time and the offer.
-type TrialKey = (u32, Arc<str>, Timestamp, Name);
+pub type TrialKey = (u32, Arc<str>, Timestamp, Name);
 
 /// What was read for the last model.
 #[derive(Default)]
@@ -41,20 +41,32 @@ impl Trials {
         active: &Active,
         now: Timestamp,
     ) -> Result<Option<EffectModel>, StoreError> {
-        let entries: Vec<&Entry> =
-            entries.iter().filter(|entry| entry.pointer.stratum.is_of_trials()).collect();
+        let entries: Vec<Entry> =
+            entries.iter().filter(|entry| entry.pointer.stratum.is_of_trials()).copied().collect();
         let Some(window_ms) = active.playbook.objective.window_ms().filter(|_| !entries.is_empty()) else {
             *self = Trials::default();
             return Ok(None);
         };
         let before = active.interactions.as_ref().and_then(|table| table.upper.effects.clone());
+        if before.is_some() && entries.iter().all(|entry| self.keys.contains_key(&entry.pointer)) {
+            return Ok(before);
+        }
+        let levels = self.levels(store, &entries).await?;
+        let examples = self.read(store, &levels, &active.playbook, window_ms).await?;
+        debug!(trials = examples.len(), "read the matured trials");
+        apart(move || Some(EffectModel::learn(&examples, before.as_ref(), now))).await
+    }
+
+    /// Each trial among the entries with its sampling level, in a pseudo-random order.
+    pub async fn levels(
+        &mut self,
+        store: &dyn Store,
+        entries: &[Entry],
+    ) -> Result<Vec<(TrialKey, u32)>, StoreError> {
         let wanted: HashSet<Pointer> = entries.iter().map(|entry| entry.pointer).collect();
         self.keys.retain(|pointer, _| wanted.contains(pointer));
         let missing: Vec<Pointer> =
             wanted.into_iter().filter(|pointer| !self.keys.contains_key(pointer)).collect();
-        if missing.is_empty() && before.is_some() {
-            return Ok(before);
-        }
         let mut keys = Vec::new();
         for pointers in missing.chunks(LOOKUPS_AT_ONCE) {
             keys.extend(try_join_all(pointers.iter().map(|pointer| follow(store, *pointer))).await?);
@@ -70,13 +82,11 @@ impl Trials {
             let level = levels.entry(key.clone()).or_insert(u32::MAX);
             *level = entry.levels[entry.pointer.stratum as usize].min(*level);
         }
-        let examples = self.read(store, &Vec::from_iter(levels), &active.playbook, window_ms).await?;
-        debug!(trials = examples.len(), "read the matured trials");
-        apart(move || Some(EffectModel::learn(&examples, before.as_ref(), now))).await
+        Ok(Vec::from_iter(levels))
     }
 
     /// As many as fit into memory.
-    async fn read(
+    pub async fn read(
         &mut self,
         store: &dyn Store,
         levels: &[(TrialKey, u32)],
