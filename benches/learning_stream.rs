@@ -7,7 +7,7 @@
 
 use benches::cpu_seconds;
 use learning::TrainingExample;
-use learning::binary_features::held_of;
+use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
 use learning::regression::Sums;
 use learning::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
@@ -93,16 +93,41 @@ fn propensity(
     let (mut sums, mut seconds) = (Sums::default(), 0.0);
     [0..impressions / 10, impressions / 10..impressions].map(|part| {
         for first in part.clone().step_by(IMPRESSIONS_PER_HOUR as usize) {
-            let respond = |customer| (customer, population.uniform(customer, 1) < truth(customer, customer % offers));
-            let mut hour: Vec<(u64, bool)> = (first..part.end.min(first + IMPRESSIONS_PER_HOUR)).map(respond).collect();
+            let respond =
+                |customer| (customer, population.uniform(customer, 1) < truth(customer, customer % offers));
+            let mut hour: Vec<(u64, bool)> =
+                (first..part.end.min(first + IMPRESSIONS_PER_HOUR)).map(respond).collect();
             let accepted = hour.iter().filter(|one| one.1).count() as u64;
             let levels = [impression_level(hour.len() as u64, accepted), level_for(accepted, POSITIVES_MAX)];
             hour.retain(|(customer, accepted)| population.level(*customer) >= levels[usize::from(*accepted)]);
             let example = |&(customer, accepted): &(u64, bool)| {
-                let ([family, offer], oversampling) = (names[(customer % offers) as usize].clone(), oversampling(levels[0], levels[1]));
-                export(0, customer, &[(customer % offers) as f64, (customer % families) as f64, oversampling, accepted.into()]);
-                let (tags, at) = (population.tags(customer), Timestamp::from_ms((first / IMPRESSIONS_PER_HOUR) as i64 * HOUR_MS));
-                TrainingExample { customer, offer, family, tags, accepted, oversampling, at, foretold: -4.0, ..TrainingExample::default() }
+                let ([family, offer], oversampling) =
+                    (names[(customer % offers) as usize].clone(), oversampling(levels[0], levels[1]));
+                export(
+                    0,
+                    customer,
+                    &[
+                        (customer % offers) as f64,
+                        (customer % families) as f64,
+                        oversampling,
+                        accepted.into(),
+                    ],
+                );
+                let (tags, at) = (
+                    population.tags(customer),
+                    Timestamp::from_ms((first / IMPRESSIONS_PER_HOUR) as i64 * HOUR_MS),
+                );
+                TrainingExample {
+                    customer,
+                    offer,
+                    family,
+                    tags,
+                    accepted,
+                    oversampling,
+                    at,
+                    prior_logit: -4.0,
+                    ..TrainingExample::default()
+                }
             };
             for batch in hour.chunks(batch_size(TAGS)) {
                 let (examples, began) = (batch.iter().map(example).collect::<Vec<_>>(), cpu_seconds());
@@ -111,15 +136,18 @@ fn propensity(
             }
         }
         let model = sums.model();
-        let scores: Vec<_> = names.iter().map(|[family, offer]| model.sum([None, Some(family), Some(offer)])).collect();
+        let scores: Vec<_> =
+            names.iter().map(|[family, offer]| model.sum([None, Some(family), Some(offer)])).collect();
         let share = share(&values, |customer| {
-            let active = held_of(&model.traits, "", &population.tags(customer));
+            let active = active_features_of(&model.features, "", &population.tags(customer));
             let scores = scores.iter().map(|linear| linear.value(&active)).enumerate();
             scores.max_by(|a, b| a.1.total_cmp(&b.1)).expect("an offer").0
         });
-        let (micros, megabytes) = (seconds * 1e6 / part.end as f64, msgpack::to_vec(&sums).len() as f64 / 1e6);
+        let (micros, megabytes) =
+            (seconds * 1e6 / part.end as f64, msgpack::to_vec(&sums).len() as f64 / 1e6);
         let (rows, tags) = (sums.rows, model.importance.len());
-        println!("  {} impressions, {micros:.1} µs each: share {share:.3}; {rows} rows, {tags} tags, {megabytes:.1} MB", part.end);
+        print!("  {} impressions, {micros:.1} µs each: ", part.end);
+        println!("share {share:.3}; {rows} rows, {tags} tags, {megabytes:.1} MB");
         share
     })
 }

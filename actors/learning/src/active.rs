@@ -122,7 +122,7 @@ impl Active {
         Active { priors, evidence: Some(evidence), ..self }
     }
 
-    /// The same playbook with what was learned beyond its priors, as far as the playbook wants it and it is well.
+    /// The same playbook with the learned tiers that it allows and that are healthy.
     #[must_use]
     pub fn taught(self, table: Arc<InteractionTable>) -> Self {
         Active { interactions: Some(table), fault: None, ..self }.climbed()

@@ -3,15 +3,15 @@
 //! Uses sequential covering. The most discriminating feature starts a group, and further features narrow it while the gain is
 //! significant. The covered customers are removed, and the search repeats on the rest.
 
-use crate::binary_features::{BinaryFeature, Known, TagTest, derive_features, held_of};
-use crate::boosting::{Answers, QUESTIONS_MAX};
+use crate::binary_features::{BinaryFeature, Known, TagTest, active_features_of, derive_features};
+use crate::boosting::{FEATURE_SET_MAX, FeatureSet};
 use playbook::{Dictionary, TagNumber, TagValue};
 
 /// A smaller seed set supports no conclusion and could reveal individuals.
 pub const THESE_MIN: usize = 20;
 const GROUPS_MAX: usize = 3;
 const CONDITIONS_MAX: usize = 3;
-/// Standard errors that are no chance, although a thousand conditions are tried.
+/// The significance threshold, in standard errors, allowing for a thousand conditions.
 const ERRORS_MIN: f64 = 4.0;
 /// So many of these a group holds at least.
 const GROUP_MIN: f64 = 10.0;
@@ -25,14 +25,14 @@ pub struct Compared {
     pub is_one_of_these: bool,
 }
 
-/// A question by its number, and the answer that is wanted.
-type WantedAnswer = (u16, bool);
+/// A feature's index, and whether it has to be active.
+type Literal = (u16, bool);
 
-/// Groups of people, each by the answers that all of them give.
+/// Segments, each defined by a conjunction of conditions.
 #[derive(Debug)]
 pub struct Likeness {
-    traits: Vec<BinaryFeature>,
-    groups: Vec<Vec<WantedAnswer>>,
+    features: Vec<BinaryFeature>,
+    groups: Vec<Vec<Literal>>,
 }
 
 /// People, and how many of them are of these.
@@ -43,19 +43,19 @@ struct HeadCount {
 }
 
 impl Likeness {
-    /// What sets these apart; `None`: nothing but chance.
+    /// What sets these apart; `None`: nothing significant.
     pub fn find(people: &[Compared]) -> Option<Likeness> {
         let known: Vec<Known<'_>> = people.iter().map(|one| (None, &one.tags[..])).collect();
-        let mut found = Likeness { traits: derive_features(&known, QUESTIONS_MAX), groups: Vec::new() };
-        let mut rest: Vec<(Answers, bool)> =
-            people.iter().map(|one| (found.ask(one), one.is_one_of_these)).collect();
+        let mut found = Likeness { features: derive_features(&known, FEATURE_SET_MAX), groups: Vec::new() };
+        let mut rest: Vec<(FeatureSet, bool)> =
+            people.iter().map(|one| (found.features_for(one), one.is_one_of_these)).collect();
         let everybody = HeadCount::of(&rest);
         while found.groups.len() < GROUPS_MAX {
-            let (group, count) = best_group(rest.clone(), found.traits.len());
+            let (group, count) = best_group(rest.clone(), found.features.len());
             if group.is_empty() || count.excess_in(everybody) < ERRORS_MIN {
                 break;
             }
-            rest.retain(|(answers, _)| !gives(answers, &group));
+            rest.retain(|(feature_set, _)| !gives(feature_set, &group));
             found.groups.push(group);
         }
         (!found.groups.is_empty()).then_some(found)
@@ -63,14 +63,14 @@ impl Likeness {
 
     /// Whether somebody is alike.
     pub fn holds(&self, one: &Compared) -> bool {
-        let answers = self.ask(one);
-        self.groups.iter().any(|group| gives(&answers, group))
+        let feature_set = self.features_for(one);
+        self.groups.iter().any(|group| gives(&feature_set, group))
     }
 
     /// For each group its conditions: a tag, a test, and whether that has to hold.
     pub fn groups(&self) -> impl Iterator<Item = impl Iterator<Item = (TagNumber, &TagTest, bool)>> {
         self.groups.iter().map(|group| {
-            group.iter().filter_map(|(question, wanted)| match &self.traits[usize::from(*question)] {
+            group.iter().filter_map(|(feature, wanted)| match &self.features[usize::from(*feature)] {
                 BinaryFeature::Tag(tag, test) => Some((*tag, test, *wanted)),
                 BinaryFeature::Channel(_) => None,
             })
@@ -98,25 +98,25 @@ impl Likeness {
         groups.collect::<Vec<_>>().join(" || ")
     }
 
-    fn ask(&self, one: &Compared) -> Answers {
-        held_of(&self.traits, "", &one.tags).into_iter().collect()
+    fn features_for(&self, one: &Compared) -> FeatureSet {
+        active_features_of(&self.features, "", &one.tags).into_iter().collect()
     }
 }
 
-fn gives(answers: &Answers, group: &[WantedAnswer]) -> bool {
-    group.iter().all(|(question, wanted)| answers.has(*question) == *wanted)
+fn gives(feature_set: &FeatureSet, group: &[Literal]) -> bool {
+    group.iter().all(|(feature, wanted)| feature_set.has(*feature) == *wanted)
 }
 
-fn best_group(mut inside: Vec<(Answers, bool)>, questions: usize) -> (Vec<WantedAnswer>, HeadCount) {
+fn best_group(mut inside: Vec<(FeatureSet, bool)>, feature_count: usize) -> (Vec<Literal>, HeadCount) {
     let everybody = HeadCount::of(&inside);
     let (mut group, mut count) = (Vec::new(), everybody);
     while group.len() < CONDITIONS_MAX {
-        let mut yes = vec![HeadCount::default(); questions];
-        inside.iter().for_each(|(answers, is_one)| answers.each(|question| yes[question].add(*is_one)));
+        let mut yes = vec![HeadCount::default(); feature_count];
+        inside.iter().for_each(|(feature_set, is_one)| feature_set.each(|feature| yes[feature].add(*is_one)));
         let no = yes.iter().map(|yes| HeadCount { all: count.all - yes.all, these: count.these - yes.these });
         // Of two that say the same the later is taken: "is prepaid" reads better than "is not postpaid".
-        let sides = (0..).zip(no).map(|(question, side)| ((question, false), side));
-        let sides = sides.chain((0..).zip(&yes).map(|(question, side)| ((question, true), *side)));
+        let sides = (0..).zip(no).map(|(feature, side)| ((feature, false), side));
+        let sides = sides.chain((0..).zip(&yes).map(|(feature, side)| ((feature, true), *side)));
         let sure = sides.filter(|(_, side)| side.these >= GROUP_MIN && side.excess_in(count) >= ERRORS_MIN);
         let best = sure.max_by(|a, b| a.1.excess_in(everybody).total_cmp(&b.1.excess_in(everybody)));
         let Some((wanted, side)) =
@@ -124,7 +124,7 @@ fn best_group(mut inside: Vec<(Answers, bool)>, questions: usize) -> (Vec<Wanted
         else {
             break;
         };
-        inside.retain(|(answers, _)| gives(answers, &[wanted]));
+        inside.retain(|(feature_set, _)| gives(feature_set, &[wanted]));
         group.push(wanted);
         count = side;
     }
@@ -132,7 +132,7 @@ fn best_group(mut inside: Vec<(Answers, bool)>, questions: usize) -> (Vec<Wanted
 }
 
 impl HeadCount {
-    fn of(people: &[(Answers, bool)]) -> HeadCount {
+    fn of(people: &[(FeatureSet, bool)]) -> HeadCount {
         HeadCount {
             all: people.len() as f64,
             these: people.iter().filter(|(_, is_one)| *is_one).count() as f64,

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 const STEPS: f64 = 1_000.0;
 /// Larger shifts of the log-odds have no measurable effect on a probability.
 const LEAN_MAX: f64 = 12.0;
-/// A time to answer is rounded up by an eighth at most, so that a pair has few times at once.
+/// A response window is rounded up by an eighth at most, so that a pair has few distinct deadlines.
 const TIME_PARTS: i64 = 8;
 /// The shortest step between two times, in milliseconds: 250 ms.
 const TIME_STEP_MS_MIN: i64 = 250;
@@ -20,9 +20,9 @@ const TIME_STEP_MS_MIN: i64 = 250;
 /// The attributes of one impression.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Impression {
-    /// What the customer's affinities add to the log-odds of a yes.
+    /// What the customer's affinities add to the log-odds of an acceptance.
     pub lean: f64,
-    /// When the time to answer is over; `None`: silence counts at once.
+    /// When the response window closes; `None`: the impression counts at once.
     pub silent_at: Option<Timestamp>,
     /// When the decision was taken that first presented the offer.
     pub decided_at: Option<Timestamp>,
@@ -70,12 +70,12 @@ impl Audience {
         }
     }
 
-    /// Counts silence from now on where its time has come.
+    /// Counts the impressions whose response window has closed.
     pub fn settle(&mut self, now: Timestamp) {
         self.awaited.retain(|silent_at, _| *silent_at > now.ms());
     }
 
-    /// When silence counts next.
+    /// When the next response window closes.
     pub fn next_silence(&self) -> Option<Timestamp> {
         self.awaited.keys().next().map(|at| Timestamp::from_ms(*at))
     }

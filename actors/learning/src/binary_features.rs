@@ -11,21 +11,21 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// Questions that a model of offers asks at most.
+/// The maximum number of features of a model that is trained on the sample.
 pub const FEATURES_MAX: usize = 256;
-/// Customers looked at for questions.
+/// The customers that features are derived from.
 const LOOKED_AT: usize = 4_096;
-/// Fewer customers on one side of a question teach nothing.
+/// A feature has to separate at least this many customers.
 const SIDE_MIN: usize = 3;
 /// Or than this part of all.
 const SIDE_PART: usize = 500;
 /// Steps in the spread of a number.
 const STEPS: usize = 8;
 
-/// A question about a customer.
+/// A condition on a customer or request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum BinaryFeature {
-    /// Whether the question came from this channel.
+    /// Whether the request came from this channel.
     Channel(Name),
     /// Whether a tag passes a test.
     Tag(TagNumber, TagTest),
@@ -40,7 +40,7 @@ pub enum TagTest {
     AtLeast(f64),
 }
 
-/// Numbers of the questions that a customer answers with yes.
+/// The indices of the features that hold for a customer.
 pub type ActiveFeatures = SmallVec<[u16; 64]>;
 
 impl BinaryFeature {
@@ -60,15 +60,15 @@ impl TagTest {
     }
 }
 
-/// Which of these a customer answers with yes. Tags that follow each other are looked up once.
-pub fn held<'a>(
-    traits: &[BinaryFeature],
+/// A customer's active features. Consecutive features of one tag share a lookup.
+pub fn active_features<'a>(
+    features: &[BinaryFeature],
     channel: &str,
     mut tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
 ) -> ActiveFeatures {
     let mut held = ActiveFeatures::new();
     let mut last: Option<(TagNumber, Option<&TagValue>)> = None;
-    for (ix, one) in traits.iter().enumerate() {
+    for (ix, one) in features.iter().enumerate() {
         let holds = match one {
             BinaryFeature::Channel(name) => **name == *channel,
             BinaryFeature::Tag(asked, test) => {
@@ -88,8 +88,14 @@ pub fn held<'a>(
 }
 
 /// The same of tags that are sorted by number.
-pub fn held_of(traits: &[BinaryFeature], channel: &str, tags: &[(TagNumber, TagValue)]) -> ActiveFeatures {
-    held(traits, channel, |tag| Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1))
+pub fn active_features_of(
+    features: &[BinaryFeature],
+    channel: &str,
+    tags: &[(TagNumber, TagValue)],
+) -> ActiveFeatures {
+    active_features(features, channel, |tag| {
+        Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1)
+    })
 }
 
 /// What was known of a customer: the channel, where it matters, and tags.
@@ -132,7 +138,7 @@ pub(crate) fn side_min(customers: usize) -> usize {
 }
 
 /// The features that split these customers most evenly, for models that have no single outcome to select them by.
-pub fn derive_features(customers: &[Known<'_>], traits_max: usize) -> Vec<BinaryFeature> {
+pub fn derive_features(customers: &[Known<'_>], features_max: usize) -> Vec<BinaryFeature> {
     let Survey { customers: all, channels: mut found, values } = survey(customers);
     for (tag, values) in values {
         let mut add = |count, test| found.push((count, BinaryFeature::Tag(tag, test)));
@@ -148,7 +154,7 @@ pub fn derive_features(customers: &[Known<'_>], traits_max: usize) -> Vec<Binary
     found.retain(|(count, _)| side(*count) >= side_min(all));
     let mut kept: Vec<usize> = (0..found.len()).collect();
     kept.shared_sort_by_key(|ix| std::cmp::Reverse(side(found[*ix].0)));
-    kept.truncate(traits_max);
+    kept.truncate(features_max);
     kept.sort_unstable();
     kept.into_iter().map(|ix| found[ix].1.clone()).collect()
 }
@@ -210,13 +216,13 @@ mod tests {
         };
         let (app, customers) = (Name::from("app"), (0..80).map(of).collect::<Vec<_>>());
         let known: Vec<Known<'_>> = customers.iter().map(|tags| (Some(&app), &tags[..])).collect();
-        let traits = derive_features(&known, FEATURES_MAX);
+        let features = derive_features(&known, FEATURES_MAX);
         let of_tag = |tag: u32| -> Vec<&TagTest> {
             let test = |one| match one {
                 &BinaryFeature::Tag(TagNumber(number), ref test) if number == tag => Some(test),
                 _ => None,
             };
-            traits.iter().filter_map(test).collect()
+            features.iter().filter_map(test).collect()
         };
         assert_eq!(of_tag(1), [&TagTest::Is(TagValue::Enum(0)), &TagTest::Is(TagValue::Enum(1))]);
         let steps = [10.0, 20.0, 30.0, 40.0, 50.0, 60.0, 70.0].map(TagTest::AtLeast);
@@ -225,7 +231,7 @@ mod tests {
         assert!(of_tag(4).is_empty(), "everybody has it");
         assert_eq!(of_tag(5), [&TagTest::Known, &TagTest::Is(TagValue::Text("red".into()))]);
         let value = TagValue::Number(35.0);
-        let held = held(&traits, "app", |tag| (tag == TagNumber(2)).then_some(&value));
+        let held = active_features(&features, "app", |tag| (tag == TagNumber(2)).then_some(&value));
         assert_eq!(held.len(), 3, "10, 20 and 30 are reached");
     }
 

@@ -1,11 +1,11 @@
-//! The fourth model tier: one cross-channel policy that chooses an offer or silence.
+//! The fourth model tier: one cross-channel policy that chooses an offer or no contact.
 //!
 //! Lower tiers predict an offer's immediate value. This one adds long-term effects: fatigue, opt-outs and better opportunities
 //! later. It is trained on the earlier part of customers' histories and evaluated on the later part. For the decisions it applies
 //! to, see `engine::decision::central`.
 
-use crate::binary_features::{BinaryFeature, derive_features, held_of};
-use crate::boosting::Answers;
+use crate::binary_features::{BinaryFeature, active_features_of, derive_features};
+use crate::boosting::FeatureSet;
 use crate::fitted_q::{ActionValues, Experience, Transition, best};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -15,21 +15,21 @@ use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Fewer steps teach no policy.
+/// The minimum number of steps for training.
 pub const STEPS_MIN: usize = 1_000;
-/// From this number on stands what is known of an occasion beside the customer's tags. No dictionary gets so far.
+/// Context features are numbered from here, above all tags.
 pub const BESIDE_TAGS: u32 = u32::MAX - 16;
 /// The next occasion counts this much: the policy looks about ten ahead.
 const DISCOUNT: f64 = 0.9;
-/// Questions about tags, and as many about the rest.
+/// The number of tag features, and of context features.
 const FEATURES_MAX: usize = 48;
 /// Families that are an action of their own; all others are one together.
 const FAMILIES_MAX: usize = 12;
 /// The action of saying nothing.
 const SILENCE: usize = 0;
-/// One in so many steps, the latest, judges and does not teach.
+/// One in so many steps, the latest, is held out for evaluation.
 const JUDGING_PART: usize = 3;
-/// Standard errors that are no chance.
+/// The significance threshold, in standard errors.
 const ERRORS_MIN: f64 = 2.0;
 /// No step stands for more others than this.
 const WEIGHT_MAX: f64 = 100.0;
@@ -45,7 +45,7 @@ pub struct Sendable {
     pub priority: f64,
 }
 
-/// A time at which somebody asked whether to go to a customer.
+/// An outbound decision.
 #[derive(Clone, Debug)]
 pub struct Occasion {
     pub at: Timestamp,
@@ -59,7 +59,7 @@ pub struct Occasion {
     pub sent: Option<Sendable>,
     /// How likely that was.
     pub probability: f64,
-    /// What a yes to it brought, and to other offers until the next occasion, in units of the active KPI. Under the incremental objective:
+    /// What accepting it brought, and to other offers until the next occasion, in units of the active KPI. Under the incremental objective:
     /// the net worth of that time, less the cost of the contact.
     pub reward: f64,
 }
@@ -70,8 +70,8 @@ pub type OccasionPair<'a> = (&'a Occasion, Option<&'a Occasion>);
 /// The policy, frozen.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CentralPolicy {
-    /// What it asks.
-    pub traits: Vec<BinaryFeature>,
+    /// Its input features.
+    pub features: Vec<BinaryFeature>,
     families: ActionFamilies,
     /// An action's value beyond what the lower tiers predict.
     later: ActionValues,
@@ -83,7 +83,7 @@ pub struct CentralPolicy {
     pub judged: u64,
     /// The mean gain on those over the tier below, in units of the active KPI.
     pub gain: f64,
-    /// Whether that is no chance, and no family for everybody is better.
+    /// Whether that is significant, and no single family for everybody is better.
     pub leads: bool,
     /// The standard error of `gain`. Earlier policies have none.
     #[serde(default)]
@@ -101,9 +101,11 @@ impl CentralPolicy {
             return None;
         }
         pairs.shared_sort_by_key(|(occasion, _)| occasion.at);
-        let teaching = pairs.len() - pairs.len() / JUDGING_PART;
-        let (traits, families) = (questions(&pairs[..teaching]), ActionFamilies::of(&pairs[..teaching]));
-        let state = |one: &Occasion| held_of(&traits, &one.channel, &one.known).into_iter().collect();
+        let training = pairs.len() - pairs.len() / JUDGING_PART;
+        let (features, families) =
+            (select_features(&pairs[..training]), ActionFamilies::of(&pairs[..training]));
+        let state =
+            |one: &Occasion| active_features_of(&features, &one.channel, &one.known).into_iter().collect();
         let step = |(one, next): &OccasionPair<'_>| Transition {
             state: state(one),
             action: one.sent.as_ref().map_or(SILENCE, |sent| families.action(sent)),
@@ -111,9 +113,9 @@ impl CentralPolicy {
             next: next.map(|next| (state(next), families.open(next))),
         };
         let steps: Vec<Transition> = pairs.iter().map(step).collect();
-        let experience = Experience::of(&steps[..teaching], traits.len(), families.actions());
+        let experience = Experience::of(&steps[..training], features.len(), families.actions());
         let values = experience.iterate(DISCOUNT);
-        let worth = |(state, open): (Answers, u64)| best(&values.of(&state), open).1;
+        let worth = |(state, open): (FeatureSet, u64)| best(&values.of(&state), open).1;
         let ahead = |step: &Transition| DISCOUNT * step.next.map_or(0.0, worth);
         let both = || pairs.iter().map(|(one, _)| *one).zip(&steps);
         // Their errors are part of it: they know nothing of contacts, and beside too little for now it would always be better to wait.
@@ -123,10 +125,10 @@ impl CentralPolicy {
             let surprise = step.reward + ahead(step) - worth((step.state, families.open(occasion)));
             PolicyTrial { occasion, state: step.state, surprise }
         };
-        let trials: Vec<PolicyTrial<'_>> = both().skip(teaching).map(trial).collect();
-        let (learned_from, judged) = (teaching as u64, trials.len() as u64);
+        let trials: Vec<PolicyTrial<'_>> = both().skip(training).map(trial).collect();
+        let (learned_from, judged) = (training as u64, trials.len() as u64);
         let policy = CentralPolicy {
-            traits,
+            features,
             families,
             later,
             learned_at: now,
@@ -140,7 +142,7 @@ impl CentralPolicy {
     }
 
     /// The place of the option that is worth most, now and later together; `None`: to say nothing is.
-    pub fn choose(&self, state: &Answers, options: &[Sendable]) -> Option<usize> {
+    pub fn choose(&self, state: &FeatureSet, options: &[Sendable]) -> Option<usize> {
         let later = self.later.of(state);
         let worths = options.iter().map(|one| one.priority + later[self.families.action(one)]).enumerate();
         let (place, worth) = worths.rev().max_by(|a, b| a.1.total_cmp(&b.1))?;
@@ -149,8 +151,8 @@ impl CentralPolicy {
 
     /// Whether what came from a store can be used.
     pub fn is_sound(&self) -> bool {
-        self.traits.len() <= 2 * FEATURES_MAX
-            && self.later.is_sound(self.traits.len(), self.families.actions())
+        self.features.len() <= 2 * FEATURES_MAX
+            && self.later.is_sound(self.features.len(), self.families.actions())
     }
 
     fn judge(self, trials: &[PolicyTrial<'_>]) -> CentralPolicy {
@@ -183,7 +185,7 @@ impl CentralPolicy {
 /// A step that the policy was not learned from.
 struct PolicyTrial<'a> {
     occasion: &'a Occasion,
-    state: Answers,
+    state: FeatureSet,
     /// What it brought and led to, beyond what its state promised.
     surprise: f64,
 }
@@ -227,7 +229,7 @@ impl ActionFamilies {
 }
 
 /// Those about channel and contacts have places of their own: hundreds of tags would crowd them out.
-fn questions(pairs: &[OccasionPair<'_>]) -> Vec<BinaryFeature> {
+fn select_features(pairs: &[OccasionPair<'_>]) -> Vec<BinaryFeature> {
     let parts = pairs.iter().map(|(one, _)| {
         let (tags, beside) = one.known.split_at(one.known.partition_point(|(tag, _)| tag.0 < BESIDE_TAGS));
         ((None, tags), (Some(&one.channel), beside))

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 const REMEMBERED: f64 = 2_000.0;
 /// Fewer outcomes judge nothing.
 const JUDGED_MIN: f64 = 1_500.0;
-/// Standard errors that are no chance: a look after every outcome would take two for one all the time.
+/// The significance threshold, in standard errors: high, because the test is repeated after every outcome.
 const ERRORS_MIN: f64 = 3.0;
 /// Offers that are held against the model at most.
 const OFFERS_MAX: usize = 1_024;
@@ -126,7 +126,7 @@ impl Sums {
 /// Evaluates a model by progressive validation: each outcome is predicted before it is trained on.
 #[derive(Clone, Debug)]
 pub struct ChallengerCheck {
-    /// What the latest outcome weighs beside those in the sums.
+    /// The weight of the latest outcome relative to those in the sums.
     unit: f64,
     gains: Sums,
     rewards: Sums,
@@ -183,13 +183,13 @@ impl ChallengerCheck {
         }
         let error = self.gains.variance(self.unit).sqrt();
         let is_worse = self.gains.mean() < -ERRORS_MIN * error;
-        let is_well = self.gains.mean() > 0.0;
+        let is_better = self.gains.mean() > 0.0;
         let is_beaten = self.best_constant().is_some_and(|(_, constant)| {
             let error = (constant.variance(self.unit) + self.rewards.variance(self.unit)).sqrt();
             constant.mean() - self.rewards.mean() > ERRORS_MIN * error
         });
         // While the base tier decides, rewards are not the model's, so it recovers by predictive accuracy.
-        self.leads = if self.leads { !is_worse && !is_beaten } else { is_well && !is_beaten };
+        self.leads = if self.leads { !is_worse && !is_beaten } else { is_better && !is_beaten };
     }
 
     fn best_constant(&self) -> Option<(&Name, &Sums)> {
@@ -230,52 +230,52 @@ mod tests {
         }
     }
 
-    fn after(gate: &mut ChallengerCheck, outcomes: u32, second: impl Fn(bool) -> f64) -> bool {
+    fn after(check: &mut ChallengerCheck, outcomes: u32, second: impl Fn(bool) -> f64) -> bool {
         for n in 0..outcomes {
             let accepted = n.is_multiple_of(4);
-            gate.judge(&example(n.is_multiple_of(9), "a", accepted), 0.25, second(accepted));
+            check.judge(&example(n.is_multiple_of(9), "a", accepted), 0.25, second(accepted));
         }
-        gate.standing().leads
+        check.standing().leads
     }
 
     #[test]
     fn a_worse_model_is_demoted_until_it_recovers() {
-        let mut gate = ChallengerCheck::new(true);
+        let mut check = ChallengerCheck::new(true);
         let drifting = |accepted| if accepted { 0.05 } else { 0.5 };
-        assert!(after(&mut gate, 500, drifting), "too few to judge");
-        assert!(!after(&mut gate, 3_000, drifting), "it was judged");
-        assert!(after(&mut gate, 12_000, |accepted| if accepted { 0.6 } else { 0.2 }), "it is well again");
-        assert!(gate.standing().gain > 0.0);
+        assert!(after(&mut check, 500, drifting), "too few to judge");
+        assert!(!after(&mut check, 3_000, drifting), "it was judged");
+        assert!(after(&mut check, 12_000, |accepted| if accepted { 0.6 } else { 0.2 }), "it is well again");
+        assert!(check.standing().gain > 0.0);
     }
 
     #[test]
     fn the_auc_is_the_share_of_pairs_in_the_right_order() {
-        let mut gate = ChallengerCheck::new(true);
-        assert_eq!(gate.accuracy(), Accuracy::default());
+        let mut check = ChallengerCheck::new(true);
+        assert_eq!(check.accuracy(), Accuracy::default());
         // Acceptances get 0.6 three times in four, and rejections once in four.
         for n in 0..4_000u32 {
             let accepted = n.is_multiple_of(2);
             let predicted = if accepted == (n / 2).is_multiple_of(4) { 0.4 } else { 0.6 };
-            gate.judge(&example(false, "a", accepted), 0.5, predicted);
+            check.judge(&example(false, "a", accepted), 0.5, predicted);
         }
-        let Accuracy { gain_error, auc, auc_below } = gate.accuracy();
+        let Accuracy { gain_error, auc, auc_below } = check.accuracy();
         assert!((auc.unwrap() - 0.75).abs() < 0.005 && (auc_below.unwrap() - 0.5).abs() < 1e-9, "{auc:?}");
         // Gains have the standard deviation ln(1.5) * sqrt(3 / 16).
-        let expected = 0.175_6 / gate.standing().judged.sqrt();
+        let expected = 0.175_6 / check.standing().judged.sqrt();
         assert!((gain_error.unwrap() / expected - 1.0).abs() < 0.02, "{gain_error:?}");
     }
 
     #[test]
     fn a_model_that_one_offer_beats_does_not_lead() {
-        let mut gate = ChallengerCheck::new(true);
+        let mut check = ChallengerCheck::new(true);
         for n in 0..6_000u32 {
             // The model shows `a`, of which one in ten is taken, and now and then `b`, of which half are.
             let explores = n.is_multiple_of(10);
             let accepted = if explores { n.is_multiple_of(20) } else { n % 10 == 1 };
             let offer = if explores { "b" } else { "a" };
-            gate.judge(&example(explores, offer, accepted), 0.2, 0.2);
+            check.judge(&example(explores, offer, accepted), 0.2, 0.2);
         }
-        let standing = gate.standing();
+        let standing = check.standing();
         assert!(!standing.leads, "{standing:?}");
         assert_eq!(standing.constant.map(|(offer, _)| offer).as_deref(), Some("b"));
     }

@@ -81,7 +81,7 @@ pub struct OutcomeChange {
     pub channel: Name,
     /// What is added; negative where something is taken back.
     pub outcomes: Outcomes,
-    /// To whom, and until when an answer is awaited.
+    /// Its audience and response window.
     #[serde(rename = "showing")]
     pub impression: Impression,
 }
@@ -162,7 +162,7 @@ impl OutcomeCounts {
         }
     }
 
-    /// Counts silence from now on where the time to answer is over.
+    /// Counts the impressions whose response window has closed.
     pub fn settle(&mut self, now: Timestamp) {
         self.audiences.retain(|_, audience| {
             audience.settle(now);
@@ -170,7 +170,7 @@ impl OutcomeCounts {
         });
     }
 
-    /// When silence counts next.
+    /// When the next response window closes.
     pub fn next_silence(&self) -> Option<Timestamp> {
         self.audiences.values().filter_map(Audience::next_silence).min()
     }

@@ -9,7 +9,7 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Without a change, the oldest example weighs this much beside the newest.
+/// Without a change, the weight of the oldest example relative to the newest.
 const OLDEST_WEIGHT: f64 = 0.5;
 /// The statistic, chi-squared with two degrees of freedom, that shows a change: high, since each training tests every moment.
 const STATISTIC_MIN: f64 = 28.0;

@@ -15,15 +15,15 @@ pub struct TrainingExample {
     pub group: Name,
     /// Where.
     pub channel: Name,
-    /// The log-odds that the playbook foretells: the written prior and the affinities.
-    pub foretold: f64,
+    /// The log-odds by the playbook alone: its prior and affinities.
+    pub prior_logit: f64,
     /// What may be learned from, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
     /// The acceptance probability that the decision predicted.
-    pub told: f64,
+    pub predicted: f64,
     /// With which probability it was shown first.
     pub shown_probability: f64,
-    /// What a yes was worth.
+    /// The value of an acceptance.
     pub value: f64,
     /// Whether the customer took it.
     pub accepted: bool,
@@ -43,9 +43,9 @@ impl Default for TrainingExample {
             family: Name::default(),
             group: Name::default(),
             channel: Name::default(),
-            foretold: 0.0,
+            prior_logit: 0.0,
             tags: Vec::new(),
-            told: 0.0,
+            predicted: 0.0,
             shown_probability: 0.0,
             value: 0.0,
             accepted: false,

@@ -3,7 +3,7 @@
 //! Each round fits boosted trees to the reward plus the previous round's best value for the next state. Shared trees model the
 //! state value, so the trees of a rare action only have to fit its advantage.
 
-use crate::boosting::{Answers, Growth, Rest, Tree};
+use crate::boosting::{FeatureSet, Growth, Residual, Tree};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -24,13 +24,13 @@ const ROUNDS_MAX: usize = 400;
 #[derive(Clone, Copy, Debug)]
 pub struct Transition {
     /// Where it began.
-    pub state: Answers,
+    pub state: FeatureSet,
     /// What was done.
     pub action: usize,
     /// What that brought at once.
     pub reward: f64,
     /// Where it led, and a bit for each action that is possible there; `None`: to the end.
-    pub next: Option<(Answers, u64)>,
+    pub next: Option<(FeatureSet, u64)>,
 }
 
 /// A number for each state and action.
@@ -44,18 +44,18 @@ pub struct ActionValues {
 /// Steps, with each of their states once.
 pub struct Experience<'a> {
     steps: &'a [Transition],
-    states: Vec<Answers>,
+    states: Vec<FeatureSet>,
     /// By step: the number of its state, and of the next.
     numbers: Vec<(usize, Option<usize>)>,
-    questions: usize,
+    feature_count: usize,
     actions: usize,
 }
 
 impl<'a> Experience<'a> {
-    /// Steps whose states answer so many questions. Actions are numbered from 0, up to [`ACTIONS_MAX`].
-    pub fn of(steps: &'a [Transition], questions: usize, actions: usize) -> Self {
+    /// Steps whose states have so many features. Actions are numbered from 0, up to [`ACTIONS_MAX`].
+    pub fn of(steps: &'a [Transition], feature_count: usize, actions: usize) -> Self {
         let (mut states, mut known) = (Vec::new(), HashMap::new());
-        let mut number = |state: Answers| {
+        let mut number = |state: FeatureSet| {
             *known.entry(state).or_insert_with(|| {
                 states.push(state);
                 states.len() - 1
@@ -63,7 +63,7 @@ impl<'a> Experience<'a> {
         };
         let numbers =
             steps.iter().map(|step| (number(step.state), step.next.map(|next| number(next.0)))).collect();
-        Experience { steps, states, numbers, questions, actions }
+        Experience { steps, states, numbers, feature_count, actions }
     }
 
     /// What actions are worth when the best are taken after them. Each step ahead counts `discount` times the one before.
@@ -75,17 +75,21 @@ impl<'a> Experience<'a> {
     ///
     /// The values of [`Experience::iterate`] are too high for that: it picks the actions whose errors are largest, and each round adds
     /// that again. So a policy is learned from each half of the steps and evaluated on the other (cross-fitting).
-    pub fn cross_fitted_values(&self, discount: f64, states: &[Answers]) -> Vec<f64> {
+    pub fn cross_fitted_values(&self, discount: f64, states: &[FeatureSet]) -> Vec<f64> {
         let mut halves = [Vec::new(), Vec::new()];
         for (step, at) in self.steps.iter().zip(0_u64..) {
             halves[(xxh3_64(&at.to_le_bytes()) & 1) as usize].push(*step);
         }
         let [one, other] = halves.each_ref().map(|steps| {
-            Experience::of(if steps.is_empty() { self.steps } else { steps }, self.questions, self.actions)
+            Experience::of(
+                if steps.is_empty() { self.steps } else { steps },
+                self.feature_count,
+                self.actions,
+            )
         });
         let mut means = vec![0.0; states.len()];
-        for (teaching, judging) in [(&one, &other), (&other, &one)] {
-            let policy = teaching.iterate(discount);
+        for (training, judging) in [(&one, &other), (&other, &one)] {
+            let policy = training.iterate(discount);
             let values = judging.evaluate(discount, Some(&policy));
             for (mean, state) in means.iter_mut().zip(states) {
                 *mean += values.of(state)[best(&policy.of(state), u64::MAX).0] / 2.0;
@@ -125,7 +129,7 @@ impl<'a> Experience<'a> {
     }
 
     fn fit_by(&self, targets: impl Iterator<Item = f64>, growth: Growth) -> ActionValues {
-        let mut all = vec![Rest::default(); self.states.len()];
+        let mut all = vec![Residual::default(); self.states.len()];
         let mut by_action = vec![all.clone(); self.actions];
         for ((step, (state, _)), target) in self.steps.iter().zip(&self.numbers).zip(targets) {
             for sum in [&mut all[*state], &mut by_action[step.action][*state]] {
@@ -141,14 +145,15 @@ impl<'a> Experience<'a> {
         ActionValues { mean, shared, own }
     }
 
-    /// Trees for what `told` leaves unexplained of the sums of each state.
-    fn boost(&self, sums: &[Rest], growth: Growth, told: impl Fn(&Answers) -> f64) -> Vec<Tree> {
+    /// Fits trees to each state's residuals from `predicted`.
+    fn boost(&self, sums: &[Residual], growth: Growth, predicted: impl Fn(&FeatureSet) -> f64) -> Vec<Tree> {
         let seen = self.states.iter().zip(sums).filter(|(_, sum)| sum.curvature > 0.0);
-        let rest = seen
-            .map(|(state, sum)| (*state, Rest { slope: sum.slope - sum.curvature * told(state), ..*sum }));
-        let (rows, mut rest): (Vec<Answers>, Vec<Rest>) = rest.unzip();
+        let rest = seen.map(|(state, sum)| {
+            (*state, Residual { slope: sum.slope - sum.curvature * predicted(state), ..*sum })
+        });
+        let (rows, mut rest): (Vec<FeatureSet>, Vec<Residual>) = rest.unzip();
         let grow = |_| {
-            let tree = Tree::grow(&rows, &rest, self.questions, growth);
+            let tree = Tree::grow(&rows, &rest, self.feature_count, growth);
             rows.iter().zip(&mut rest).for_each(|(row, rest)| rest.slope -= rest.curvature * tree.value(row));
             tree
         };
@@ -160,15 +165,15 @@ impl<'a> Experience<'a> {
 
 impl ActionValues {
     /// The number of each action in a state.
-    pub fn of(&self, state: &Answers) -> Vec<f64> {
+    pub fn of(&self, state: &FeatureSet) -> Vec<f64> {
         let shared = self.mean + sum_of(&self.shared, state);
         self.own.iter().map(|trees| shared + sum_of(trees, state)).collect()
     }
 
-    /// Whether what came from a store is for so many questions and actions.
-    pub fn is_sound(&self, questions: usize, actions: usize) -> bool {
+    /// Whether a stored model fits these numbers of features and actions.
+    pub fn is_sound(&self, feature_count: usize, actions: usize) -> bool {
         let mut trees = self.own.iter().flatten().chain(&self.shared);
-        self.own.len() == actions && trees.all(|tree| tree.is_sound(questions))
+        self.own.len() == actions && trees.all(|tree| tree.is_sound(feature_count))
     }
 }
 
@@ -178,7 +183,7 @@ pub fn best(worths: &[f64], open: u64) -> (usize, f64) {
     possible.max_by(|a, b| a.1.total_cmp(&b.1)).unwrap_or_default()
 }
 
-fn sum_of(trees: &[Tree], state: &Answers) -> f64 {
+fn sum_of(trees: &[Tree], state: &FeatureSet) -> f64 {
     trees.iter().map(|tree| tree.value(state)).sum()
 }
 
@@ -190,7 +195,7 @@ mod tests {
     #[test]
     fn cross_fitted_values_do_not_mistake_luck_for_skill() {
         let random = |n: u64, what: u64| xxh3_64(&(4 * n + what + (1 << 40)).to_le_bytes());
-        let state = |bits: u64| (0..4).filter(|bit| bits >> bit & 1 == 1).collect::<Answers>();
+        let state = |bits: u64| (0..4).filter(|bit| bits >> bit & 1 == 1).collect::<FeatureSet>();
         let step = |n: u64| Transition {
             state: state(random(n, 0)),
             action: (random(n, 1) % 4) as usize,
@@ -209,7 +214,7 @@ mod tests {
     /// Picking yields 1 while the fruit is green and 5 once it has matured; waiting lets it mature.
     #[test]
     fn values_are_those_of_bellmans_equation() {
-        let (green, ripe) = (Answers::default(), Answers::from_iter([0]));
+        let (green, ripe) = (FeatureSet::default(), FeatureSet::from_iter([0]));
         let steps =
             [(green, 0, 0.0, ripe), (green, 1, 1.0, green), (ripe, 0, 0.0, ripe), (ripe, 1, 5.0, green)];
         let steps = steps

@@ -4,7 +4,7 @@
 //! [`crate::offer_model`].
 
 use crate::TrainingExample;
-use crate::binary_features::{BinaryFeature, held_of};
+use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::challenger::Standing;
 use crate::drift::Drift;
 use crate::regression::{Linear, Loss, Regression, Row, Sums};
@@ -43,13 +43,13 @@ pub struct InteractionTable {
 /// What a table holds. Weights are log-odds in thousandths.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InteractionBody {
-    /// What it asks of customers.
-    pub traits: Vec<BinaryFeature>,
+    /// Its input features.
+    pub features: Vec<BinaryFeature>,
     /// Added for every offer.
     pub start: i32,
-    /// By question, added for every offer.
+    /// By feature, added for every offer.
     pub shared: Vec<i16>,
-    /// By offer: what is added for every customer, and by question.
+    /// By offer: an intercept, and a weight for each feature.
     pub offers: BTreeMap<Name, (i32, Vec<i16>)>,
     /// The total number of matured outcomes so far.
     pub outcomes: u64,
@@ -96,13 +96,13 @@ impl InteractionTable {
         let mut input = msgpack::Reader::new(bytes);
         let body = InteractionBody::deserialize(&mut input)
             .map_err(|error| Unreadable::new("table of interactions", error))?;
-        let of_all = |weights: &Vec<i16>| weights.len() == body.traits.len();
+        let of_all = |weights: &Vec<i16>| weights.len() == body.features.len();
         if !of_all(&body.shared) || !body.offers.values().all(|(_, own)| of_all(own)) {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
         // Higher tiers written by a newer release are ignored: the weights suffice to decide.
         let upper = UpperTiers::deserialize(&mut input).unwrap_or_default();
-        if !upper.is_sound(body.traits.len()) {
+        if !upper.is_sound(body.features.len()) {
             return Err(Unreadable::new("table of interactions", "its upper model tiers are damaged"));
         }
         Ok(InteractionTable { id, body, upper, bytes: bytes.to_vec() })
@@ -133,7 +133,7 @@ fn row(example: &TrainingExample) -> Row<'_> {
         customer: example.customer,
         known: (Some(&example.channel), &example.tags),
         pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
-        offset: example.foretold + example.oversampling,
+        offset: example.prior_logit + example.oversampling,
         target: f64::from(example.accepted),
         weight: 1.0,
     }
@@ -169,7 +169,7 @@ pub(crate) fn fit(
     most.truncate(OFFERS_MAX);
     most.shared_sort_by_key(|(offer, _)| *offer);
     let own = |offer: &Name, family: &Name| {
-        let mut own = Linear { start: 0.0, weights: vec![0.0; model.traits.len()] };
+        let mut own = Linear { start: 0.0, weights: vec![0.0; model.features.len()] };
         [model.pools[1].get(family), model.pools[2].get(offer)]
             .into_iter()
             .flatten()
@@ -182,9 +182,18 @@ pub(crate) fn fit(
     (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
     let (learned_from, standing) =
         (sums.map_or(training_examples.len() as u64, |sums| sums.rows), Standing::default());
-    let traits = model.traits;
+    let features = model.features;
     (
-        InteractionBody { traits, start, shared, offers, outcomes, learned_from, learned_at: now, standing },
+        InteractionBody {
+            features,
+            start,
+            shared,
+            offers,
+            outcomes,
+            learned_from,
+            learned_at: now,
+            standing,
+        },
         upper,
     )
 }
@@ -197,13 +206,14 @@ fn touchpoints(training_examples: &[&TrainingExample], model: &mut Regression) -
         .for_each(|example| by_channel.entry(&example.channel).or_default().push(example));
     let mut touchpoints = BTreeMap::new();
     for (channel, training_examples) in by_channel {
-        let mut own = Linear { start: 0.0, weights: vec![0.0; model.traits.len()] };
+        let mut own = Linear { start: 0.0, weights: vec![0.0; model.features.len()] };
         model.pools[0].get(channel).into_iter().for_each(|it| own.add(it));
         if let Some(place) =
-            model.traits.iter().position(|it| matches!(it, BinaryFeature::Channel(name) if name == channel))
+            model.features.iter().position(|it| matches!(it, BinaryFeature::Channel(name) if name == channel))
         {
-            let added =
-                |one: &&TrainingExample| one.weight * own.value(&held_of(&model.traits, channel, &one.tags));
+            let added = |one: &&TrainingExample| {
+                one.weight * own.value(&active_features_of(&model.features, channel, &one.tags))
+            };
             let mean = training_examples.iter().map(added).sum::<f64>()
                 / training_examples.iter().map(|one| one.weight).sum::<f64>();
             model.shared.weights[place] += mean;

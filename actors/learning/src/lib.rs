@@ -4,7 +4,7 @@
 //! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors; [`lift`]
 //! measures an experiment arm's gain.
 //!
-//! Higher tiers train on individual examples (`lesson`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
+//! Higher tiers train on individual examples (`example`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
 //! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) and rescore the base tier's best
 //! offers ([`offer_model`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
 //! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`alike`] serve reports. For storage and

@@ -3,9 +3,9 @@
 //! Weights are stored in rows by offer index, so a score takes a few dozen additions. An offer without outcomes gets the mean
 //! weights of its family, or else of its group.
 
-use crate::binary_features::{ActiveFeatures, BinaryFeature, FEATURES_MAX, held};
-use crate::boosting::Answers;
-use crate::forest::{Forest, OfferAnswers};
+use crate::binary_features::{ActiveFeatures, BinaryFeature, FEATURES_MAX, active_features};
+use crate::boosting::FeatureSet;
+use crate::forest::{Forest, OfferFeatures};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
 use crate::sparse_weights::SparseWeights;
 use crate::tiers::Scorer;
@@ -17,7 +17,7 @@ use playbook::{Playbook, TagNumber, TagValue};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Weights by question, and one for every customer.
+/// An intercept, and a weight for each feature.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct WeightRow {
     start: f64,
@@ -35,20 +35,20 @@ pub struct OfferModel {
     row_of: Box<[u32]>,
     /// By channel: what it adds for every offer.
     touchpoints: Vec<(Name, WeightRow)>,
-    /// By place in the playbook: what the offer answers the trees.
-    of_offers: Box<[OfferAnswers]>,
+    /// By offer index: its features for the trees.
+    of_offers: Box<[OfferFeatures]>,
     /// By place in the playbook: outcomes of the offer. Empty where the table does not say.
     outcomes_of: Box<[u32]>,
     /// The rows and then the touchpoints of a large table. Small ones are summed by feature, as their logged decisions were.
     sparse: Option<SparseWeights>,
 }
 
-/// What a customer answers a model.
+/// A customer's active features.
 #[derive(Clone, Debug, Default)]
-pub struct HeldAnswers {
+pub struct CustomerFeatures {
     held: ActiveFeatures,
     /// The same for trees.
-    answers: Answers,
+    feature_set: FeatureSet,
     /// The place of what the channel adds.
     touchpoint: Option<usize>,
     /// By tag of the sparse weights, which leave only channels to `held`.
@@ -73,7 +73,7 @@ impl OfferModel {
         let outcomes_of = outcomes_by_place(playbook, &table);
         let all = rows.iter().chain(touchpoints.iter().map(|(_, row)| row)).map(|row| &*row.weights);
         let sparse =
-            (table.body.traits.len() > FEATURES_MAX).then(|| SparseWeights::new(&table.body.traits, all));
+            (table.body.features.len() > FEATURES_MAX).then(|| SparseWeights::new(&table.body.features, all));
         OfferModel { sparse, scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }
     }
 
@@ -100,49 +100,55 @@ impl OfferModel {
         self.outcomes_of.get(offer_ix).copied()
     }
 
-    /// What a customer answers.
-    pub fn held<'a>(&self, channel: &str, tag: impl FnMut(TagNumber) -> Option<&'a TagValue>) -> HeldAnswers {
+    /// Evaluates the model's features for a customer.
+    pub fn held<'a>(
+        &self,
+        channel: &str,
+        tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
+    ) -> CustomerFeatures {
         match self.forest() {
             Some(forest) => {
-                let answers = held(&forest.traits, channel, tag).into_iter().collect();
-                HeldAnswers { answers, ..HeldAnswers::default() }
+                let feature_set = active_features(&forest.features, channel, tag).into_iter().collect();
+                CustomerFeatures { feature_set, ..CustomerFeatures::default() }
             }
             None => {
-                let features = &self.table.body.traits;
+                let features = &self.table.body.features;
                 let (held, bins) = match &self.sparse {
-                    None => (held(features, channel, tag), Vec::new()),
+                    None => (active_features(features, channel, tag), Vec::new()),
                     Some(sparse) => {
                         let channels = &features[..features.partition_point(|one| one.tag().is_none())];
-                        (held(channels, channel, |_| None), sparse.bins(tag))
+                        (active_features(channels, channel, |_| None), sparse.bins(tag))
                     }
                 };
                 let touchpoint = self.touchpoints.iter().position(|(name, _)| **name == *channel);
-                HeldAnswers { held, bins, touchpoint, answers: Answers::default() }
+                CustomerFeatures { held, bins, touchpoint, feature_set: FeatureSet::default() }
             }
         }
     }
 
-    /// The answers of somebody who says yes to everything.
-    pub(super) fn all_held(&self) -> HeldAnswers {
-        let all = |traits: &[BinaryFeature]| 0..traits.len() as u16;
-        HeldAnswers {
-            held: all(&self.table.body.traits).collect(),
-            answers: self.forest().map_or_else(Answers::default, |forest| all(&forest.traits).collect()),
+    /// The worst case for scoring: all features are active.
+    pub(super) fn all_active(&self) -> CustomerFeatures {
+        let all = |features: &[BinaryFeature]| 0..features.len() as u16;
+        CustomerFeatures {
+            held: all(&self.table.body.features).collect(),
+            feature_set: self
+                .forest()
+                .map_or_else(FeatureSet::default, |forest| all(&forest.features).collect()),
             touchpoint: self.touchpoints.first().map(|_| 0),
-            bins: vec![1; self.table.body.traits.len()],
+            bins: vec![1; self.table.body.features.len()],
         }
     }
 
-    /// The log-odds of a yes, when the affinities add these terms.
+    /// The log-odds of an acceptance, when the affinities add these terms.
     pub fn logit(
         &self,
         (offer, offer_ix, channel): (&Offer, usize, &str),
-        held: &HeldAnswers,
+        held: &CustomerFeatures,
         terms: impl Iterator<Item = f64>,
     ) -> f64 {
         if let Some(forest) = self.forest() {
             let start = terms.fold(logit(offer.prior_in(channel)), |sum, term| sum + term);
-            return start + forest.value(&self.answers(offer_ix, held));
+            return start + forest.value(&self.feature_set(offer_ix, held));
         }
         let start = self.start(offer, offer_ix, channel, held);
         let mut logit = terms.fold(start, |sum, term| sum + term);
@@ -151,17 +157,17 @@ impl OfferModel {
     }
 
     /// An offer's baseline log-odds in a channel: the playbook's prior plus the learned customer-independent terms.
-    pub fn start(&self, offer: &Offer, offer_ix: usize, channel: &str, held: &HeldAnswers) -> f64 {
+    pub fn start(&self, offer: &Offer, offer_ix: usize, channel: &str, held: &CustomerFeatures) -> f64 {
         let written = logit(offer.prior_in(channel));
         if let Some(forest) = self.forest() {
             let mut of_channel = 0.0;
-            let start = forest.parts(&self.answers(offer_ix, held), |one, part| {
+            let start = forest.parts(&self.feature_set(offer_ix, held), |one, part| {
                 of_channel += if matches!(one, BinaryFeature::Channel(_)) { part } else { 0.0 };
             });
             return written + start + of_channel;
         }
         let is_channel =
-            |one: &&u16| matches!(self.table.body.traits[usize::from(**one)], BinaryFeature::Channel(_));
+            |one: &&u16| matches!(self.table.body.features[usize::from(**one)], BinaryFeature::Channel(_));
         // Channels stand before all tags.
         let of_channel = |row: &WeightRow| {
             let weights = held.held.iter().take_while(is_channel);
@@ -176,10 +182,15 @@ impl OfferModel {
     }
 
     /// Calls `each` with what every tag adds to the log-odds of an offer.
-    pub fn contributions(&self, offer_ix: usize, held: &HeldAnswers, mut each: impl FnMut(TagNumber, f64)) {
+    pub fn contributions(
+        &self,
+        offer_ix: usize,
+        held: &CustomerFeatures,
+        mut each: impl FnMut(TagNumber, f64),
+    ) {
         let Some(forest) = self.forest() else { return self.weights(offer_ix, held, each) };
         let mut by_tag: BTreeMap<u32, f64> = BTreeMap::new();
-        forest.parts(&self.answers(offer_ix, held), |one, part| {
+        forest.parts(&self.feature_set(offer_ix, held), |one, part| {
             if let BinaryFeature::Tag(tag, _) = one {
                 *by_tag.entry(tag.0).or_default() += part;
             }
@@ -187,7 +198,7 @@ impl OfferModel {
         by_tag.into_iter().for_each(|(tag, part)| each(TagNumber(tag), part));
     }
 
-    fn weights(&self, offer_ix: usize, held: &HeldAnswers, mut each: impl FnMut(TagNumber, f64)) {
+    fn weights(&self, offer_ix: usize, held: &CustomerFeatures, mut each: impl FnMut(TagNumber, f64)) {
         if let Some(sparse) = &self.sparse {
             let rows = [Some(self.row_of[offer_ix] as usize), held.touchpoint.map(|ix| self.rows.len() + ix)];
             return rows
@@ -198,7 +209,7 @@ impl OfferModel {
         let row = &self.rows[self.row_of[offer_ix] as usize];
         let touchpoint = held.touchpoint.map(|place| &self.touchpoints[place].1.weights);
         for one in &held.held {
-            if let BinaryFeature::Tag(tag, _) = &self.table.body.traits[usize::from(*one)] {
+            if let BinaryFeature::Tag(tag, _) = &self.table.body.features[usize::from(*one)] {
                 let added = touchpoint.map_or(0.0, |weights| weights[usize::from(*one)]);
                 each(*tag, f64::from(row.weights[usize::from(*one)] + added));
             }
@@ -210,10 +221,10 @@ impl OfferModel {
         self.table.upper.forest.as_ref().filter(|_| self.scorer == Scorer::Trees)
     }
 
-    fn answers(&self, offer_ix: usize, held: &HeldAnswers) -> Answers {
-        let mut answers = held.answers;
-        self.of_offers[offer_ix].iter().for_each(|one| answers.insert(*one));
-        answers
+    fn feature_set(&self, offer_ix: usize, held: &CustomerFeatures) -> FeatureSet {
+        let mut feature_set = held.feature_set;
+        self.of_offers[offer_ix].iter().for_each(|one| feature_set.insert(*one));
+        feature_set
     }
 }
 

@@ -63,7 +63,7 @@ pub struct Linear {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Regression {
     /// The selected features: channels first, then by tag.
-    pub traits: Vec<BinaryFeature>,
+    pub features: Vec<BinaryFeature>,
     /// For all rows.
     pub shared: Linear,
     /// What each pool adds. A coarse pool is left out if it holds all rows, or the same as a finer one.

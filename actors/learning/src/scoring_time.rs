@@ -20,11 +20,11 @@ const TRIES: usize = 3;
     reason = "what is slow is a matter of this machine, not of the customer's time"
 )]
 pub fn measure(model: &OfferModel, playbook: &Playbook) -> Duration {
-    let answers = model.all_held();
+    let feature_set = model.all_active();
     let try_once = |_| {
         let began = Instant::now();
         for (ix, offer) in playbook.offers.iter().enumerate().take(RESCORED_MAX) {
-            black_box(model.logit((offer, ix, ""), &answers, std::iter::empty()));
+            black_box(model.logit((offer, ix, ""), &feature_set, std::iter::empty()));
         }
         began.elapsed()
     };

@@ -25,7 +25,7 @@ pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
     let PairCounts { outcomes, audience } = counts;
     let Some(audience) = audience else { return logit(smoothed(prior, strength, outcomes)) };
     let customers = audience.two_for_all(outcomes.shown());
-    let expected = |prior: f64| foretold(prior, customers);
+    let expected = |prior: f64| predicted_rate(prior, customers);
     let written = logit(prior);
     let rate = seen_rate(expected(written), strength, outcomes, audience);
     if customers[1].1 == 0.0 {
@@ -47,7 +47,7 @@ fn seen_rate(expected: f64, strength: f64, all: Outcomes, audience: &Audience) -
     smoothed(expected, strength, settled).max(smoothed(expected, strength, all))
 }
 
-fn foretold(prior: f64, customers: [(f64, f64); 2]) -> f64 {
+fn predicted_rate(prior: f64, customers: [(f64, f64); 2]) -> f64 {
     customers.iter().map(|(lean, share)| share / (1.0 + (-prior - lean).exp())).sum()
 }
 

@@ -75,7 +75,7 @@ impl SparseWeights {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::binary_features::held;
+    use crate::binary_features::active_features;
 
     #[test]
     fn a_tag_adds_the_weights_of_its_active_features() {
@@ -94,8 +94,10 @@ mod tests {
                 for (ix, row) in rows.iter().enumerate() {
                     let mut sum = 0.0;
                     sparse.contributions(ix, &sparse.bins(value_of), |_, weight| sum += weight);
-                    let dense: f32 =
-                        held(&features, "", value_of).iter().map(|one| row[usize::from(*one)]).sum();
+                    let dense: f32 = active_features(&features, "", value_of)
+                        .iter()
+                        .map(|one| row[usize::from(*one)])
+                        .sum();
                     assert_eq!(sum, f64::from(dense), "{tags:?}");
                 }
             }

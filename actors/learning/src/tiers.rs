@@ -15,7 +15,7 @@ pub enum Scorer {
     Bayes,
     /// Which customers like which offers.
     Interactions,
-    /// The same, with weights and draws of each channel's own.
+    /// The same, with weights and exploration for each channel.
     Touchpoint,
     /// Boosted trees.
     Trees,
@@ -38,7 +38,7 @@ impl TierFault {
     pub const ALL: [TierFault; 4] =
         [TierFault::Missing, TierFault::Broken, TierFault::Slow, TierFault::Drifting];
 
-    /// The word used in answers and metrics.
+    /// Its name in responses and metrics.
     pub fn word(self) -> &'static str {
         match self {
             TierFault::Missing => "missing",

@@ -49,8 +49,8 @@ pub struct ChallengerChecks {
 }
 
 impl Training<'_> {
-    /// Learns the table. After a change in customers' behaviour the gates start over: they have judged models that are gone.
-    pub fn run(self, gates: &mut ChallengerChecks) -> InteractionTable {
+    /// Trains the table. After concept drift the checks start over, because they evaluated outdated models.
+    pub fn run(self, checks: &mut ChallengerChecks) -> InteractionTable {
         let Training { training_examples, sums, outcomes, before, playbook, now, upper } = self;
         let all: Vec<&TrainingExample> = training_examples.iter().collect();
         let known = before.map(|table| table.upper.drift.clone()).unwrap_or_default();
@@ -58,7 +58,7 @@ impl Training<'_> {
             interactions::fit(&all, sums, outcomes, now, UpperTiers { drift: known.clone(), ..upper });
         let has_changed = upper.drift.has_changed_since(&known);
         if has_changed {
-            *gates = ChallengerChecks::new(None);
+            *checks = ChallengerChecks::new(None);
         }
         // Once examples leave the sample, its size no longer shows how many are new.
         let size = all.len() as u64;
@@ -69,7 +69,7 @@ impl Training<'_> {
                 && news > 0
                 && (news as f64) < forest.learned_from as f64 * NEWS_PART
         };
-        let mut relevant = body.traits.clone();
+        let mut relevant = body.features.clone();
         if relevant.len() > FEATURES_MAX {
             let importance = || upper.report.importance.iter();
             relevant.sort_by_cached_key(|feature| importance().position(|one| Some(one.0) == feature.tag()));
@@ -85,8 +85,8 @@ impl Training<'_> {
         upper.calibration = Calibration::of(recent());
         upper.calibration_of =
             playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(of_offer).collect();
-        let (touchpoint, trees) = (gates.touchpoint.standing(), gates.trees.standing());
-        body.standing = gates.interactions.standing();
+        let (touchpoint, trees) = (checks.touchpoint.standing(), checks.trees.standing());
+        body.standing = checks.interactions.standing();
         upper.standings = UpperStandings {
             touchpoint: touchpoint.leads,
             trees: trees.leads,
@@ -94,7 +94,7 @@ impl Training<'_> {
             trees_gain: (trees.judged, trees.gain),
         };
         upper.report.accuracies =
-            [&gates.interactions, &gates.touchpoint, &gates.trees].map(ChallengerCheck::accuracy);
+            [&checks.interactions, &checks.touchpoint, &checks.trees].map(ChallengerCheck::accuracy);
         InteractionTable::freeze(body, upper)
     }
 }

@@ -37,7 +37,7 @@ const FOLDS: u64 = 3;
 /// Standard errors on each side of a 95 % confidence interval.
 const Z: f64 = 1.96;
 
-/// A matured trial: chance decided whether the customer got the offer.
+/// A matured trial: whether the customer got the offer was randomised.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TrialExample {
     /// A hash of the customer's id.
@@ -93,7 +93,7 @@ pub struct EffectModel {
     pub with_outcome: u64,
     /// The effect of contacting everybody, less the cost.
     pub average: Estimate,
-    /// What its silences gain over contacting everybody.
+    /// What its withholding gains over contacting everybody.
     pub gain: Estimate,
     /// The area between the Qini curve and that of a random order.
     pub qini: Estimate,

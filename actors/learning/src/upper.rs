@@ -18,7 +18,7 @@ pub struct UpperTiers {
     pub touchpoints: BTreeMap<Name, Touchpoint>,
     /// Trees that stand in for the weights.
     pub forest: Option<Forest>,
-    /// Which of them are well.
+    /// Which of them are healthy.
     pub standings: UpperStandings,
     /// What messages lead to later.
     pub central: Option<CentralPolicy>,
@@ -56,7 +56,7 @@ pub struct Report {
 pub struct Touchpoint {
     /// For every customer.
     pub start: i32,
-    /// By question.
+    /// By feature.
     pub weights: Vec<i16>,
     /// Outcomes there.
     pub outcomes: u64,
@@ -65,20 +65,20 @@ pub struct Touchpoint {
 /// Which tiers predict at least as well as the tier below.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UpperStandings {
-    /// Touchpoints, beside the weights that all share.
+    /// Touchpoints, compared with the shared weights.
     pub touchpoint: bool,
-    /// Trees, beside priors and affinities.
+    /// Trees, compared with priors and affinities.
     pub trees: bool,
-    /// Later outcomes that touchpoints were judged on, and by how much better they foretold each.
+    /// The number of outcomes that touchpoints were evaluated on, and the mean log-likelihood gain.
     pub touchpoint_gain: (f64, f64),
     /// The same of trees.
     pub trees_gain: (f64, f64),
 }
 
 impl UpperTiers {
-    /// Whether what came from a store can be used with so many questions.
-    pub fn is_sound(&self, questions: usize) -> bool {
-        self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == questions)
+    /// Whether stored tiers are valid for this number of features.
+    pub fn is_sound(&self, feature_count: usize) -> bool {
+        self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == feature_count)
             && self.forest.as_ref().is_none_or(Forest::is_sound)
             && self.central.as_ref().is_none_or(CentralPolicy::is_sound)
             && self.effects.as_ref().is_none_or(EffectModel::is_sound)

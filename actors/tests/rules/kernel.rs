@@ -63,12 +63,12 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     let tests = tags
         .into_iter()
         .flat_map(|tag| [TagTest::Known, TagTest::AtLeast(5.0)].map(|test| BinaryFeature::Tag(tag, test)));
-    let traits: Vec<BinaryFeature> =
+    let features: Vec<BinaryFeature> =
         std::iter::once(BinaryFeature::Channel("app".into())).chain(tests).collect();
-    let mut own = || (i32::from(weight()), traits.iter().map(|_| weight()).collect::<Vec<i16>>());
+    let mut own = || (i32::from(weight()), features.iter().map(|_| weight()).collect::<Vec<i16>>());
     let (start, shared) = own();
     let offers = playbook.offers.iter().step_by(2).map(|offer| (offer.id.clone(), own())).collect();
-    let weights = (0..traits.len()).map(|_| (draw.below(400) as i16) - 200).collect();
+    let weights = (0..features.len()).map(|_| (draw.below(400) as i16) - 200).collect();
     let touchpoint = Touchpoint { start: 70, weights, outcomes: 50 };
     let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(draw, playbook)).collect();
     let (leads, standings) = (
@@ -83,7 +83,7 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
         learned_from: 100,
         learned_at: Timestamp::from_ms(0),
         standing: Standing { leads, ..Standing::default() },
-        traits,
+        features,
     };
     let upper = UpperTiers {
         touchpoints: [("app".into(), touchpoint)].into(),

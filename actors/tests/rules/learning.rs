@@ -222,7 +222,7 @@ fn taught() -> Arc<InteractionTable> {
     let example = |n: i64| TrainingExample {
         offer: if n % 2 == 0 { "data-s" } else { "data-xl" }.into(),
         channel: "app".into(),
-        foretold: -3.0,
+        prior_logit: -3.0,
         tags: vec![(age, TagValue::Int(n % 60))],
         shown_probability: 0.5,
         value: 1.0,

@@ -78,7 +78,7 @@ fn training_examples(playbook: &Playbook, count: usize) -> Vec<TrainingExample> 
             offer: playbook.offers[offer].id.clone(),
             group: playbook.offers[offer].group.clone(),
             channel: "app".into(),
-            foretold: logit(0.2),
+            prior_logit: logit(0.2),
             tags: tags(playbook, known),
             shown_probability: 1.0 / OFFERS as f64,
             value: 1.0,
@@ -99,7 +99,7 @@ fn learned(
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let table =
         InteractionTable::learn(&training_examples, count as u64, Timestamp::from_ms(0), standing, upper);
-    let forest = Some(Forest::learn(&training_examples, &table.body.traits, &table.upper.drift));
+    let forest = Some(Forest::learn(&training_examples, &table.body.features, &table.upper.drift));
     Arc::new(InteractionTable::freeze(table.body, UpperTiers { forest, ..table.upper }))
 }
 

@@ -3,7 +3,7 @@
 use super::jobs::wait_until;
 use super::{Client, Json, json};
 use learning::TrainingExample;
-use learning::binary_features::held_of;
+use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
 use learning::regression::Sums;
 use node::harness::TestCluster;
@@ -267,8 +267,8 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
         Some(TrainingExample {
             tags,
             accepted,
-            foretold: logit(0.3),
-            told: propensity,
+            prior_logit: logit(0.3),
+            predicted: propensity,
             ..TrainingExample::default()
         })
     };
@@ -291,10 +291,13 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
     accumulate(&mut sums, &first);
     let model = sums.model();
     for example in &second {
-        let learned =
-            model.sum([None, None, Some(&example.offer)]).value(&held_of(&model.traits, "", &example.tags));
+        let learned = model.sum([None, None, Some(&example.offer)]).value(&active_features_of(
+            &model.features,
+            "",
+            &example.tags,
+        ));
         assert!(
-            learned.abs() > 0.3 && (logit(example.told) - logit(0.3) - learned).abs() < 0.01,
+            learned.abs() > 0.3 && (logit(example.predicted) - logit(0.3) - learned).abs() < 0.01,
             "{learned}: {example:?}"
         );
     }

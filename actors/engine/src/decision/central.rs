@@ -13,7 +13,7 @@ use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Decision, LeadingOffer, Moment, Ranker, Selection, explore_share, question};
 use learning::active::Active;
-use learning::binary_features::held;
+use learning::binary_features::active_features;
 use learning::central::{BESIDE_TAGS, Occasion, Sendable};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{Delivery, Direction};
@@ -50,8 +50,10 @@ pub(crate) fn steer(case: &Case<'_>, selection: &mut Selection, moment: &Moment)
             Some(place) => beside.get(place as usize),
             None => case.facts.training_tag(tag),
         };
-        policy
-            .choose(&held(&policy.traits, &case.facts.request.channel, known).into_iter().collect(), &options)
+        policy.choose(
+            &active_features(&policy.features, &case.facts.request.channel, known).into_iter().collect(),
+            &options,
+        )
     });
     if let Some(place @ 1..) = chosen {
         selection.list[..=place].rotate_right(1);

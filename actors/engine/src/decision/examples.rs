@@ -68,9 +68,9 @@ impl LoggedDecision {
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
             channel: Name::clone(&decision.channel),
-            foretold: logit(offer.prior_in(channel)) + lean,
+            prior_logit: logit(offer.prior_in(channel)) + lean,
             tags: self.tags_seen(&customer, playbook),
-            told: shown.propensity,
+            predicted: shown.propensity,
             shown_probability: shown.shown_probability,
             value: shown.value,
             accepted,
@@ -121,7 +121,8 @@ pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
 impl CaseFacts<'_> {
     /// A tag as learned models see it. One used in training may have been excluded from learning since.
     pub(super) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        let tag = self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
+        let tag =
+            self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
         self.customer.declared_tag(tag, self.now)
     }
 }

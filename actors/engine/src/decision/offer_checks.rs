@@ -24,7 +24,7 @@ use crate::decision::windows::{quiet_until, quiet_until_all};
 use crate::decision::{Basis, CapUse, Moment, QuietHold, extras, open_experiment, trigger};
 use jiff::tz::TimeZone;
 use learning::PriorTable;
-use learning::offer_model::HeldAnswers;
+use learning::offer_model::CustomerFeatures;
 use learning::uplift::{EffectModel, Rules};
 use playbook::arms::{AssignedArm, held_out, is_in};
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -82,7 +82,7 @@ pub struct Case<'a> {
     address: Option<AddressCheck>,
     priors: Arc<PriorTable>,
     /// The customer's active features for the learned model.
-    held_answers: HeldAnswers,
+    held_answers: CustomerFeatures,
     /// The rules of the incremental model that this customer meets.
     matching_rules: u128,
     decision_id: String,
@@ -177,7 +177,7 @@ impl<'a> Case<'a> {
             units,
             quiet,
             consents: RefCell::default(),
-            held_answers: moment.priors.model().map_or_else(HeldAnswers::default, |model| {
+            held_answers: moment.priors.model().map_or_else(CustomerFeatures::default, |model| {
                 model.held(&request.channel, |tag| facts.training_tag(tag))
             }),
             matching_rules: moment.priors.effects().map_or(0, |model| {

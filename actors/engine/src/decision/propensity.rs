@@ -3,7 +3,7 @@
 //! Every model expresses its log-odds as a prior plus additive contributions, so explanations always add up. The base tier (RULES
 //! "Arbitration") is `logit P = logit p0(offer, channel) + sum of w * (logit affinity - logit mean)`; missing tags add nothing.
 
-use learning::offer_model::HeldAnswers;
+use learning::offer_model::CustomerFeatures;
 use learning::{OfferModel, PriorTable};
 pub use playbook::affinity::{PROBABILITY_MIN, logit};
 use playbook::index::affinity::AffinityIndex;
@@ -84,7 +84,7 @@ impl PropensityModel for AffinityModel<'_> {
 pub struct LearnedModel<'a> {
     pub model: &'a OfferModel,
     /// The customer's active features.
-    pub held: &'a HeldAnswers,
+    pub held: &'a CustomerFeatures,
     /// What offers look at.
     pub affinity: &'a AffinityIndex,
 }

@@ -2,7 +2,7 @@
 
 use super::{Linear, Row};
 use crate::binary_features::{
-    BinaryFeature, Known, TagTest, common_values, held_of, side_min, steps, survey,
+    BinaryFeature, Known, TagTest, active_features_of, common_values, side_min, steps, survey,
 };
 use playbook::affinity::{logit, number};
 use playbook::base::sort::SharedSort;
@@ -100,8 +100,9 @@ pub(super) fn assign_bins(features: &mut [&mut Feature], rows: &[Row<'_>], kept:
 /// Whether sums may keep a feature: it has no text, or one that enough of these customers share.
 pub(crate) fn is_anonymous(feature: &BinaryFeature, rows: &[Row<'_>]) -> bool {
     let mut customers = BTreeSet::new();
-    let mut matching =
-        rows.iter().filter(|row| !held_of(std::slice::from_ref(feature), "", row.known.1).is_empty());
+    let mut matching = rows
+        .iter()
+        .filter(|row| !active_features_of(std::slice::from_ref(feature), "", row.known.1).is_empty());
     !matches!(feature, BinaryFeature::Tag(_, TagTest::Is(TagValue::Text(_))))
         || matching.any(|row| customers.insert(row.customer) && customers.len() >= TEXT_CUSTOMERS_MIN)
 }
@@ -156,15 +157,15 @@ impl Feature {
         self.counts.iter().filter(|count| **count > 0.0).count()
     }
 
-    /// How a stored model asks for the bins.
-    pub fn traits(&self) -> impl Iterator<Item = BinaryFeature> + '_ {
+    /// The binary features that encode the bins in a stored model.
+    pub fn features(&self) -> impl Iterator<Item = BinaryFeature> + '_ {
         self.tag
             .map(|tag| BinaryFeature::Tag(tag, TagTest::Known))
             .into_iter()
             .chain(self.tests.iter().cloned())
     }
 
-    /// Appends an effect, given by bin, as weights of [`Feature::traits`]. A bin that no row had gets the average, which is zero.
+    /// Appends an effect, given by bin, as weights of [`Feature::features`]. A bin that no row had gets the average, which is zero.
     pub fn append_weights(&self, effect: &[f64], to: &mut Linear) {
         let value = |bin: usize| effect.get(bin).filter(|_| self.counts[bin] > 0.0).copied().unwrap_or(0.0);
         let rare = if self.tag.is_some() { FIRST } else { MISSING };
@@ -174,7 +175,7 @@ impl Feature {
         to.weights.extend((FIRST + 1..self.size()).map(|bin| value(bin) - value(below(bin))));
     }
 
-    /// Merges neighbouring bins of a number that has a trend, which halves its traits.
+    /// Merges neighbouring bins of a number that has a trend, which halves its features.
     pub fn coarsen(&mut self) {
         self.tests = self.tests.iter().skip(1).step_by(2).cloned().collect();
         self.bins.iter_mut().for_each(|bin| *bin = bin.div_ceil(2));

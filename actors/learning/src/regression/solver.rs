@@ -341,7 +341,7 @@ impl<'a> Solver<'a> {
         importance.iter_mut().for_each(|(_, share)| *share /= explained);
         importance.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
         Regression {
-            traits: terms.iter().flat_map(|term| term.feature.traits()).collect(),
+            features: terms.iter().flat_map(|term| term.feature.features()).collect(),
             shared: linear(0, 0),
             pools: [1, 2, 3].map(named),
             importance,

@@ -1,7 +1,7 @@
 //! Seeded worlds with a known answer, and without any effect.
 
 use super::*;
-use crate::binary_features::{FEATURES_MAX, held_of};
+use crate::binary_features::{FEATURES_MAX, active_features_of};
 use crate::drift::Drift;
 use playbook::TagValue;
 use playbook::base::msgpack;
@@ -47,7 +47,7 @@ impl World {
 }
 
 fn predict(model: &Regression, row: &Row<'_>) -> f64 {
-    model.sum(row.pools).value(&held_of(&model.traits, "", row.known.1))
+    model.sum(row.pools).value(&active_features_of(&model.features, "", row.known.1))
 }
 
 fn probability(logit: f64) -> f64 {
@@ -158,7 +158,7 @@ fn offers_with_one_example_each_learn_from_their_family() {
 fn many_relevant_tags_are_coarsened_to_fit() {
     let world = World::new(1_500, 50, 1);
     let model = Regression::fit(&world.rows(|n| (0..50).map(|tag| uniform(n, tag)).sum()), Loss::Squared);
-    assert!(model.traits.len() <= FEATURES_MAX && model.importance.len() == 50, "{}", model.traits.len());
+    assert!(model.features.len() <= FEATURES_MAX && model.importance.len() == 50, "{}", model.features.len());
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn sums_find_what_no_batch_shows_and_do_not_grow() {
     assert_eq!((most_important(&sums.model(), 2), sums.rows, sums.changed_at), (vec![2, 5], 24_000, None));
 
     assert!(sums.retain_tags(&|tag| tag.0 != 2) && !sums.retain_tags(&|tag| tag.0 != 2));
-    assert!(sums.model().traits.iter().all(|feature| feature.tag() != Some(TagNumber(2))));
+    assert!(sums.model().features.iter().all(|feature| feature.tag() != Some(TagNumber(2))));
 }
 
 #[test]

@@ -59,10 +59,10 @@ impl Rules {
             Rule { customer, offer: Vec::new(), weight: *weight, variance: share.unwrap_or(0.0) }
         };
         let intercept = Rule { weight: fit.shared.start, ..Rule::default() };
-        let rules = fit.traits.iter().zip(&fit.shared.weights).map(rule).chain([intercept]).collect();
+        let rules = fit.features.iter().zip(&fit.shared.weights).map(rule).chain([intercept]).collect();
         let mut pools = fit.pools.clone();
         for Linear { weights, .. } in pools.iter_mut().flat_map(BTreeMap::values_mut) {
-            let last = weights.iter().take(fit.traits.len()).rposition(|weight| *weight != 0.0);
+            let last = weights.iter().take(fit.features.len()).rposition(|weight| *weight != 0.0);
             weights.truncate(last.map_or(0, |ix| ix + 1));
         }
         Rules { rules, per_expected, pools }

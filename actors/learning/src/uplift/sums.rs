@@ -10,7 +10,7 @@ use super::{
     EffectCheck, EffectModel, Estimate, Learner, Prediction, TAGS_MAX, TrialExample, cross_validate, qini,
     relevant_tags,
 };
-use crate::binary_features::{BinaryFeature, held_of};
+use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::regression::{Loss, Row, Sums, is_anonymous};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -77,8 +77,9 @@ impl EffectSums {
         self.adopt(self.search(&trials, &weights), &trials);
         for one in trials.iter_mut().filter(|one| !one.tags.is_empty()) {
             for (tag, conditions) in &self.conjunctions {
-                let holds =
-                    |feature| !held_of(std::slice::from_ref(feature), &one.channel, &one.tags).is_empty();
+                let holds = |feature| {
+                    !active_features_of(std::slice::from_ref(feature), &one.channel, &one.tags).is_empty()
+                };
                 let is_met = conditions.iter().all(|(feature, wanted)| holds(feature) == *wanted);
                 one.tags.push((*tag, TagValue::Int(is_met.into())));
             }
@@ -105,7 +106,7 @@ impl EffectSums {
         fit.shared.start -= self.slope() * self.expected_mean;
         let rules = Rules::of(&fit, &self.conjunctions, self.slope());
         let weight = self.qini[0].max(f64::MIN_POSITIVE);
-        fit.traits.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
+        fit.features.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
         let model = EffectModel {
             rules,
             without_tags: Rules::of(&fit, &self.conjunctions, self.slope()),

@@ -108,7 +108,7 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
         learned_at: Some(Time(body.learned_at)),
         outcomes: body.outcomes,
         learned_from: body.learned_from,
-        reads: cards::tags_asked(&active.playbook, &body.traits),
+        reads: cards::tags_asked(&active.playbook, &body.features),
         judged: standing.judged as u64,
         gain: standing.gain,
         reward: standing.reward,

@@ -5,8 +5,8 @@
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, say};
 use clap::Args;
-use learning::binary_features::{derive_features, held_of};
-use learning::boosting::{Answers, QUESTIONS_MAX};
+use learning::binary_features::{active_features_of, derive_features};
+use learning::boosting::{FEATURE_SET_MAX, FeatureSet};
 use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
 use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
@@ -79,7 +79,7 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
     let experience = Experience::of(&steps, questions, log.actions.values.len());
     let (policy, values) =
         (experience.iterate(args.discount), experience.cross_fitted_values(args.discount, &states));
-    let line = |((state, answers), value): ((&Value, &Answers), f64)| {
+    let line = |((state, answers), value): ((&Value, &FeatureSet), f64)| {
         let action = best(&policy.of(answers), u64::MAX).0;
         json!({"state": state, "action": log.actions.values[action], "value": value}).to_string() + "\n"
     };
@@ -124,7 +124,7 @@ impl StepLog {
     }
 
     /// What each state answers, and to how many questions.
-    fn ask_states(&self) -> (Vec<Answers>, usize) {
+    fn ask_states(&self) -> (Vec<FeatureSet>, usize) {
         let mut names = Numbering::default();
         let as_tags = |state: &Value| {
             let known = state.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
@@ -143,14 +143,17 @@ impl StepLog {
             self.episodes.values().flat_map(BTreeMap::values).map(|step| step.state).collect();
         // Of many, every so-manieth is looked at: that must not be the first step of each episode.
         visits.sort_unstable();
-        let traits = derive_features(
+        let features = derive_features(
             &Vec::from_iter(visits.iter().map(|state| (None, &states[*state][..]))),
-            QUESTIONS_MAX,
+            FEATURE_SET_MAX,
         );
-        (states.iter().map(|tags| held_of(&traits, "", tags).into_iter().collect()).collect(), traits.len())
+        (
+            states.iter().map(|tags| active_features_of(&features, "", tags).into_iter().collect()).collect(),
+            features.len(),
+        )
     }
 
-    fn transitions(&self, states: &[Answers]) -> Vec<Transition> {
+    fn transitions(&self, states: &[FeatureSet]) -> Vec<Transition> {
         let longest = self.episodes.values().map(BTreeMap::len).max().filter(|longest| *longest > 1);
         let mut transitions = Vec::new();
         for episode in self.episodes.values() {

@@ -35,12 +35,12 @@ pub async fn show(core: web::Data<Core>, ModelPath(id): ModelPath) -> ApiResult<
 }
 
 /// The tags that these questions are about, as far as they are still answered.
-pub(super) fn tags_asked(playbook: &Playbook, traits: &[BinaryFeature]) -> Vec<Name> {
+pub(super) fn tags_asked(playbook: &Playbook, features: &[BinaryFeature]) -> Vec<Name> {
     let tag = |one: &BinaryFeature| match one {
         BinaryFeature::Tag(tag, _) if playbook.is_learnable(*tag) => Some(*tag),
         _ => None,
     };
-    tag_ids(playbook, traits.iter().filter_map(tag))
+    tag_ids(playbook, features.iter().filter_map(tag))
 }
 
 fn tag_ids(playbook: &Playbook, tags: impl Iterator<Item = TagNumber>) -> Vec<Name> {
@@ -151,16 +151,16 @@ pub(super) fn left_out(playbook: &Playbook, reads: &[Name], examined: &[TagNumbe
 
 fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] {
     let (playbook, body, upper) = (&*active.playbook, &table.body, &table.upper);
-    let card = |which, does: &str, traits: &[BinaryFeature], learned_from| ModelCard {
-        reads: tags_asked(playbook, traits),
+    let card = |which, does: &str, features: &[BinaryFeature], learned_from| ModelCard {
+        reads: tags_asked(playbook, features),
         since: Some(Time(body.learned_at)),
         learned_from: Some(learned_from),
         ..tier(active, which, does)
     };
-    let tier = |which, does: &str, traits: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
-        let (card, (gate, auc)) = (card(which, does, traits, learned_from), tier_gate(table, which));
+    let tier = |which, does: &str, features: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
+        let (card, (gate, auc)) = (card(which, does, features, learned_from), tier_gate(table, which));
         // Tables of earlier releases do not say which tags were examined.
-        let is_reported = upper.report != Report::default() || traits.is_empty();
+        let is_reported = upper.report != Report::default() || features.is_empty();
         let left_out = is_reported.then(|| left_out(playbook, &card.reads, &upper.report.examined));
         ModelCard {
             gate: Some(gate),
@@ -172,20 +172,20 @@ fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] 
         }
     };
     let (does, shares) = ("Predicts which customers accept which offers.", &upper.report.importance[..]);
-    let interactions = tier(ModelChoice::Interactions, does, &body.traits, body.learned_from, shares);
+    let interactions = tier(ModelChoice::Interactions, does, &body.features, body.learned_from, shares);
     let touchpoint =
         upper.touchpoints.values().map(|one| one.outcomes).reduce(u64::saturating_add).map(|outcomes| {
             tier(
                 ModelChoice::Touchpoint,
                 "Predicts who accepts what in each channel.",
-                &body.traits,
+                &body.features,
                 outcomes,
                 shares,
             )
         });
     let trees = upper.forest.as_ref().map(|forest| {
         let does = "Predicts who accepts what by boosted trees, as a fallback for the other models.";
-        tier(ModelChoice::Trees, does, &forest.traits, forest.learned_from, &[])
+        tier(ModelChoice::Trees, does, &forest.features, forest.learned_from, &[])
     });
     let central = upper.central.as_ref().map(|policy| {
         let does =
@@ -198,7 +198,7 @@ fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] 
         ModelCard {
             since: Some(Time(policy.learned_at)),
             gate: Some(gate),
-            ..card(ModelChoice::Central, does, &policy.traits, policy.learned_from)
+            ..card(ModelChoice::Central, does, &policy.features, policy.learned_from)
         }
     });
     [Some(interactions), touchpoint, trees, central]
@@ -225,8 +225,11 @@ fn imported(active: &Active, model: &ImportedModel) -> ModelCard {
 /// A card with nothing but the calibration.
 fn calibrated(calibration: Option<&Calibration>) -> ModelCard {
     let bands = calibration.into_iter().flat_map(|calibration| &calibration.0);
-    let bands =
-        bands.map(|band| CalibrationAnswer { outcomes: band.outcomes, told: band.told, seen: band.seen });
+    let bands = bands.map(|band| CalibrationAnswer {
+        outcomes: band.outcomes,
+        told: band.predicted,
+        seen: band.seen,
+    });
     let calibration_error = calibration.and_then(Calibration::error);
     ModelCard { calibration: bands.collect(), calibration_error, ..ModelCard::default() }
 }
