@@ -52,6 +52,7 @@ pub struct TagLine {
 pub struct TagHeader {
     /// The ids of the tags.
     pub columns: Vec<String>,
+    /// The source of all rows, at most 64 bytes.
     pub source: String,
 }
 

@@ -196,13 +196,17 @@ impl KafkaTopic {
             .then(|| Rc::new(KafkaTopic(to.clone())) as Rc<dyn ChannelKind>)
     }
 
-    async fn write(&self, outgoing: &Outgoing<'_>) -> Result<DispatchResult, Attempt> {
+    fn topic(&self, timeout: Duration) -> Topic<'_> {
         let Destination::Kafka { brokers, topic } = &self.0 else {
             unreachable!("it was opened for a topic")
         };
+        Topic { brokers, name: topic, timeout }
+    }
+
+    async fn write(&self, outgoing: &Outgoing<'_>) -> Result<DispatchResult, Attempt> {
         let body = outgoing.json()?;
         let secret = outgoing.secret().await.map_err(Attempt::not_sent)?;
-        let topic = Topic { brokers, name: topic, timeout: outgoing.timeout() };
+        let topic = self.topic(outgoing.timeout());
         let attempt = outgoing.with_headers(&body, secret.as_deref());
         Ok(outgoing.transport.publish(&topic, outgoing.message.customer.as_str(), &attempt).await)
     }
@@ -215,23 +219,9 @@ impl ChannelKind for KafkaTopic {
 
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            match &self.0 {
-                Destination::Kafka { brokers, topic } => {
-                    let secret = probe.transport.secret(&probe.channel).await?;
-                    probe
-                        .transport
-                        .test_topic(&Topic { brokers, name: topic, timeout: probe.timeout }, secret)
-                        .await?;
-                    Ok("the brokers have the topic".to_owned())
-                }
-                Destination::File { path } => {
-                    match probe.transport.append(path, Vec::new(), file::test).await {
-                        DispatchResult::NotSent { why, .. } | DispatchResult::Doubtful { why } => Err(why),
-                        _ => Ok("the file can be written".to_owned()),
-                    }
-                }
-                _ => unreachable!("it was opened for a file or a topic"),
-            }
+            let secret = probe.transport.secret(&probe.channel).await?;
+            probe.transport.test_topic(&self.topic(probe.timeout), secret).await?;
+            Ok("the brokers have the topic".to_owned())
         })
     }
 }

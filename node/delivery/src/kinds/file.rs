@@ -1,9 +1,9 @@
 //! The kind `file`: one line of JSON for each message, with group commit. The attempts in flight share a write and its flushes.
 
-use super::{Attempt, ChannelKind, Outgoing};
+use super::{Attempt, ChannelKind, Outgoing, Probe};
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
-use node_outbound::file::append_line;
+use node_outbound::file::{self, append_line};
 use node_web::Core;
 use playbook::{Destination, Name};
 use std::cell::RefCell;
@@ -31,6 +31,15 @@ impl ChannelKind for FileChannel {
             match outgoing.json() {
                 Ok(line) => self.append(line, write).await.into(),
                 Err(failed) => failed,
+            }
+        })
+    }
+
+    fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
+        Box::pin(async move {
+            match probe.transport.append(&self.path, Vec::new(), file::test).await {
+                DispatchResult::NotSent { why, .. } | DispatchResult::Doubtful { why } => Err(why),
+                _ => Ok("the file can be written".to_owned()),
             }
         })
     }

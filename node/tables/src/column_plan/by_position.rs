@@ -47,7 +47,7 @@ impl ColumnPlan {
             CellValue::Unset => json.extend_from_slice(b"null"),
             CellValue::Text(text) => write_text(json, &text),
             CellValue::Bare(text) if column.kind == FieldKind::Bool => {
-                json.extend_from_slice(text.as_bytes())
+                json.extend_from_slice(text.as_bytes());
             }
             CellValue::Bare(text) => write_bare(json, &text),
             CellValue::Json(value) => write_json(json, value),
