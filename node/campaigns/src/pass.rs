@@ -36,8 +36,8 @@ pub const KIND: ScanKind = ScanKind {
     on_end: Some(|core, scan| Box::pin(rounds::finish_pass(core, scan))),
 };
 
-/// Customers that a node evaluates at once: enough for some thousand a second, few beside its other callers.
-const IN_FLIGHT_MAX: usize = 16;
+/// Customers that a node evaluates at once: enough to share the store's commits, few beside its other callers.
+const IN_FLIGHT_MAX: usize = 64;
 /// The least and the most customers to evaluate in a page, which is to last about [`PAGE_S`] seconds.
 const PAGE_MEMBERS: (f64, f64) = (10.0, 200.0);
 const PAGE_S: f64 = 2.0;
@@ -49,6 +49,8 @@ const CATCH_UP: Duration = Duration::from_millis(100);
 const RETRY_AFTER: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// How often a pause checks whether the run may still go on.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
+/// How often a run checks whether its busy channel has room again.
+const BUSY_CHECK_EVERY: Duration = Duration::from_millis(20);
 /// How long a customer with a full outbox is tried again, which delays the others of its part.
 const OUTBOX_PATIENCE: Duration = Duration::from_secs(5);
 /// How long it takes other nodes to return the units of a budget that they have leased and don't use: a few, and many.
@@ -217,12 +219,24 @@ impl<'a> Worker<'a> {
         delay: &dyn Fn() -> Duration,
     ) -> JobResult<Option<Vec<AskOutcome>>> {
         let paced = stream::iter(members)
-            .then(|member| async move { self.pause(delay()).await.map(|may_ask| (may_ask, *member)) });
+            .then(|member| async move { self.wait_to_ask(delay).await.map(|may_ask| (may_ask, *member)) });
         let allowed = paced.try_take_while(|(may_ask, _)| std::future::ready(Ok(*may_ask)));
         let asks = allowed.map_ok(|(_, member)| self.ask(member, recall)).try_buffered(IN_FLIGHT_MAX);
         let outcomes: Vec<Option<AskOutcome>> = asks.try_collect().await?;
         Ok(Some(outcomes.into_iter().flatten().collect::<Vec<_>>())
             .filter(|known| known.len() == members.len()))
+    }
+
+    /// Waits for the channel and then for the rate. The customer's owner enforces the channel's backlog, but only by discarding a turn;
+    /// this node's backlog is much the same, and costs nothing to check.
+    async fn wait_to_ask(&self, delay: &dyn Fn() -> Duration) -> JobResult<bool> {
+        let backlog = &self.core.state::<Gateway>().sink.backlog;
+        while !backlog.busy_for(&self.run().question.channel).is_zero() {
+            if !self.pause(BUSY_CHECK_EVERY).await? {
+                return Ok(false);
+            }
+        }
+        self.pause(delay()).await
     }
 
     /// Evaluates a customer, again and again while what keeps it out will pass. `None`: the run has stopped meanwhile.

@@ -38,11 +38,14 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 
 /// Messages of each kind that wait in a lane at most. Their customers hand out those beyond again.
 const WAITING_MAX: usize = 1_024;
+/// Sent messages whose slots are free while their results are saved: enough to share the store's commits. After a crash they are sent
+/// again under the same key, like those in flight.
+const REPORTS_MAX: usize = 64;
 /// How often a report is tried whose loss would repeat a message, or leave it in doubt.
 const REPORT_TRIES_MAX: u32 = 6;
 /// The pause between two of these tries. Grows with each.
@@ -68,6 +71,7 @@ impl ChannelQueue {
             breaker: RefCell::default(),
             opened: RefCell::default(),
             pacer: Pacer::new(),
+            reports: Arc::new(Semaphore::new(REPORTS_MAX)),
             transport: Transport::new(Arc::clone(&context.core.outbound)),
         });
         let work = async move {
@@ -105,6 +109,7 @@ struct QueueWorker {
     /// The channel's kind, and the destination for which it was opened.
     opened: RefCell<Option<(Destination, Rc<dyn ChannelKind>)>>,
     pacer: Pacer,
+    reports: Arc<Semaphore>,
     transport: Transport,
 }
 
@@ -137,8 +142,7 @@ impl QueueWorker {
             }
             let sender = Rc::clone(&self);
             std::mem::drop(rt::spawn(async move {
-                sender.send_once(&queued, route, counted).await;
-                std::mem::drop(slot);
+                sender.send_once(&queued, route, slot, counted).await;
             }));
         }
     }
@@ -182,7 +186,13 @@ impl QueueWorker {
     }
 
     /// One attempt, and the report to the customer.
-    async fn send_once(&self, queued: &QueuedMessage, route: Route, _counted: CountedAttempt) {
+    async fn send_once(
+        &self,
+        queued: &QueuedMessage,
+        route: Route,
+        slot: OwnedSemaphorePermit,
+        _counted: CountedAttempt,
+    ) {
         let now = (self.context.clock)();
         if let Some(trial) = &queued.trial {
             if now < queued.message.begin_by {
@@ -254,6 +264,10 @@ impl QueueWorker {
             DispatchResult::Doubtful { .. } => "doubtful",
             DispatchResult::Refused { .. } => "refused",
         });
+        // A crash leaves an unreported at-most-once message in doubt, so `in_flight` bounds their number.
+        let is_repeatable = queued.message.order.is_none() && !queued.message.is_at_most_once;
+        let report = (is_repeatable && result == DispatchResult::Sent).then(|| Arc::clone(&self.reports));
+        let _permit = report.and_then(|reports| reports.try_acquire_owned().ok()).unwrap_or(slot);
         let is_order = queued.message.order.is_some() && result == DispatchResult::Sent;
         match OrderResult::in_answer(&answer, contact_id).filter(|_| is_order) {
             Some(reported) => {

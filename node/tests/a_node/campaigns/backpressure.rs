@@ -4,12 +4,23 @@ use super::{DAY, Duration, Tenant, json, totals, until};
 
 #[test]
 fn a_run_waits_for_a_stalled_gateway_and_then_reaches_everybody_once() {
-    const CUSTOMERS: usize = 200;
+    check("sms");
+}
+
+#[test]
+fn a_run_by_the_preferred_channel_waits_for_a_stalled_gateway_too() {
+    check("preferred");
+}
+
+fn check(channel: &str) {
+    const CUSTOMERS: usize = 130;
     let tenant = Tenant::start(1, DAY, "");
     tenant.populate([5.0; CUSTOMERS]);
     let stalled = tenant.gateway.lock().unwrap();
-    tenant.begin("slow", &json!({"budget": CUSTOMERS}));
-    let waiting = || tenant.show("slow")["waiting"].as_u64().unwrap();
+    tenant.begin("slow", &json!({"channel": channel, "budget": CUSTOMERS}));
+    // Another run shows the channel's backlog, whichever channel the first one names.
+    tenant.begin("later", &json!({"start": "2032-01-01T09:00"}));
+    let waiting = || tenant.show("later")["waiting"].as_u64().unwrap();
     until("the channel is busy", || (waiting() >= 24).then_some(()));
     std::thread::sleep(Duration::from_millis(700));
     let (count, run) = (waiting(), tenant.show("slow"));
