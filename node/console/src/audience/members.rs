@@ -17,7 +17,8 @@ use node_tables::cells::csv_line;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
 use serde_json::json;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// A page stops scanning once it has so many members, or after this time.
 const ENOUGH_MEMBERS: usize = 100;
