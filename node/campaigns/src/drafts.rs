@@ -1,7 +1,7 @@
 //! Campaign drafts, a document each. They send nothing, and are checked against the playbook only when they are launched.
 
 use crate::http::{cursor, pace};
-use actix_web::web;
+use actix_web::{HttpRequest, web};
 use node_api::campaign::CampaignBody;
 use node_api::campaign_draft::{CampaignDraft, CampaignDrafts};
 use node_api::limits;
@@ -10,6 +10,7 @@ use node_api::proposal::RefusalBody;
 use node_api::time::Time;
 use node_runtime::store::kv::Document;
 use node_web::access::caller::Caller;
+use node_web::admission::note_summary;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -34,6 +35,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<CampaignDrafts> {
 
 /// `PUT /v1/campaign-drafts/{id}`
 pub async fn save(
+    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     DraftPath(id): DraftPath,
@@ -41,6 +43,7 @@ pub async fn save(
 ) -> ApiResult<CampaignDraft> {
     let campaign = body.read(&core).await?;
     campaign.ask()?;
+    note_summary(&request, campaign.title.as_deref());
     pace(&campaign, &core.node.require_playbook()?.playbook)?;
     cursor(&campaign)?;
     if serde_json::json!(campaign).to_string().len() > DRAFT_BYTES_MAX {
@@ -70,6 +73,7 @@ pub async fn save(
 
 /// `POST /v1/campaign-drafts/{id}/submit`
 pub async fn submit(
+    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     DraftPath(id): DraftPath,
@@ -79,11 +83,12 @@ pub async fn submit(
         (draft.submitted, draft.rejection) = (true, None);
         (draft.author, draft.updated_at) = (author.to_owned(), now);
     };
-    change(&core, &id, &submit).await
+    change(&request, &core, &id, &submit).await
 }
 
 /// `POST /v1/campaign-drafts/{id}/reject`
 pub async fn reject(
+    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     DraftPath(id): DraftPath,
@@ -94,7 +99,7 @@ pub async fn reject(
     let rejection = Rejection { who: caller.name().into(), reason };
     let reject =
         |draft: &mut CampaignDraft| (draft.submitted, draft.rejection) = (false, Some(rejection.clone()));
-    change(&core, &id, &reject).await
+    change(&request, &core, &id, &reject).await
 }
 
 /// `DELETE /v1/campaign-drafts/{id}`
@@ -104,6 +109,7 @@ pub async fn discard(core: web::Data<Core>, DraftPath(id): DraftPath) -> ApiResu
 }
 
 async fn change(
+    request: &HttpRequest,
     core: &Core,
     id: &str,
     edit: &(dyn Fn(&mut CampaignDraft) + Sync),
@@ -119,7 +125,9 @@ async fn change(
         edit(draft);
         Ok::<_, Problem>(draft.clone())
     };
-    Ok(reply::json(&document(core, id).update_option(change).await?))
+    let changed = document(core, id).update_option(change).await?;
+    note_summary(request, changed.campaign.title.as_deref());
+    Ok(reply::json(&changed))
 }
 
 fn document<'a>(core: &'a Core, id: &str) -> Document<'a, CampaignDraft> {

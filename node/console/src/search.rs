@@ -84,6 +84,11 @@ async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>,
             matching(query, runs.iter().map(|run| (&*run.run, campaigns::title(run))), campaigns::path)
         });
         groups.push(("Campaigns", hits));
+        let hits = campaigns::drafts::load(visit).await.map(|drafts| {
+            let items = drafts.iter().map(|draft| (&*draft.id, campaigns::drafts::title(draft).to_owned()));
+            matching(query, items, |id| campaigns::drafts::step_path(id, 0))
+        });
+        groups.push(("Campaign drafts", hits));
     }
     let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, sentence(&plain(&journey.id))));
     groups.push(("Journeys", Ok(matching(query, journeys, journey_path))));

@@ -33,13 +33,13 @@ pub(super) fn read(form: &Form, playbook: &Playbook, body: &mut CampaignBody) {
     (body.budget, body.budget_amount) = (form.whole("budget"), form.number("amount"));
     match (body.budget, body.budget_amount, price(playbook, body)) {
         (_, Some(_), None) => {
-            form.fail("amount", "This channel has no price. Set the budget in message parts.")
+            form.fail("amount", "This channel has no price. Set the budget in message parts.");
         }
         (Some(_), Some(_), _) => {
-            form.fail("budget", "Set the budget in money or in parts, and leave the other empty.")
+            form.fail("budget", "Set the budget in money or in parts, and leave the other empty.");
         }
         (_, Some(amount), Some(price)) if amount < price => {
-            form.fail("amount", "This does not pay for one message.")
+            form.fail("amount", "This does not pay for one message.");
         }
         (Some(0), ..) => form.fail("budget", "Enter a budget of 1 or more."),
         (None, None, _) if body.best_first.is_some() => form.fail("best_first", "This needs a budget."),
@@ -85,7 +85,7 @@ pub(super) async fn change(
         match visit.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
             Ok(_) => return Ok(visit.done(&path(&id), "The budget is saved.")),
             Err(why) if run.resumable && why.answer.code == "run_over" => {
-                form.fail("", "Enter more than the budget that is spent.")
+                form.fail("", "Enter more than the budget that is spent.");
             }
             Err(why) => form.refuse(&why, &[]),
         }

@@ -39,7 +39,7 @@ pub fn status(draft: &CampaignDraft) -> (&'static str, Tone) {
     }
 }
 
-pub(super) fn step_path(id: &str, step: usize) -> String {
+pub fn step_path(id: &str, step: usize) -> String {
     format!("{NEW}?draft={}&step={step}", encode(id))
 }
 
