@@ -75,7 +75,7 @@ impl TextWriter {
                 }
             }
             CallbackEvent::EndTag { name } if PARAGRAPHS.contains(&string(name).as_str()) => {
-                self.text += "\n\n"
+                self.text += "\n\n";
             }
             _ => {}
         }

@@ -1,4 +1,6 @@
 //! Turns an e-mail's layout and blocks into one HTML template, which is then checked and rendered like any other text.
+//!
+//! Stored messages refer to the result by its hash, so the HTML for existing input must never change. Add a new layout instead.
 
 use super::look_up::LookUp;
 use crate::source::{Layout, Located, Offer, Source, Text};
