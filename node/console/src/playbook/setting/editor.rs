@@ -103,7 +103,7 @@ impl<'a> Editor<'a> {
                 view["kind"] = kind.into();
             }
             ("events", _) => {
-                view["updates"] = view::entries(&view["updates"]).cloned().chain([json!({})]).collect()
+                view["updates"] = view::entries(&view["updates"]).cloned().chain([json!({})]).collect();
             }
             _ if id.is_none() => inputs::set(&mut view, &["salt"], Json::Null),
             _ => {}
@@ -143,7 +143,7 @@ impl<'a> Editor<'a> {
                     let kind = control.kind(playbook, inputs::at(view, &path));
                     match control {
                         Control::Customers => {
-                            self.customers = Some(rule_field(self.visit, &path, form, view))
+                            self.customers = Some(rule_field(self.visit, &path, form, view));
                         }
                         _ => card.push(input(&path, numbered(label, row + 1), hint, kind)),
                     }
