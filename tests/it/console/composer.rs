@@ -2,11 +2,10 @@
 
 use super::browser::Browser;
 use crate::harness::node::free_port;
-use crate::harness::{Client, Gateway, Home, Node, tools, until};
+use crate::harness::relay::Relay;
+use crate::harness::{Client, Gateway, Home, Node, until};
 use serde_json::{Value as Json, json};
-use std::fs::{self, File};
-use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::fs;
 
 const PLAYBOOK: &str = "
 tags: [{id: first_name, type: string, text: first name}, {id: language, type: string}, {id: address, type: string}]
@@ -21,43 +20,19 @@ channels:
 
 struct Site {
     node: Node,
-    home: Home,
-    relay: Child,
+    relay: Relay,
 }
 
 impl Site {
     fn start() -> (Site, Browser) {
-        let (http, port) = (format!("127.0.0.1:{}", free_port()), free_port());
+        let http = format!("127.0.0.1:{}", free_port());
         let home = Home::with(&[("RAPPORT_LINKS_URL", &format!("http://{http}"))]).listening_at(http);
-        let playbook = home.path().join("playbook");
+        let (playbook, relay) = (home.path().join("playbook"), Relay::start("none", home.path()));
         fs::create_dir(&playbook).unwrap();
-        fs::write(playbook.join("all.yaml"), PLAYBOOK.replace("PORT", &port.to_string())).unwrap();
-        let home = home.playing(playbook);
-        let node = home.start();
-        let relay = Command::new("python3")
-            .arg(tools::pip_install("relay").join("relay.py"))
-            .args([&port.to_string(), "none"])
-            .stdout(File::create(home.path().join("mails")).unwrap())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("Python runs");
-        let site = Site { node, home, relay };
-        until("the relay to listen", || TcpStream::connect(("127.0.0.1", port)).ok());
+        fs::write(playbook.join("all.yaml"), PLAYBOOK.replace("PORT", &relay.port.to_string())).unwrap();
+        let site = Site { node: home.playing(playbook).start(), relay };
         let browser = Browser::start(site.node.server());
         (site, browser)
-    }
-
-    fn mails(&self) -> Vec<Json> {
-        let lines = fs::read_to_string(self.home.path().join("mails")).unwrap();
-        lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
-    }
-}
-
-impl Drop for Site {
-    fn drop(&mut self) {
-        // An error means that it has ended already.
-        let _ = self.relay.kill();
-        let _ = self.relay.wait();
     }
 }
 
@@ -124,7 +99,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
         {"button": "Start watching", "link": "https://telco.example/tv"}, {"text": "Cancel at any time."},
     ]);
     assert_eq!(item(client, "offers/family-tv")["content"]["email"]["blocks"], blocks);
-    let [test] = &site.mails()[..] else { panic!("{:?}", site.mails()) };
+    let [test] = &site.relay.mails()[..] else { panic!("{:?}", site.relay.mails()) };
     assert!(test["parts"]["text/plain"].as_str().unwrap().contains("Hallo zusammen"), "{test}");
     unsubscribe(&browser, test, "mail-german", "Abmelden");
 
@@ -133,7 +108,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     let request =
         json!({"channel": "email", "direction": "outbound", "deliver": true, "offers": ["family-tv"]});
     client.decide("ann", &request).ok();
-    let mail = until("Ann's mail", || site.mails().into_iter().nth(1));
+    let mail = until("Ann's mail", || site.relay.mails().into_iter().nth(1));
     assert!(mail["parts"]["text/html"].as_str().unwrap().contains("Hi Ann"), "{mail}");
     unsubscribe(&browser, &mail, "mail", "Unsubscribe");
     assert_eq!(client.decide("ann", &request).ok()["withheld"][0]["code"], "consent");
