@@ -186,12 +186,16 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
 pub struct Outline {
     #[serde(default)]
     journeys: Vec<source::Journey>,
+    /// Without those of a product catalogue.
     pub offers: Vec<OfferOutline>,
 }
 
+/// An offer of an [`Outline`].
 #[derive(serde::Deserialize)]
 pub struct OfferOutline {
+    /// Unique in the playbook.
     pub id: Name,
+    /// `None`: it has no order, cost or other rarely used key.
     pub extras: Option<serde::de::IgnoredAny>,
 }
 

@@ -81,7 +81,7 @@ impl FormerJourneys {
                         self.removed.truncate(REMOVED_MAX);
                     }
                     Err(errors) => {
-                        warn!(playbook = id, errors = errors.len(), "can't read an earlier playbook")
+                        warn!(playbook = id, errors = errors.len(), "can't read an earlier playbook");
                     }
                 }
             }
