@@ -4,6 +4,7 @@ use crate::harness::node::free_port;
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, command, rapport};
 use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Stdio};
@@ -115,17 +116,30 @@ fn check_reports(client: &Client) {
         reports.push(report);
     }
     assert!(reports.len() > 5, "{runs:?}");
+    let ids = |rows: &Json| {
+        Vec::from_iter(rows.as_array().unwrap().iter().map(|row| row["id"].as_str().unwrap().to_owned()))
+    };
+    let mut paths = BTreeSet::from_iter(ids(&kpis("offer")).iter().map(|id| format!("offer/{id}")));
+    for (kind, rows) in [("experiment", &kpis("arm")), ("journey", &origins)] {
+        let path =
+            |id: &String| Some(format!("{kind}/{}", id.trim_start_matches("journey:").split_once('/')?.0));
+        paths.extend(ids(rows).iter().filter_map(path));
+    }
+    // Messages without an offer have a row, but no report.
+    let others = paths.iter().map(|path| client.get(&format!("/v1/reports/{path}")));
+    reports.extend(others.filter(|reply| reply.status != 404).map(|reply| reply.ok()));
+    let mut false_effects = Vec::new();
     for report in &reports {
-        for pointer in ["/complaint/verdict", "/nps/verdict", "/nps/money/verdict"] {
-            let verdict = report["groups"][0]["outcomes"].pointer(pointer).and_then(Json::as_str);
-            assert!(
-                !matches!(verdict, Some("better" | "worse")),
-                "{pointer} of {}: {}",
-                report["id"],
-                report["told"]
-            );
+        for group in report["groups"].as_array().unwrap() {
+            for pointer in ["/complaint/verdict", "/nps/verdict", "/nps/money/verdict"] {
+                let verdict = group["outcomes"].pointer(pointer).and_then(Json::as_str);
+                if matches!(verdict, Some("better" | "worse")) {
+                    false_effects.push(format!("{pointer} of {}: {}", report["id"], group["outcomes"]));
+                }
+            }
         }
     }
+    assert!(false_effects.is_empty(), "in {} reports: {false_effects:#?}", reports.len());
 }
 
 /// A demo that is serving.
