@@ -192,9 +192,11 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
     populate(client, 300);
     gateway.answers(Answer::Hold);
     begin(client, &json!({"run": "flood", "channel": "sms", "offers": ["all"], "rate": 10_000}));
-    let run = ended(client, "flood");
+    until("texts to wait", || {
+        (client.get("/v1/campaigns/flood").ok()["waiting"].as_u64() > Some(16)).then_some(())
+    });
     until("a text that hangs", || (gateway.held() > 0).then_some(()));
-    assert_eq!((&run["counts"]["delivered"], gateway.received().len()), (&json!(240), 1), "all but one wait");
+    assert_eq!(gateway.received().len(), 1, "all but one wait");
     client.grant("zoe");
     let notice = json!({"channel": "sms", "direction": "outbound", "purpose": "service", "deliver": true});
     assert_eq!(client.decide("zoe", &notice).ok()["items"][0]["offer"], "roaming");

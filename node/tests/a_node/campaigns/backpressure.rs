@@ -14,7 +14,7 @@ fn a_run_by_the_preferred_channel_waits_for_a_stalled_gateway_too() {
 
 fn check(channel: &str) {
     const CUSTOMERS: usize = 130;
-    let tenant = Tenant::start(1, DAY, "");
+    let tenant = Tenant::start(1, DAY, "preferred_channel: {order: [sms]}");
     tenant.populate([5.0; CUSTOMERS]);
     let stalled = tenant.gateway.lock().unwrap();
     tenant.begin("slow", &json!({"channel": channel, "budget": CUSTOMERS}));
