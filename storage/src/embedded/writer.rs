@@ -29,8 +29,10 @@ const IMPORTED_ROWS_MIN: usize = 100;
 const GATHERED_MIN: usize = 4;
 /// So many writes make the share of each in a flush small enough.
 const GATHERED_MAX: usize = 128;
-/// How long a group waits for them at most. Twice as long saves a tenth more CPU, and doubles the time of an answer at half load.
-const GATHERING_MAX: Duration = Duration::from_millis(1);
+/// How long a group waits for each of them, and the bounds of the sum. With few callers the wait is much of an answer's time; with many,
+/// they queue for the processor anyway, and fewer flushes leave more of it.
+const GATHERING_PER_CALLER: Duration = Duration::from_micros(200);
+const GATHERING: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(3));
 /// Rows that a step of folding may write, if the group before it was smaller: other writes wait for about a millisecond.
 const FOLDED_ROWS_MIN: usize = 24;
 /// The same when nobody waits.
@@ -184,7 +186,8 @@ pub(super) fn run(
             rewrite(conn, rewrites, checkpoints, marker, disk);
         }
         if callers >= GATHERED_MIN {
-            queue.gather(callers.min(GATHERED_MAX).min(group_max), GATHERING_MAX);
+            let count = callers.min(GATHERED_MAX).min(group_max);
+            queue.gather(count, (GATHERING_PER_CALLER * count as u32).clamp(GATHERING.0, GATHERING.1));
         }
     }
     // In a closed store the rows say it all.

@@ -128,7 +128,8 @@ fn put_number(bits: &mut BitWriter<'_>, number: f64) {
 /// The fewest decimal places that represent the number exactly, and its digits, zigzag-encoded in 32 bits.
 fn decimal(number: f64) -> Option<(usize, u64)> {
     POWERS.iter().enumerate().find_map(|(places, power)| {
-        let digits = (number * power).round();
+        // Rounds without calling the maths library.
+        let digits = number * power + 0.5_f64.copysign(number);
         let whole = digits as i64;
         let exact = digits.abs() < 2_147_483_648.0 && (whole as f64 / power).to_bits() == number.to_bits();
         exact.then(|| (places, fold(whole)))
