@@ -1,8 +1,8 @@
 //! How much of the possible gain do the accumulating models reach at 1 % response with 600 tags, and at what CPU cost?
 //!
-//! `cargo bench -p benches --bench learning_stream -- SCENARIO SEEDS [DIR]`, where the scenario is `20-offers`, `200-offers`,
+//! `cargo bench -p benches --bench learning_stream -- SCENARIO 1,2,3 [DIR]`, where the scenario is `20-offers`, `200-offers`,
 //! `correlated` or `uplift`. Generated decisions go through the production sampling rates, sums and solver, without a store. Share 1
-//! is the oracle, and 0 the best choice that is the same for everybody. With `DIR`, the sampled rows of the first seed are written
+//! is the oracle, and 0 the best choice that is the same for everybody. With `DIR`, the sampled rows of seed 1 are written
 //! there for `learning_stream.py`, the baseline.
 
 use benches::cpu_seconds;
@@ -47,8 +47,8 @@ fn main() {
             _ => panic!("{scenario} is no scenario"),
         }
     };
-    let shares: Vec<[f64; 2]> =
-        (1..=arguments.get(1).map_or(1, |seeds| seeds.parse().expect("a count"))).map(run).collect();
+    let seeds = arguments.get(1).map_or("1", String::as_str).split(',');
+    let shares: Vec<[f64; 2]> = seeds.map(|seed| run(seed.parse().expect("a list of seeds"))).collect();
     for (ix, traffic) in ["a tenth", "all"].into_iter().enumerate() {
         let own = || shares.iter().map(|share| share[ix]);
         let (mean, worst) = (own().sum::<f64>() / shares.len() as f64, own().fold(f64::MAX, f64::min));

@@ -188,9 +188,16 @@ impl Feature {
 
     fn bin_of(&self, value: &TagValue) -> usize {
         let holds = |test: &BinaryFeature| matches!(test, BinaryFeature::Tag(_, test) if test.holds(value));
-        match self.is_number() {
-            true => FIRST + self.tests.partition_point(holds),
-            false => self.tests.iter().position(holds).map_or(FIRST, |place| FIRST + 1 + place),
+        match number(value) {
+            // Counting has no branches to mispredict, unlike a binary search.
+            Some(number) => {
+                let threshold = |test: &BinaryFeature| match test {
+                    BinaryFeature::Tag(_, TagTest::AtLeast(threshold)) => *threshold,
+                    _ => f64::NAN,
+                };
+                FIRST + self.tests.iter().map(|test| usize::from(number >= threshold(test))).sum::<usize>()
+            }
+            None => self.tests.iter().position(holds).map_or(FIRST, |place| FIRST + 1 + place),
         }
     }
 

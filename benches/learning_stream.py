@@ -1,0 +1,36 @@
+"""The baseline of learning_stream.rs: scikit-learn's lasso on the same sampled rows, all in memory at once.
+
+    python3 benches/learning_stream.py DIR
+
+One lasso is fitted to all rows, one to each family's residuals and one to each offer's. The penalty is two standard errors of a weight.
+"""
+
+import sys
+
+import numpy as np  # type: ignore[import-not-found, unused-ignore]
+from sklearn.linear_model import Lasso  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+TAGS = 600
+
+
+def main() -> None:
+    train = np.memmap(f"{sys.argv[1]}/train", "<f4", "r").reshape(-1, TAGS + 4)
+    offers, families, oversampling, residuals = np.array(train[:, TAGS:]).T
+    test = np.fromfile(f"{sys.argv[1]}/test", "<f4").reshape(-1, TAGS + int(offers.max()) + 1)
+    truth = test[:, TAGS:]
+    scores = np.zeros_like(truth)
+    for rate in np.unique(oversampling):
+        residuals[oversampling == rate] -= residuals[oversampling == rate].mean()
+    for pools in (np.zeros_like(offers), families, offers):
+        for pool in np.unique(pools):
+            own = np.flatnonzero(pools == pool)
+            tags = train[own, :TAGS]
+            model = Lasso(alpha=2 * residuals[own].std() / len(own) ** 0.5).fit(tags, residuals[own])
+            residuals[own] -= model.predict(tags)
+            scores[:, np.unique(offers[own]).astype(int)] += model.predict(test[:, :TAGS])[:, None]
+    constant, reached = truth.mean(axis=0).max(), truth[np.arange(len(truth)), scores.argmax(axis=1)].mean()
+    print(f"{len(train)} rows: share {(reached - constant) / (truth.max(axis=1).mean() - constant):.2f}")
+
+
+if __name__ == "__main__":
+    main()
