@@ -6,6 +6,7 @@ use compiler::compile::compile;
 use engine::decision::log::LoggedDecision;
 use engine::decision::{Moment, decide};
 use learning::active::{Active, ActivePlaybook};
+use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
 use learning::forest::Forest;
 use learning::tiers::{Scorer, TierFault};
@@ -122,6 +123,27 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
             }
         }
         assert!(off / told <= 0.03, "{model}: told and true are {} apart", off / told);
+    }
+}
+
+#[test]
+fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
+    let playbook = world(OFFERS, "model: touchpoint", 0.0);
+    let small = learned(&playbook, 600, Standing::default(), UpperTiers::default());
+    let propensities = |unused: u32, n: usize| {
+        let (mut body, mut upper) = (small.body.clone(), small.upper.clone());
+        body.features.extend((0..unused).map(|tag| BinaryFeature::Tag(TagNumber(100 + tag), TagTest::Known)));
+        let rows = body.offers.values_mut().map(|own| &mut own.1).chain([&mut body.shared]);
+        rows.for_each(|weights| weights.resize(body.features.len(), 0));
+        upper.touchpoints.values_mut().for_each(|own| own.weights = vec![20; body.features.len()]);
+        let (mut subject, _) = somebody(&playbook, n);
+        subject.active = subject.active.clone().taught(Arc::new(InteractionTable::freeze(body, upper)));
+        assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(Scorer::Touchpoint));
+        subject.decide("app", Direction::Inbound).items.iter().map(|item| item.propensity).collect::<Vec<_>>()
+    };
+    for n in 0..10 {
+        let [dense, sparse] = [0, 300].map(|unused| propensities(unused, n));
+        assert!((0..OFFERS).all(|ix| (dense[ix] - sparse[ix]).abs() < 1e-5), "{dense:?} {sparse:?}");
     }
 }
 

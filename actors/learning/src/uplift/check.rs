@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// Each of the two ways to take the lead uses one side of this.
 const ALPHA: f64 = 0.05;
+/// An accumulated model has a third way, with one side of this.
+const RANKING_ALPHA: f64 = 0.01;
 
 /// What a model expects of a trial that it has not seen.
 #[derive(Clone, Copy, Debug, Default)]
@@ -88,8 +90,18 @@ impl EffectCheck {
         let is_positive = |sums: Sums| {
             sums.values > sums.deviation() * if led_before { Z } else { reach(sums.size, ALPHA) }
         };
-        (is_positive(self.gain) || is_positive(self.average))
-            && self.gain.values >= -Z * self.gain.deviation()
+        (is_positive(self.gain) || is_positive(self.average)) && self.is_harmless()
+    }
+
+    /// The same by the Qini coefficient of these trials. Where outcomes are rare, it shows much sooner than the gain that a model has
+    /// found real differences between customers.
+    pub(super) fn leads_by_ranking(&self, qini: Estimate, led_before: bool) -> bool {
+        let errors = if led_before { Z } else { reach(self.average.size, RANKING_ALPHA) };
+        qini.mean > errors * qini.error && self.is_harmless()
+    }
+
+    fn is_harmless(&self) -> bool {
+        self.gain.values >= -Z * self.gain.deviation()
     }
 }
 
@@ -163,6 +175,22 @@ mod tests {
             runs = [0, 1].map(|test| runs[test] + u32::from(has_led[test]));
         }
         assert!(runs[0] <= 5 && runs[1] > 15, "by the sequence, and by a fixed-horizon test: {runs:?}");
+    }
+
+    #[test]
+    fn a_significant_ranking_gives_the_lead_unless_withholding_causes_a_loss() {
+        for (effect, errors, expected) in
+            [(0.0, 3.0, [false, true]), (0.0, 6.0, [true; 2]), (9.0, 6.0, [false; 2])]
+        {
+            let (mut check, mut seed) = (EffectCheck::default(), 3);
+            (0..60).for_each(|_| play_day(&mut check, &mut seed, effect, 1.0 - effect));
+            let qini = Estimate { mean: errors, error: 1.0 };
+            assert_eq!(
+                [false, true].map(|led| check.leads_by_ranking(qini, led)),
+                expected,
+                "{effect}, {errors}"
+            );
+        }
     }
 
     #[test]

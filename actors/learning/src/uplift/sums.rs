@@ -118,9 +118,10 @@ impl EffectSums {
             average: self.check.average(),
             gain: self.check.gain(),
             qini: Estimate { mean: self.qini[1] / weight, error: self.qini[2].sqrt() / weight },
-            leads: self.check.leads(before.is_some_and(|model| model.leads)),
+            leads: before.is_some_and(|model| model.leads),
         };
-        EffectModel { leads: model.leads && model.has_enough_trials(), ..model }
+        let leads = self.check.leads(model.leads) || self.check.leads_by_ranking(model.qini, model.leads);
+        EffectModel { leads: leads && model.has_enough_trials(), ..model }
     }
 
     /// Drops the sums of all other tags, and of their conjunctions. Returns whether there were any.

@@ -1,5 +1,6 @@
 use super::*;
 use playbook::arms::tie_break;
+use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
 
 const NOW: Timestamp = Timestamp::MIN;
@@ -133,6 +134,29 @@ fn accumulated_trials_give_a_conjunction_and_each_family_its_effect() {
 
     assert!(sums.retain_tags(&|tag| tag.0 == 0) && !sums.retain_tags(&|tag| tag.0 == 0));
     assert!(sums.model(None, NOW).rules.importance().iter().all(|(tag, _)| tag.0 == 0));
+}
+
+#[test]
+fn rules_stored_without_pools_still_load() {
+    let stored = msgpack::to_vec(&(vec![rules::Rule { weight: 2.0, ..Default::default() }], 0.5));
+    assert_eq!(effect(&msgpack::from_slice(&stored).unwrap(), [0.0; 2], "f0"), 2.5);
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
+    let ever_leads = |run: &u32| {
+        let mut sums = EffectSums::default();
+        (0..20).any(|batch| {
+            let mut all = trials(&format!("{run}/{batch}"), 1_000, 2, |tags, _| [0.95, 4.0 * tags[0], 0.0]);
+            all.iter_mut().for_each(|one| one.worth = 100.0 * f64::from(one.worth > 10.0));
+            sums.add(all);
+            sums.model(None, NOW).leads
+        })
+    };
+    let runs = (0..100).filter(ever_leads).count();
+    println!("a model led in {runs} of 100 runs");
+    assert!(runs <= 9);
 }
 
 #[test]

@@ -132,7 +132,7 @@ impl Sums {
             feature.drop_rare_text(rows);
             match find(&self.terms, feature.tag) {
                 Ok(ix) if self.terms[ix].feature.is_outdated_by(&feature) => {
-                    self.terms[ix] = Term::new(feature)
+                    self.terms[ix] = Term::new(feature);
                 }
                 Ok(ix) => self.terms[ix].feature.add_values(feature),
                 Err(ix) if self.terms.len() < TAGS_MAX => self.terms.insert(ix, Term::new(feature)),
