@@ -128,7 +128,7 @@ fn a_publisher_rejects_or_approves_a_change_on_its_page() {
         let kind = ("content-type", "application/x-www-form-urlencoded");
         let headers = [kind, ("authorization", &*bearer), ("cookie", "rapport_form=f")];
         let sent = client.send("POST", &path, &headers, format!("form=f&{fields}").as_bytes());
-        client.send("GET", sent.header("location"), &headers[1..], b"").status
+        client.send("GET", &sent.headers["location"], &headers[1..], b"").status
     };
     assert!(page(&ann, &path).contains("Somebody else has to approve it"));
     let shown = page(&pat, &path);
