@@ -13,7 +13,7 @@ use node_api::customer::ContactAnswer;
 use node_api::decision::DecisionAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_api::history::{ContactsPage, DecisionsPage, OfferQuery, PageQuery};
-use node_delivery::content::read_decisions;
+use node_delivery::content::{expand_decision, read_decisions};
 use node_playbooks::Playbooks;
 use node_runtime::store::model_tables::read_table;
 use node_web::customer::load_view;
@@ -91,6 +91,7 @@ pub(super) async fn explain_logged(
 ) -> Result<ExplanationAnswer, Problem> {
     let playbook = core.state::<Playbooks>().by_id(&logged.decision.playbook).await?;
     if logged.inputs_expired {
+        let logged = expand_decision(core, logged).await?;
         let answer = mask.explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
         return Ok(ExplanationAnswer { decision: with_titles(core, answer.decision), ..answer });
     }
