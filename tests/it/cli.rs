@@ -392,6 +392,22 @@ fn a_table_is_imported_by_its_mapping_and_again_without_effect() {
 }
 
 #[test]
+fn several_files_are_imported_in_order_each_with_its_own_rejects() {
+    let home = Home::new();
+    let node = home.start();
+    let first = written(home.path(), "a.csv", "customer,age\nc1,31\nc2,old\n");
+    let second = written(home.path(), "b.csv", "customer;plan;age\nc3;gold;1\nc1;prepaid;32\n");
+    let [rejects, of_first, of_second] =
+        ["r", "r.1", "r.2"].map(|name| home.path().join(format!("{name}.ndjson")));
+    import_of(&node, &["import", "tags", &first, &second], &rejects).done();
+    assert_eq!(node.client().value("c1", "age"), json!(32));
+    let overwriting = import_of(&node, &["import", "tags", &first, of_first.to_str().unwrap()], &rejects);
+    assert_eq!(overwriting.exit_code, 2, "{overwriting:?}");
+    assert_eq!(rejected(&of_first), [(3, "bad_tag_value".to_owned())]);
+    assert_eq!(rejected(&of_second), [(2, "bad_tag_value".to_owned())]);
+}
+
+#[test]
 fn a_table_without_times_is_as_old_as_its_file() {
     let home = Home::new();
     let node = home.start();
