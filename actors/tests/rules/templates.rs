@@ -122,7 +122,8 @@ fn filters_and_conditions_render_as_in_liquid() {
     check("{{ t.zone | default: \"it's\" | upcase }} {{ t.zone | upcase | default: 'x' }}", "IT'S x");
     check("{{ t.end | date | default: 'soon' }} {{ t.end | default: 'soon' | date }}", "soon soon");
     check("Hi {{ t.zone }}", "");
-    check("{{ t.language | 'no link' }}", "no link");
+    // A tag can't place the unsubscribe link.
+    check("See {{ t.language }}", "");
     check("{% if has(t.end) %}{{ t.end }}{% elsif t.gb < 3 %}few{% else %}many{% endif %}", "few");
     check("{% if t.gb > 3 %}many{% endif %}", "");
     check(
@@ -222,4 +223,15 @@ fn a_60_kb_mail_stores_less_than_1_kb_more_per_recipient() {
     };
     let (short, long) = (stored_bytes(1), stored_bytes(600));
     assert!(long < short + 500, "{short} and {long} bytes");
+}
+
+/// Queued messages and logged decisions find their template by this key.
+#[test]
+fn the_key_of_a_laid_out_mail_never_changes() {
+    let mail = "{layout: builtin, subject: S, preheader: P, logo: l, footer: f,
+        blocks: [{heading: h}, {text: t}, {image: i}, {image: i, link: l}, {button: b, link: l}]}";
+    assert_eq!(
+        Vec::from_iter(playbook_of(&source(mail, "")).large_contents.keys()),
+        [&0x343e_1766_014e_0af2]
+    );
 }

@@ -95,3 +95,21 @@ fn escaped(value: &Json, escape: Escape) -> Option<String> {
         Escape::Cdata => xml().replace('>', "]]><![CDATA[>"),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use playbook::http_channel::Syntax;
+
+    #[test]
+    fn a_phone_number_is_formatted_before_it_is_escaped() {
+        let template =
+            Template::parse("/?a={{ to | phone: 'e164' }}&b={{ to | phone: 'national' }}", Syntax::Url)
+                .unwrap();
+        let render = |to: &str| {
+            Values { fields: serde_json::json!({"to": to}), ..Values::default() }.render(&template)
+        };
+        assert_eq!(render("491701234567").unwrap(), "/?a=%2B491701234567&b=01701234567");
+        assert!(render("ann").is_err());
+    }
+}
