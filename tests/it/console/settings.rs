@@ -106,7 +106,7 @@ fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
 
     browser.press("New quiet hours");
     browser.fill("From", "21:00");
-    browser.fill("Until", "07:30");
+    browser.fill("Until", "7:30");
     browser.look_over("settings-quiet-hours");
     publish(&browser, &["From 21:00 Until 07:30"]);
     assert_eq!(item(&client, "quiet_hours/quiet_hours")["entries"][0]["local"], json!(["21:00-07:30"]));

@@ -203,6 +203,7 @@ fn table(visit: &Visit, at: usize, section: &str, id: &str, both: [&Json; 2]) ->
     let item = if both[1].is_null() { both[0] } else { both[1] };
     let mut table = Table::new(&format!("change-{at}"), &rows)
         .title(&format!("{verb} {}", subject(section, id, item)))
+        .empty(ui::empty("Default settings", "", ""))
         .column("Field", |(label, _)| Cell::text(label));
     for (title, side) in sides {
         table = table.column(title, move |(_, values)| Cell::text(&values[*side]));

@@ -94,8 +94,10 @@ impl Setting {
         }
         let (row, key) = (path.iter().find_map(|key| key.parse::<usize>().ok()).unwrap_or(0), path.join("."));
         let mut fields = self.groups(view).iter().flat_map(|group| group.1).enumerate();
-        let (at, (_, label, control, _)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
+        let (at, (_, label, control, hint)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
         let words = control.words(visit, super::inputs::at(view, path))?;
+        let unticked = hint.strip_prefix("None ticked: ").filter(|_| words.is_empty());
+        let words = unticked.map_or(words, |meaning| sentence(meaning.trim_end_matches('.')));
         Some((1 + at + 100 * row, numbered(label, row + 1), words))
     }
 }

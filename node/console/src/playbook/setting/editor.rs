@@ -178,6 +178,9 @@ impl<'a> Editor<'a> {
         let mut view = self.view.clone();
         if self.id.is_none() && self.is_named() {
             let name = form.required("name");
+            if !name.contains(|letter: char| letter.is_ascii_alphabetic()) && form.has("name") {
+                form.fail("name", "Use Latin letters: the name becomes an ID.");
+            }
             match self.setting.section {
                 "tags" => view["text"] = name.into(),
                 "holdouts" | "experiments" => view["salt"] = self.item_id(form).into(),

@@ -118,13 +118,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         template: r#"{"type": "string"}"#,
         groups: &[
             ("Values", &[
-                ("type", "Type", One(Fixed(TYPES)), "It can't be changed later."),
+                ("type", "Type", One(Fixed(TYPES)), "Changing it later hides the stored values."),
                 ("values", "Choices", List, "For a choice, such as bronze, silver, gold."),
                 ("private", "Private", One(NO_YES), "Rules may use a private attribute, but no text or agent sees it."),
             ]),
             (MORE, &[
                 ("text", "Display name", Text, ""),
-                ("min", "Smallest number", Number, ""),
+                ("min", "Smallest number", Number, "Give both limits, or neither."),
                 ("max", "Largest number", Number, ""),
                 ("money", "Is an amount of money", One(NO_YES), ""),
                 ("max_age", "Outdated after", Duration, "An older value counts as unknown."),

@@ -84,7 +84,9 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             }
         }
         "quiet_hours" => {
-            let first = Some(format!("{}-{}", text("from"), text("until"))).filter(|hours| hours != "-");
+            let time =
+                |key: &str| format!("{}{}", if text(key).find(':') == Some(1) { "0" } else { "" }, text(key));
+            let first = Some(format!("{}-{}", time("from"), time("until"))).filter(|hours| hours != "-");
             put("local", list(first.map(Json::from).into_iter().chain(entries(&view["local"]).cloned())));
             put("from", Json::Null);
             put("until", Json::Null);
