@@ -48,6 +48,7 @@ fn connect_relay(browser: &Browser, relay: &Relay) {
     browser.choose("Encryption", "None");
     browser.press("Test connection");
     browser.see("The connection works");
+    assert_eq!(browser.value("If delivery is in doubt"), "", "the default depends on the kind");
     browser.look_over("settings-smtp");
     publish(browser, &["New channel: E-mail", "Type Mail relay (SMTP)", "Sender Telco <news@telco.example>"]);
 }
@@ -275,7 +276,8 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     browser.press("Next");
     browser.press("Launch now");
     browser.see("Completed");
-    let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() >= 10));
+    // One of the twenty is in the control group.
+    let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() == 19));
     assert_eq!(mails[0]["headers"]["subject"], "Weekend pass");
     let customer = mails[0]["envelope"][1].as_str().unwrap().replace("@home.example", "");
     let again = client.decide(&customer, &json!({"channel": "email", "direction": "outbound"})).ok();
@@ -284,6 +286,11 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     let event = json!({"specversion": "1.0", "id": "1", "source": "shop", "type": "topped.up", "subject": customer, "data": {"amount": 9}});
     client.send_event(&event);
     assert_eq!(client.value(&customer, "top_ups").as_f64(), Some(9.0));
-    browser.see("In the control group");
+    let page = browser.place();
+    until("the outcome's worth in the result", || {
+        browser.open(&page);
+        browser.text().contains("EUR 5").then_some(())
+    });
+    browser.see("Sent 19");
     browser.look_over("settings-first-result");
 }

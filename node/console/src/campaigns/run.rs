@@ -52,7 +52,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let messages = Box::pin(crate::playbook::message::of_campaign(&visit, &run)).await;
     let lookup = deliveries::customer_lookup(&visit, &id).await;
     let body = html! {
-        div #run data-refresh=[(run.state != "ended").then_some(refresh_s)] {
+        div #run data-refresh=[(run.state != "ended" || run.messages.waiting > 0).then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&visit, &run)))
             @for warning in &run.warnings {
                 (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, sentence(&warning.text) + "."))

@@ -50,18 +50,21 @@ fn name(section: &str, id: &str, item: &Json) -> String {
 
 /// A change in one line: `Change frequency cap: SMS week (At most: 3)`. A side is null if the item does not exist there.
 pub(super) fn summary(visit: &Visit, section: &str, id: &str, both: [&Json; 2]) -> String {
-    if both[1].is_null() {
-        return format!("Remove {}", subject(section, id, both[0]));
-    }
+    let (verb, side): (&str, usize) = match both.map(Json::is_null) {
+        [true, _] => ("Create", 1),
+        [_, true] => ("Remove", 0),
+        _ => ("Change", 1),
+    };
     // An address or a header may hold a credential, and summaries are kept in the audit log.
     let has_values = section != "channels";
-    let words = |(label, [_, new]): Row| {
-        if has_values && !new.is_empty() { format!("{label}: {new}") } else { label }
+    let words = |(label, values): Row| match values[side].as_str() {
+        _ if !has_values => label,
+        "" => format!("{label}: not set"),
+        value => format!("{label}: {value}"),
     };
     let fields = rows(visit, section, both).into_iter().map(words).reduce(|all, one| format!("{all}; {one}"));
-    let fields = fields.filter(|_| has_values || !both[0].is_null()).map(|all| format!(" ({all})"));
-    let verb = if both[0].is_null() { "Create" } else { "Change" };
-    format!("{verb} {}{}", subject(section, id, both[1]), fields.unwrap_or_default())
+    let fields = fields.filter(|_| has_values || verb == "Change").map(|all| format!(" ({all})"));
+    format!("{verb} {}{}", subject(section, id, both[side]), fields.unwrap_or_default())
 }
 
 /// What a field is called that no form of a setting has.

@@ -230,7 +230,7 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
         ("Request", &[
             ("url", "URL", Text, "It may have placeholders, such as `{{ to }}`."),
             ("method", "Method", One(Fixed(&[("POST", "POST"), ("GET", "GET"), ("PUT", "PUT"), ("PATCH", "PATCH")])), ""),
-            ("success.body_contains", "A successful response contains", Text, "Empty: any 2xx status is a success."),
+            ("success.body_contains", "Success text", Text, "The response must contain it. Empty: any 2xx status."),
             ("headers", "Headers", Lines, "One on each line, such as `x-api-key: {{ secret }}`."),
             ("body", "Body", Lines, "Empty: the message as JSON."),
         ]),
@@ -263,7 +263,8 @@ pub(super) const SENDING: Group = ("Sending", &[
     ("to", "Recipient's address", One(Options::Addresses), ""),
     ("cost", "Cost per message", Number, "In your currency; for SMS, per part."),
     ("rate", "Messages per second", Number, "Empty: no limit."),
-    ("delivery", "If a message may have been sent", One(Fixed(&[("at_least_once", "Send it again"), ("at_most_once", "Never repeat it")])), ""),
+    ("delivery", "If delivery is in doubt", Optional(Fixed(&[("at_least_once", "Send again"), ("at_most_once", "Never repeat")])),
+        "Not set: SMPP and SMTP never repeat a message; others do."),
     ("timeout", "Timeout", Duration, "Empty: 10 seconds."),
 ]);
 
