@@ -17,7 +17,7 @@ channels: {sms: {kind: file, path: sent.ndjson}, desk: {kind: inbound}}
 audiences: [{id: adults, title: Adults, match: "t.age >= 18"}]
 caps: [{id: weekly, match: "c.channel == 'sms'", limit: 3, window: {rolling: 7d}}]
 offers: [{id: pack, purpose: service, kind: service, value: {clv: "9"}, content: {sms: {text: Hello}, desk: {script: Hello}}}]
-journeys: [{id: welcome, entry: {on: joined}, steps: [{id: greet, message: {channel: sms, purpose: service, content: {text: Hi}}}]}]
+journeys: [{id: welcome, entry: {on: joined}, steps: [{id: greet, then: end, message: {channel: sms, purpose: service, content: {text: Hi}}}]}]
 experiments: [{id: words, salt: w, arms: [{id: a, share: 0.5}, {id: b, share: 0.5, content: {pack: {sms: {text: Hey}}}}]}]
 "#;
 

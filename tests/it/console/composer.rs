@@ -12,7 +12,7 @@ tags: [{id: first_name, type: string, text: first name}, {id: language, type: st
 languages: {tag: language}
 events: [{type: joined}]
 offers: [{id: pack, value: {clv: 1}, channels: [email], content: {email: {subject: Pack, text: 'Hi {{ t.first_name }}'}}}]
-journeys: [{id: welcome, entry: {on: joined}, steps: [{id: greet, message: {channel: push, purpose: service, content: {text: Hi}}}]}]
+journeys: [{id: welcome, entry: {on: joined}, steps: [{id: greet, then: end, message: {channel: push, purpose: service, content: {text: Hi}}}]}]
 channels:
   push: {kind: file, path: push.ndjson}
   email: {kind: smtp, to: t.address, host: 127.0.0.1, port: PORT, tls: none, from: 'Telco <news@telco.example>'}
