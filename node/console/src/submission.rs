@@ -7,7 +7,7 @@
 use crate::form::Form;
 use crate::layout;
 use crate::own_api::ApiRefusal;
-use crate::visit::Visit;
+use crate::visit::{NOTICE, Visit};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::ErrorInternalServerError;
@@ -15,6 +15,7 @@ use actix_web::http::header::SET_COOKIE;
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpResponse};
+use node_api::url::encode;
 use node_runtime::store::kv::Document;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;
@@ -35,6 +36,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A second click waits for the result of the first for 20 seconds.
 const POLLS_MAX: u32 = 80;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Follows the message of the first submission.
+const REPEATED: &str = " (This form was already submitted, and was not applied again.)";
 const ROW_KEY: &str = "response";
 
 /// The latest submission of one rendered form.
@@ -147,15 +150,15 @@ async fn show(visit: Visit, id: &str) -> HttpResponse {
     };
     let status = StatusCode::from_u16(stored.status).unwrap_or_default();
     let mut response = HttpResponse::build(status);
-    // A browser drops the response to the first click of two, and with it the cookies.
-    for header in
-        stored.headers.into_iter().filter(|(name, _)| status.is_redirection() || name != "set-cookie")
-    {
-        response.append_header(header);
-    }
-    if status.is_redirection() {
-        return visit
-            .with_notice("This form was already submitted. Nothing was done twice.", response.finish());
+    for (name, mut value) in stored.headers {
+        // A browser drops the response to the first click of two, and with it the cookies.
+        if name == "set-cookie" && !status.is_redirection() {
+            continue;
+        }
+        if value.starts_with(NOTICE) {
+            value = value.replacen(';', &format!("{};", encode(REPEATED)), 1);
+        }
+        response.append_header((name, value));
     }
     response.body(stored.body)
 }

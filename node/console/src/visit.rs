@@ -33,7 +33,7 @@ use subtle::ConstantTimeEq;
 /// The cookie whose value every form of this browser carries. Pages of other sites can't read it, so they can't make such a form.
 const FORM: &str = "rapport_form";
 /// The cookie that carries a message across a redirect. Unlike a query, another site can't write it.
-const NOTICE: &str = "rapport_notice";
+pub const NOTICE: &str = "rapport_notice";
 /// Percent-encoded, so many still fit into a cookie.
 const NOTICE_CHARS_MAX: usize = 300;
 

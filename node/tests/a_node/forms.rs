@@ -22,11 +22,12 @@ experiments: [{id: words, salt: w, arms: [{id: a, share: 0.5}, {id: b, share: 0.
 "#;
 
 #[test]
+#[ignore = "needs --long"]
 fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
     let site = Site::start();
     let first = ["/console/home", "/console/customers/ann"];
     let mut pages = VecDeque::from_iter(first.map(str::to_owned));
-    let (mut seen, mut presses, mut applied) = (BTreeSet::new(), VecDeque::new(), BTreeSet::new());
+    let (mut seen, mut presses, mut applied) = (BTreeSet::new(), VecDeque::<Press>::new(), BTreeSet::new());
     for _ in 0..STEPS_MAX {
         if let Some(path) = pages.pop_front() {
             let (path, page) = site.open(&path);
@@ -36,6 +37,10 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
             pages.extend(links.filter(|link| link.starts_with("/console/") && seen.insert(shape(link))));
             presses
                 .extend(presses_of(&path, &html).into_iter().filter(|press| seen.insert(press.name.clone())));
+            // A campaign is launched before other forms archive its offer.
+            presses
+                .make_contiguous()
+                .sort_by_key(|press| !press.name.contains("/campaigns") || press.name.contains("Discard"));
         } else if let Some(press) = presses.pop_front() {
             pages.push_back(site.check(&press, &mut applied));
         }
@@ -47,7 +52,6 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
             "nothing changed in {area}: {applied:#?} of {seen:#?}"
         );
     }
-    println!("{applied:#?} of {seen:#?}");
     site.setup.cluster.stop().unwrap();
 }
 
@@ -118,22 +122,22 @@ impl Site {
         panic!("{path} redirects for ever");
     }
 
-    fn submit(&self, press: &Press) -> (String, Reply) {
+    fn submit(&self, press: &Press) -> String {
         let reply = self.send("POST", &press.action, &press.body);
         assert_eq!(reply.status, 303, "{}", press.name);
-        self.open(&reply.headers["location"])
+        reply.headers["location"].clone()
     }
 
-    fn latest_change(&self) -> String {
+    fn latest_audit_entry(&self, filter: &str) -> String {
         self.setup.clock.advance(Duration::from_millis(5));
-        self.send("GET", "/v1/audit?changes=true&limit=1", "").json()["entries"].to_string()
+        self.send("GET", &format!("/v1/audit?limit=1{filter}"), "").json()["entries"].to_string()
     }
 
     /// Presses, goes back, goes forward, and presses again. Returns the address of the result.
     fn check(&self, press: &Press, applied: &mut BTreeSet<String>) -> String {
-        let before = self.latest_change();
-        let (path, result) = self.submit(press);
-        let after = self.latest_change();
+        let before = self.latest_audit_entry("&changes=true");
+        let (path, result) = self.open(&self.submit(press));
+        let after = self.latest_audit_entry("&changes=true");
         assert!(
             ![410, 500].contains(&result.status),
             "{}: {}",
@@ -144,10 +148,13 @@ impl Site {
         let again = self.open(&path).1;
         assert!(!path.contains("submitted=") || again.body == result.body, "{} lost its page", press.name);
         if result.status == 200 {
-            assert_eq!(self.submit(press).0, path, "{}", press.name);
+            let call = self.latest_audit_entry("");
+            let second = self.submit(press);
+            assert_eq!(self.latest_audit_entry(""), call, "{} called the API again", press.name);
+            assert_eq!(self.open(&second).0, path, "{}", press.name);
             applied.extend((before != after).then(|| press.name.clone()));
         }
-        assert_eq!(self.latest_change(), after, "{} was applied again", press.name);
+        assert_eq!(self.latest_audit_entry("&changes=true"), after, "{} was applied again", press.name);
         path
     }
 }
@@ -187,6 +194,8 @@ fn presses_of(page: &str, html: &str) -> Vec<Press> {
             });
         }
     }
+    // A download does not leave its page.
+    presses.retain(|press| !press.name.contains("Download"));
     presses
 }
 
@@ -195,6 +204,7 @@ fn field(rest: &str) -> Option<String> {
     let (tag, name) = (rest.split('>').next()?, attribute(rest, "name")?);
     let is_choice = tag.contains("type=\"radio\"") || tag.contains("type=\"checkbox\"");
     let value = match tag.split(' ').next()? {
+        "input" if is_choice && name == "channel" => "sms".to_owned(),
         "input" if is_choice && !tag.contains(" checked") && !tag.contains(" required") => return None,
         "input" => attribute(rest, "value").unwrap_or_default(),
         "textarea" => text_of(rest),
@@ -209,6 +219,7 @@ fn field(rest: &str) -> Option<String> {
     };
     let value = match name.as_str() {
         _ if !value.is_empty() => value.as_str(),
+        "offer" => "pack",
         "test_to" => "+491701234567",
         "name" | "title" | "reason" | "draft_name" => "crawled",
         _ if tag.contains(" required") => "1",

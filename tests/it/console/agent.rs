@@ -154,7 +154,12 @@ fn a_caller_is_found_by_any_spelling_and_a_mistyped_number_creates_nobody() {
             let token = cookie.split_once('=').unwrap().1;
             let form =
                 format!("form={token}&once=1&confirmed=1&do={action}&offer=tv&purpose=marketing&channel=any");
-            assert_eq!(client.send("POST", &path, &headers, form.as_bytes()).status, 404, "{action}");
+            let sent = client.send("POST", &path, &headers, form.as_bytes());
+            assert_eq!(
+                client.send("GET", sent.header("location"), &headers[1..], b"").status,
+                404,
+                "{action}"
+            );
         }
     }
     assert_eq!(client.send("POST", "/v1/customers/01701234568/erasure-request", &[], b"").status, 404);
