@@ -40,12 +40,12 @@ fn item(client: &Client, path: &str) -> Json {
     client.get(&format!("/v1/playbooks/active/items/{path}")).ok()["item"].take()
 }
 
-fn unsubscribe(browser: &Browser, mail: &Json, picture: &str, link: &str) {
+fn follow_link(browser: &Browser, mail: &Json, picture: &str, link: &str) {
     browser.show_html(mail["parts"]["text/html"].as_str().unwrap());
     browser.picture(picture);
     browser.press(link);
-    browser.picture("unsubscribe");
-    browser.click("button");
+    assert!(browser.place().starts_with("/l/"), "{}", browser.place());
+    browser.picture(&format!("{picture}-unsubscribe"));
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     assert!(!browser.warns_before_leaving());
     browser.fill("Name", "Family TV");
     assert!(browser.warns_before_leaving());
-    browser.fill("Value", "50");
+    browser.fill("Value (CLV)", "50");
     browser.tick("E-mail");
     browser.fill("E-mail subject", "TV for the whole family");
     browser.fill("Image URL", &image);
@@ -101,7 +101,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     assert_eq!(item(client, "offers/family-tv")["content"]["email"]["blocks"], blocks);
     let [test] = &site.relay.mails()[..] else { panic!("{:?}", site.relay.mails()) };
     assert!(test["parts"]["text/plain"].as_str().unwrap().contains("Hallo zusammen"), "{test}");
-    unsubscribe(&browser, test, "mail-german", "Abmelden");
+    follow_link(&browser, test, "mail-german", "Abmelden");
 
     client.grant("ann");
     client.tag("ann", &json!({"first_name": "Ann", "address": "ann@example.org"})).ok();
@@ -110,7 +110,8 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     client.decide("ann", &request).ok();
     let mail = until("Ann's mail", || site.relay.mails().into_iter().nth(1));
     assert!(mail["parts"]["text/html"].as_str().unwrap().contains("Hi Ann"), "{mail}");
-    unsubscribe(&browser, &mail, "mail", "Unsubscribe");
+    follow_link(&browser, &mail, "mail", "Unsubscribe");
+    browser.click("main > form button");
     assert_eq!(client.decide("ann", &request).ok()["withheld"][0]["code"], "consent");
 }
 

@@ -36,8 +36,17 @@ function fit(frame) {
   viewport.style.height = `${height * scale}px`;
 }
 
+/** @param {HTMLElement} message */
+const headingOf = (message) => message.querySelector("h3")?.textContent;
+/** The message that is tested is the one that is shown. */
+const testChoice = () => /** @type {HTMLSelectElement | null} */ (document.querySelector("#test-choice select"));
+function followTestChoice() {
+  chosen = all(document, ".message").find((message) => headingOf(message) === testChoice()?.selectedOptions[0]?.text)?.dataset ?? chosen;
+  update();
+}
+
 /** An editor shows one message at a time, and other pages one language. @param {HTMLElement} message */
-const tabOf = (message) => (message.closest("#preview-panel") ? message.querySelector("h3")?.textContent : message.dataset.language) || "Original";
+const tabOf = (message) => (message.closest("#preview-panel") ? headingOf(message) : message.dataset.language) || "Original";
 
 /** @param {HTMLElement} list */
 function addTabs(list) {
@@ -57,6 +66,7 @@ function update() {
     const messages = all(list, ".message").sort((one, other) => score(other) - score(one));
     for (const message of messages) message.hidden = tabOf(message) !== tabOf(messages[0]);
     for (const tab of all(list, ".preview-tabs button")) tab.ariaPressed = String(tab.textContent === tabOf(messages[0]));
+    for (const option of testChoice()?.options ?? []) if (option.text === headingOf(messages[0])) option.selected = true;
   }
   for (const button of all(document, "[data-width]")) button.ariaPressed = String(Number(button.dataset.width) === mailWidth);
   document.querySelectorAll("iframe").forEach(fit);
@@ -82,7 +92,9 @@ document.addEventListener("focusin", ({ target }) => {
   chosen = composer.dataset;
   update();
 });
+document.addEventListener("change", ({ target }) => { if (target === testChoice()) followTestChoice(); });
 document.querySelectorAll("iframe").forEach(fill);
+followTestChoice();
 start();
 
 export {};

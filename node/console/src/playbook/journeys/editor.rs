@@ -204,8 +204,12 @@ impl<'a> Editor<'a> {
             return html! {};
         };
         let has_entry = steps::describe_entry(self.visit, item).is_some();
+        let any_entry = match self.playbook.tags.values().find(|tag| !tag.private) {
+            Some(tag) => json!({"when": format!("has(t.{})", tag.id)}),
+            None => json!({"on": self.playbook.events.keys().next().map(|kind| &**kind)}),
+        };
         let mut journey = json!({
-            "entry": if has_entry { item["entry"].clone() } else { json!({"when": "true"}) },
+            "entry": if has_entry { item["entry"].clone() } else { any_entry },
             "steps": [{"id": PREVIEW, "message": step["message"], "then": steps::END}],
         });
         inputs::set(&mut journey, &["purpose"], item["purpose"].clone());
