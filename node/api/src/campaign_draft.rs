@@ -12,6 +12,7 @@ pub struct CampaignDraft {
     /// Chosen by its author. A draft that has the name of a run as its id holds changes to that run.
     pub id: String,
     /// The request for `POST /v1/campaigns` that launches it.
+    #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub campaign: CampaignBody,
     /// Who last changed or submitted it.
     pub author: String,
