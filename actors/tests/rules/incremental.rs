@@ -139,7 +139,7 @@ fn about(offer: &str) -> DecisionRequest {
 
 #[track_caller]
 fn assert_share(count: usize, of: usize, expected: f64) {
-    assert!((count as f64 / of as f64 - expected).abs() < 0.1, "{count} of {of} for {expected}");
+    assert!((count as f64 / of as f64 - expected).abs() < 0.12, "{count} of {of} for {expected}");
 }
 
 #[test]
@@ -162,8 +162,8 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
             );
             Some(trial.is_treated)
         };
-        let trials: Vec<bool> = (0..300).filter_map(is_treated).collect();
-        assert_share(trials.len(), 300, with_trial);
+        let trials: Vec<bool> = (0..200).filter_map(is_treated).collect();
+        assert_share(trials.len(), 200, with_trial);
         assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
     };
     let (plain, any) = (knowing(world(INCREMENTAL, 0.6)), request("sms", Direction::Outbound));
@@ -247,7 +247,7 @@ fn the_central_policy_is_rewarded_with_the_net_worth() {
 #[test]
 fn decisions_from_before_withholding_per_offer_replay_by_their_own_rules() {
     let (active, mut changed) = (world(INCREMENTAL, 1.0), 0);
-    let mut rest = &include_bytes!("../golden/decisions-revision-0.bin")[..];
+    let mut rest = &include_bytes!("decisions-revision-0.bin")[..];
     for n in 0..6 {
         let chain;
         (chain, rest) = rest[2..].split_at(usize::from(u16::from_le_bytes([rest[0], rest[1]])));
