@@ -67,7 +67,7 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
             }
             div.with-button data-transient {
                 @if visit.may(Right::Publish) {
-                    (form.field("test_to", "Send test to").placeholder("Your phone number or address").text())
+                    (form.field("test_to", "Send test to").placeholder("Number or address").text())
                 }
                 button name="do" value="test" formnovalidate { "Send test message" }
             }

@@ -32,7 +32,7 @@ pub(crate) fn picker(visit: &Visit, playbook: &Playbook, own: &[(&str, &str)]) -
                 (form.field("placeholder", "Placeholder").radios(all))
                 div.fallback {
                     (form.field("fallback", "Fallback").hint("For customers without the value, or without consent to profiling.").text())
-                    (form.field("no_fallback", "Don't send to these customers instead").check())
+                    (form.field("no_fallback", "No fallback: leave these customers out").check())
                 }
                 div.actions { button.primary value="insert" { "Insert" } button formnovalidate { "Cancel" } }
             }
