@@ -1,11 +1,13 @@
 //! The composer: a designed mail through a real SMTP server, pasted HTML in its sandbox, and variants of a journey's translation.
 
 use super::browser::Browser;
+use crate::harness::client::grants;
 use crate::harness::node::free_port;
 use crate::harness::relay::Relay;
-use crate::harness::{Client, Gateway, Home, Node, until};
+use crate::harness::{Client, Home, Node, until};
 use serde_json::{Value as Json, json};
 use std::fs;
+use std::net::TcpListener;
 
 const PLAYBOOK: &str = "
 tags: [{id: first_name, type: string, text: first name}, {id: language, type: string}, {id: address, type: string}]
@@ -118,18 +120,20 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
-    let ((site, browser), remote) = (Site::start(), Gateway::new());
+    let ((site, browser), remote) = (Site::start(), TcpListener::bind("127.0.0.1:0").unwrap());
+    remote.set_nonblocking(true).unwrap();
     let client = site.node.client();
+    client.json("PUT", "/v1/customers/ann/consents", &json!([grants()[0]])).ok();
     client.tag("ann", &json!({"first_name": "Ann", "address": "ann@example.org"})).ok();
     browser.open("/console/offers/id/pack/edit");
     browser.fill("Preview for customer", "ann");
     browser.press("Update preview");
     browser.see("Not sent to this customer");
-    assert!(browser.text().contains("consent") && !browser.text().contains("without: first name"));
+    assert!(browser.text().contains("profiling") && !browser.text().contains("without: first name"));
     browser.choose("Format", "Pasted HTML");
     let html = format!(
-        "<script>parent.hasRun = true</script><img alt='' src='{}' onerror='parent.hasRun = true'><p style='color:navy'>Pasted</p>",
-        remote.url("pixel")
+        "<script>parent.hasRun = true</script><img alt='' src='http://{}/pixel' onerror='parent.hasRun = true'><p style='color:navy'>Pasted</p>",
+        remote.local_addr().unwrap()
     );
     browser.fill("E-mail HTML", &html);
     browser.see_in_preview("Pasted");
@@ -137,7 +141,11 @@ fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
     browser.look_over("composer-html");
     let colour = "getComputedStyle(frames[0].document.querySelector('p')).color";
     assert_eq!(browser.run(&format!("return [window.hasRun, {colour}]")), json!([null, "rgb(0, 0, 128)"]));
-    assert!(remote.received().is_empty());
+    assert!(remote.accept().is_err());
+    browser.fill("Preview for customer", "");
+    browser.fill("E-mail subject", "Pack");
+    until("the image to be requested without a customer", || remote.accept().ok());
+    drop(remote);
     let policy = client.get("/console/preview-frame/blocked").header("content-security-policy").to_owned();
     assert!(policy.ends_with("img-src 'self' data:") && !policy.contains("script"), "{policy}");
     browser.press("Challenge");
