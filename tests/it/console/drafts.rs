@@ -105,6 +105,7 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     browser.press("Leave draft");
     browser.look_over("draft");
     browser.fill("Or publish at", "2999-01-01T08:00");
+    browser.tick("I have checked the price warnings above");
     browser.press("Schedule");
     browser.see("It will be published");
     assert_eq!(sample.client.get("/v1/drafts").ok()["drafts"][0]["state"], "scheduled");
@@ -114,6 +115,7 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     browser.look_over("drafts");
     browser.press("Autumn <script>");
     browser.press("Cancel schedule");
+    browser.tick("I have checked the price warnings above");
     browser.press("Publish");
     browser.see("No drafts");
     assert_eq!(item(&sample, "offers/coup-coffee")["price"], 3.5);
