@@ -315,13 +315,11 @@ pub(super) fn table(visit: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>) -
     let decided =
         lifts.iter().filter(|one| matches!(one.verdict.word, ResultWord::Better | ResultWord::Worse));
     let findings = html! { @for one in decided {
-        p {
-            (one.verdict.badge()) " " (one.title) ": " strong { (one.difference(one.lift)) }
-            @if baseline.is_some() { " in " bdi { (label(one.group)) } }
-        }
+        p { (one.verdict.badge()) " " (one.title) ": " strong { (one.difference(one.lift)) } }
     } };
     html! {
-        @if !findings.0.is_empty() { (ui::card("Confirmed differences", findings)) }
+        // An experiment's result has its own findings.
+        @if baseline.is_none() && !findings.0.is_empty() { (ui::card("Confirmed differences", findings)) }
         (folded(visit, "lift", "Lift by metric, with intervals", &table))
     }
 }
