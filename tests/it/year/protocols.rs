@@ -55,7 +55,8 @@ pub fn text_bills(world: &mut World) {
 
 /// The relay answers by the local part. Only `gone` blames the recipient, so only that address is blocked afterwards.
 pub fn mail_bills(world: &mut World) {
-    let local_parts = ["gone", "typo", "denied", "unverified", "good"];
+    // Those that blame the sender come last: with the failures of earlier days, they can open a node's circuit breaker.
+    let local_parts = ["good", "gone", "typo", "denied", "unverified"];
     let chosen = choose(world, "get bills over SMTP", local_parts.len(), |_| true);
     for (person, local_part) in chosen.into_iter().zip(local_parts) {
         let (customer, to) = (format!("c{person}"), format!("{local_part}@h{}.example", world.hour));
