@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import socket
 import subprocess
 import sys
 import threading
@@ -18,6 +19,12 @@ class Node:
         self.server, self.own = f"http://127.0.0.1:{port}", threading.local()
 
     def __enter__(self) -> Self:
+        with socket.socket() as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try:
+                probe.bind(("127.0.0.1", self.port))
+            except OSError:
+                sys.exit(f"port {self.port} is in use: choose another with --port")
         log = open(f"{self.work}/log-{self.port}", "a")
         words = ["node", "--http", f"127.0.0.1:{self.port}", "--data-dir", f"{self.work}/data-{self.port}", *self.flags]
         self.process = subprocess.Popen([self.rapport, *words], stdout=log, stderr=log)
