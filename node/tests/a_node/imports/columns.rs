@@ -7,7 +7,8 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 const TAGS: &str = "tags: [{id: vip, type: bool}, {id: name, type: string}, {id: bill, type: number}, \
                     {id: plan, type: enum, values: [pre, post]}, ";
-const MAPPING: &str = "{decimal: '.', columns: {plan: {tag: plan}, age: {tag: age}, name: {tag: name, empty: unset}, \
+const MAPPING: &str = "{customer: customer, decimal: '.', columns: {plan: {tag: plan}, \
+                       age: {tag: age}, name: {tag: name, empty: unset}, \
                        bill: {tag: bill}, vip: {tag: vip}, last: {tag: last}, recharged: {tag: recharged}}}";
 
 impl Setup {
