@@ -251,6 +251,10 @@
 # Default 400: the same day last year.
 #decision_rows_days: 400
 
+# How long the customer state that a decision read is kept, in days, 1 to 7300: until then the decision can be replayed and
+# learned from. Default 7300: as long as its row.
+#decision_inputs_days: 7300
+
 # How long an entry in the ledger of issued plans is kept, in days, 366 to 7300: as long as what was billed may be asked
 # about. Default 3650 (ten years).
 #plan_rows_days: 3650
