@@ -19,8 +19,8 @@ const ANY_SHARE: f64 = 0.1;
 const NARROWING: f64 = 10.0;
 /// The pseudo-count of a new offer, which inherits from the others.
 const OUTCOMES_AT_START: f64 = 20.0;
-/// An offer with this many outcomes has only the floor of the uniform samples.
-const FLOOR_OUTCOMES_MAX: f64 = 2_000.0;
+/// Once the best offer would have this many acceptances from another's impressions, that has only the floor of the uniform samples.
+const FLOOR_ACCEPTANCES: f64 = 30.0;
 
 /// The exploration distribution of one decision.
 #[derive(Debug)]
@@ -133,7 +133,7 @@ fn weigh_gaps(case: &Case<'_>, model: &OfferModel, list: &[ScoredOffer]) -> Smal
     let weight = |one: &ScoredOffer| {
         let doubt = with_outcomes(best).zip(with_outcomes(one)).map_or(0.0, |(best, one)| doubt(best, one));
         let outcomes = model.outcomes_of(one.ix).filter(|_| !case.replays_revision_0);
-        let floor = outcomes.map_or(0.0, |outcomes| floor(outcomes, mean));
+        let floor = outcomes.map_or(0.0, |outcomes| floor(outcomes, mean, best.propensity));
         doubt.max(floor).max(1.0 / (list.len() as f64 + narrow * gap(one)))
     };
     let mut weights: SmallVec<[f64; ITEMS_MAX]> = list.iter().map(weight).collect();
@@ -145,8 +145,9 @@ fn weigh_gaps(case: &Case<'_>, model: &OfferModel, list: &[ScoredOffer]) -> Smal
 
 /// The least weight of an offer with so many outcomes, where the listed ones have `mean`. An offer that is clearly worse on average
 /// may be the best for a minority, and only its own outcomes can show that.
-fn floor(outcomes: u32, mean: f64) -> f64 {
-    (1.0 - f64::from(outcomes) / (mean / 2.0).clamp(1.0, FLOOR_OUTCOMES_MAX)).max(0.0)
+fn floor(outcomes: u32, mean: f64, best_propensity: f64) -> f64 {
+    let enough = (mean / 2.0).min(FLOOR_ACCEPTANCES / best_propensity);
+    (1.0 - f64::from(outcomes) / enough.max(1.0)).max(0.0)
 }
 
 /// How plausibly the gap between two offers is noise, given their outcome counts: 1 at no gap, with Gaussian decay in standard
@@ -181,8 +182,8 @@ mod tests {
 
     #[test]
     fn a_starved_offer_has_a_floor_whatever_its_gap() {
-        let floors = [(0, 800.0), (100, 800.0), (400, 800.0), (1_000, 1e6), (2_000, 1e6)];
-        assert_eq!(floors.map(|(outcomes, mean)| floor(outcomes, mean)), [1.0, 0.75, 0.0, 0.5, 0.0]);
+        let floors = [(0, 800.0), (100, 800.0), (400, 800.0), (240, 1e6), (480, 1e6)];
+        assert_eq!(floors.map(|(outcomes, mean)| floor(outcomes, mean, 0.0625)), [1.0, 0.75, 0.0, 0.5, 0.0]);
     }
 
     /// Draws as many decisions as it takes, and counts where each offer was shown.
