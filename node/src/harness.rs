@@ -70,14 +70,17 @@ impl TestCluster {
 
     /// Fires all timers that are due by the test clock, and waits until every delivery attempt has its result.
     pub fn settle(&self) -> Result<(), String> {
+        // A message may be relayed to a node that the pass has already visited, so a cluster must be idle twice.
+        let mut was_idle = false;
         for _ in 0..SETTLE_PASSES_MAX {
             let mut was_busy = false;
             for node in &self.nodes {
                 was_busy |= node.send_due(CATCH_UP_MAX)?;
             }
-            if !was_busy {
+            if !was_busy && (was_idle || self.nodes.len() == 1) {
                 return Ok(());
             }
+            was_idle = !was_busy;
         }
         Err("the nodes keep firing timers or sending messages".to_owned())
     }
