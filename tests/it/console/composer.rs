@@ -94,6 +94,8 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     browser.see("Test message sent to me@example.org");
     browser.look_over("composer");
     browser.press("Review");
+    browser.press("Preview of the e-mail");
+    browser.see_in_preview("Start watching");
     browser.picture("composer-review");
     browser.press("Publish");
     let blocks = json!([

@@ -132,9 +132,8 @@ pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteI
 
 /// The same for a message as its author wrote it. A mail's layout is not known here, so it gets the built-in one.
 pub(crate) fn show_source(visit: &Visit, channel: &str, content: &Json) -> Markup {
-    let mail = content
-        .get("layout")
-        .and_then(|_| with_builtin_layout(&serde_json::from_value(content.clone()).ok()?));
+    let mail =
+        content.get("layout").and_then(|_| with_builtin_layout(&node_api::strict::value(content).ok()?));
     show(visit, channel, mail.as_ref().map(to_json).as_ref().unwrap_or(content), RemoteImages::Loaded)
 }
 
