@@ -14,7 +14,8 @@ fn one_box_finds_an_offer_a_campaign_and_a_customer() {
         json!({"id": format!("o-{n}"), "title": format!("<b>Roaming {n} GB"), "value": {"clv": 1}, "content": {"default": {"text": "Hi"}}})
     }));
     let channels = "{desk: {kind: inbound}, sms: {kind: webhook, url: GATEWAYsms}}";
-    let (_node, client, _gateway) = start(&format!("offers: {}\nchannels: {channels}", json!(offers)));
+    let (_node, client, _gateway) =
+        start(&format!("tags: [{{id: age, type: int}}]\noffers: {}\nchannels: {channels}", json!(offers)));
     client
         .json("POST", "/v1/campaigns", &json!({"run": "summer", "title": "Summer push", "channel": "sms"}))
         .ok();
