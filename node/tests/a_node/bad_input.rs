@@ -51,6 +51,7 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("importModel", "model", Kind::Control, "what stands behind the trees is not read"),
     ("postReply", "text", Kind::Control, "a person writes several lines"),
     ("postReply", "text", Kind::Empty, "a person may send nothing"),
+    ("saveCampaignDraft", "audience", Kind::Type, "a draft may name an audience that is published later"),
     ("postResponse", "reason", Kind::Empty, "no words are no reason"),
     ("putOverride", "by", Kind::Word, "whoever decides by hand has a name of their own"),
     ("beginBacktest", "from", Kind::Early, "whoever wants all decisions begins before the first"),

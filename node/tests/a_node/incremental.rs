@@ -194,7 +194,7 @@ fn a_harmful_offer_is_not_credited_with_the_gain_of_another_in_its_family() {
     }
     let send = |number: &usize, offer: &str| {
         let request = json!({"channel": "sms", "direction": "outbound", "offers": [offer]});
-        call(&client, "POST", &format!("/v1/customers/c{number}/decisions"), &request)["items"][0].take()
+        call(&client, "POST", &format!("/v1/customers/c{number}/decisions"), &request)["items"][0].clone()
     };
     let [good, bad] = ["good", "bad"]
         .map(|offer| (0..280).filter(|number| send(number, offer).is_object()).collect::<Vec<_>>());

@@ -69,7 +69,7 @@ fn offers_audiences_journeys_and_channels_list_what_uses_them() {
         ("offers/id/extra", "both"),
         ("audiences/id/top", "few"),
         ("journeys/id/upsell", "enter"),
-        ("settings", "few"),
+        ("settings/channels", "few"),
     ] {
         assert!(page(&tenant, path).contains(&format!("/campaigns/id/{run}")), "{path}");
     }
