@@ -101,7 +101,8 @@ fn normalized(playbook: &Playbook, text: &str) -> Option<String> {
     kind.map(|_| address)
 }
 
-fn require(visit: &Visit) -> Result<(), ApiRefusal> {
+/// Refuses a user who may import neither attributes nor consents.
+pub fn require(visit: &Visit) -> Result<(), ApiRefusal> {
     visit.require(Right::LoadConsents).or_else(|_| visit.require(Right::Ingest))
 }
 
@@ -109,7 +110,7 @@ fn is_consents(form: &Form) -> bool {
     form.text("kind") == "consents"
 }
 
-/// Reads the playbook anew, because this request may have published attributes.
+/// Reads the playbook again, because this request may have published attributes.
 fn subject(visit: &Visit, form: &Form, created: &[NewAttribute]) -> TableSubject {
     if is_consents(form) {
         return TableSubject::plain(RowKind::Consents);

@@ -20,7 +20,7 @@ use serde_json::{Map, json};
 const TAGS_MAX: usize = 8;
 
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::LoadConsents).or_else(|_| visit.require(Right::Ingest))?;
+    import::require(&visit)?;
     Ok(page(&visit, &Form::default()))
 }
 
