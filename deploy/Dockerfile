@@ -1,4 +1,4 @@
-# docker build -f deploy/Dockerfile -t rapport:0.1.0 .
+# docker build -f deploy/Dockerfile -t rapport:0.2.0 .
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
