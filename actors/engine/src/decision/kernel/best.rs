@@ -153,7 +153,7 @@ fn find_candidates(
     scratch.candidates.clear();
     scratch.floors.clear();
     let mut floor = f32::NEG_INFINITY;
-    let mut batch = SmallVec::<[(u32, f32); ROWS_FETCHED]>::new();
+    let mut batch = SmallVec::<[(u32, f32, f32); ROWS_FETCHED]>::new();
     for band in &index.worth.bands {
         if is_worth_fixed && band.ceiling < floor {
             break;
@@ -161,15 +161,18 @@ fn find_candidates(
         let mut offers = band.offers.iter_common(remaining).peekable();
         while offers.peek().is_some() {
             batch.clear();
+            // No branch depends on these loads, so their cache misses overlap.
             for offer in offers.by_ref().take(ROWS_FETCHED) {
-                let factor = factor_ceiling(case, index, scratch, offer);
-                if factor >= floor || factor.is_nan() {
-                    batch.push((offer, factor));
-                }
+                batch.push((
+                    offer,
+                    factor_ceiling(case, index, scratch, offer),
+                    priors[offer as usize] as f32,
+                ));
             }
-            from_rows(index, scratch, batch.iter().map(|(offer, _)| *offer));
-            for &(offer, factor) in &batch {
-                let logit = scratch.sums[offer as usize] + priors[offer as usize] as f32;
+            batch.retain(|(_, factor, _)| *factor >= floor || factor.is_nan());
+            from_rows(index, scratch, batch.iter().map(|(offer, ..)| *offer));
+            for &(offer, factor, prior) in &batch {
+                let logit = scratch.sums[offer as usize] + prior;
                 // A probability is at most e to its log-odds.
                 if factor + logit.clamp(PROPENSITY_LOGARITHM_MIN, 0.0) < floor {
                     continue;
