@@ -317,9 +317,8 @@ impl Customer {
     /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
     pub(crate) fn refresh_derived(&mut self, tag: &Tag, present: &LocalNow) -> bool {
         let Some(derived) = &tag.derived else { return false };
-        let before = self.tags.get(tag.number);
         let Some((made, as_of)) = self.derivations.value(tag.number, derived, present) else {
-            let was_there = before.is_some();
+            let was_there = self.tags.get(tag.number).is_some();
             if was_there {
                 self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
             }
@@ -333,6 +332,10 @@ impl Customer {
             (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
             (DerivedValue::Stay { lasted_ms, .. }, TagKind::Int) => TagValue::Int(lasted_ms / MINUTE_MS),
             (DerivedValue::Stay { lasted_ms, .. }, _) => TagValue::Number((lasted_ms / MINUTE_MS) as f64),
+        };
+        let before = match derived {
+            Derived::Ledger => self.tags.get(tag.number),
+            _ => self.tags.moving_entry(tag.number),
         };
         let changed = before.is_none_or(|entry| entry.value != value);
         if changed || before.is_none_or(|entry| entry.as_of != as_of) {

@@ -80,10 +80,12 @@ impl TagWrite {
 
 impl TagVector {
     pub fn get(&self, number: TagNumber) -> Option<&TagEntry> {
-        if let Ok(ix) = self.moving_place(number) {
-            return Some(&self.moving[ix]);
-        }
-        self.kept(number)
+        self.moving_entry(number).or_else(|| self.kept(number))
+    }
+
+    /// The time-dependent value of this turn. Decodes no block.
+    pub(crate) fn moving_entry(&self, number: TagNumber) -> Option<&TagEntry> {
+        self.moving_place(number).ok().map(|ix| &self.moving[ix])
     }
 
     /// All tags, by number.
