@@ -91,10 +91,14 @@ async fn candidates_of(
 
 /// The sources of a turn. Their order does not depend on the playbook.
 pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
+    let changes = outcome_changes(&turn.body).unwrap_or_default();
+    if changes.is_empty() {
+        return Vec::new();
+    }
     let facts: Vec<DecodedFact<ImpressionFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
     let id_of = |fact: &DecodedFact<ImpressionFact>| fact.personal.as_ref()?.decision_id.clone();
     let mut sources = Vec::new();
-    for change in outcome_changes(&turn.body).unwrap_or_default() {
+    for change in changes {
         let about_offer = facts.iter().filter(|fact| fact.body.first_offer() == Some(&change.offer));
         let (id, [shown, _, accepted]) = (about_offer.filter_map(id_of).next(), change.outcomes.signed());
         if let Some((decision_id, at)) = id.clone().zip(change.impression.decided_at).filter(|_| shown > 0) {
