@@ -58,7 +58,9 @@ impl Customer {
         let is_by_journey = asked.question.request_id.is_none()
             && asked.question.delivery.leaves()
             && sender.is_some_and(|way| way.asks_at.is_some());
-        if !playbook.holdouts.is_empty() && !is_by_journey {
+        // Nor when a run's deferred request, which has lost its id, is decided again.
+        let is_resumed = asked.question.run.is_some() && asked.question.request_id.is_none();
+        if !playbook.holdouts.is_empty() && !is_by_journey && !is_resumed {
             // An agent names the offer that the customer responded to. A control group makes no such choice, so it is no exposure.
             let is_narrowed =
                 asked.question.direction == Direction::Inbound && asked.question.about.is_some();

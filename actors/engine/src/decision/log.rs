@@ -31,7 +31,7 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The revision of the sampling rules. 1 added withholding per offer and the exploration floor.
+/// The revision of the decision rules. 1 added withholding per offer and the exploration floor, and stopped deferring a run's holdouts.
 pub const REVISION: u8 = 1;
 /// Passed with the totals to replay a decision of revision 0. Their names contain `@`, so none collides.
 pub(super) const REVISION_0: &str = "revision-0";

@@ -33,7 +33,7 @@ use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::contact_rules::{CalendarEntry, Cap, CountedContacts, QuietHours};
+use playbook::contact_rules::{CalendarEntry, Cap, CountedContacts, OnQuiet, QuietHours};
 use playbook::experiments::{ArmLever, Holdout};
 use playbook::layers::Layer;
 use playbook::offer::Offer;
@@ -155,7 +155,7 @@ impl<'a> Case<'a> {
                 .then_some(AddressCheck::Missing)
         };
         let dealt = open_experiment::assign(&facts, &moment.left);
-        Case {
+        let case = Case {
             address: moment.address.clone().filter(|_| outbound).or_else(lacks_address),
             facts,
             sending,
@@ -189,7 +189,25 @@ impl<'a> Case<'a> {
             zone,
             lets_all_in: false,
             replays_revision_0: moment.left.iter().any(|one| *one.name == *REVISION_0),
+        };
+        // Nor is a holdout that covers all offers of the run.
+        let is_held_out = request.run.is_some() && !case.quiet.is_empty() && case.holds_out_all();
+        if is_held_out && !case.replays_revision_0 { case.undeferred() } else { case }
+    }
+
+    /// The same case, without the quiet hours that would only defer a campaign run's message.
+    #[must_use]
+    pub(crate) fn undeferred(mut self) -> Self {
+        if self.facts.request.run.is_some() {
+            self.quiet.retain(|(hours, _)| hours.on_hit != OnQuiet::Defer);
         }
+        self
+    }
+
+    fn holds_out_all(&self) -> bool {
+        let is_requested = |offer: &&Offer| self.passes_choice(offer).is_ok() && self.valid(offer).is_ok();
+        self.is_in_control
+            && self.facts.playbook.offers.iter().filter(is_requested).all(|offer| self.held_out(offer))
     }
 
     /// The same case, if every use case had reached everybody already.

@@ -20,7 +20,7 @@ pub(crate) enum History {
     Untreated,
 }
 
-/// The best offer, without holdouts, arms, exploration, pins and what was presented before.
+/// The best offer, without holdouts, arms, exploration, pins, deferral and what was presented before.
 pub(crate) fn best_offer<'p>(
     customer: &Customer,
     history: History,
@@ -29,7 +29,11 @@ pub(crate) fn best_offer<'p>(
     moment: &Moment,
 ) -> Option<&'p Offer> {
     let best = |case: Case<'_>| {
-        Kernel::in_this_thread().select(&case.unassigned(), None).list.first().map(|best| best.ix)
+        Kernel::in_this_thread()
+            .select(&case.unassigned().undeferred(), None)
+            .list
+            .first()
+            .map(|best| best.ix)
     };
     let ix = match history {
         History::Whole => best(Case::new(customer, playbook, request, moment)),

@@ -152,3 +152,29 @@ fn a_run_that_enters_a_journey_has_a_control_group_and_the_journeys_messages() {
     assert_eq!(report(&tenant, "renew")["groups"][1]["customers"], 16 - sent);
     tenant.stop();
 }
+
+#[test]
+fn quiet_hours_neither_defer_nor_charge_a_holdout_and_reports_still_count_both_sides() {
+    for scope in ["", r#", match: "c.offer == 'sale'""#] {
+        let tenant = start(NIGHT, 16, &format!("holdouts: [{{id: control, share: 0.4, salt: s{scope}}}]\n"));
+        tenant.begin("night", &json!({"budget": 100}));
+        let counts = tenant.ended("night")["counts"].take();
+        let check_groups = || {
+            tenant.catch_up();
+            for path in ["campaign/night", "offer/sale"] {
+                let groups = tenant.client().get(&format!("/v1/reports/{path}")).json()["groups"].take();
+                let sizes =
+                    Vec::from_iter(groups.as_array().unwrap().iter().map(|group| &group["customers"]));
+                assert_eq!(sizes, [&counts["deferred"], &counts["nothing"]], "{path}: {groups}");
+            }
+        };
+        check_groups();
+        tenant.advance_to(MORNING);
+        tenant.settle(16);
+        let sent = tenant.message_count();
+        assert_eq!(counts["reasons"], json!({"holdout": 16 - sent, "quiet_hours": sent}));
+        assert_eq!(counts["parts"], sent);
+        check_groups();
+        tenant.stop();
+    }
+}
