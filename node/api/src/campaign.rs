@@ -108,6 +108,10 @@ pub struct ReachBody {
     /// The use case whose offers it is for, instead of `offers`.
     #[schemars(length(min = 1, max = 128))]
     pub use_case: Option<Name>,
+    /// Count who would enter this journey, instead of who would get an offer.
+    #[schemars(length(min = 1, max = 128))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub journey: Option<Name>,
     /// The name of the run, which selects its control group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
@@ -144,7 +148,9 @@ pub struct CampaignAsk {
     pub audience: Option<Name>,
     /// The rule that picks customers.
     pub segment: Option<String>,
-    /// The question that each of them is asked.
+    /// The journey that they enter instead of getting an offer.
+    pub journey: Option<Name>,
+    /// The decision request for each of them.
     pub question: DecisionRequest,
 }
 
@@ -216,7 +222,7 @@ impl AskFields {
             ..DecisionRequest::plain(self.channel, Direction::Outbound)
         };
         let segment = audience_rule(self.audience.as_deref(), self.segment.as_deref());
-        Ok(CampaignAsk { audience: self.audience, segment, question })
+        Ok(CampaignAsk { audience: self.audience, segment, journey: None, question })
     }
 }
 
@@ -258,25 +264,29 @@ impl CampaignBody {
             let detail = "a journey sends its own messages; omit offers, use_case, budget and best_first";
             return Err(FieldError::new("bad_campaign", detail));
         }
-        let Some(channel) = channel.or_else(|| journey.map(|_| PREFERRED.into())) else {
+        let Some(channel) = channel.or_else(|| journey.as_ref().map(|_| PREFERRED.into())) else {
             return Err(FieldError::new(
                 "bad_campaign",
                 "channel is missing; name a channel, or a journey to enter",
             ));
         };
-        AskFields { segment, audience, channel, purpose, offers, use_case }.read()
+        Ok(CampaignAsk {
+            journey,
+            ..AskFields { segment, audience, channel, purpose, offers, use_case }.read()?
+        })
     }
 }
 
 impl ReachBody {
     /// A campaign run for the same audience and offers, with the default schedule.
     pub fn into_campaign(self, run: String) -> CampaignBody {
-        let ReachBody { segment, audience, channel, purpose, offers, use_case, .. } = self;
+        let ReachBody { journey, segment, audience, channel, purpose, offers, use_case, .. } = self;
         CampaignBody {
             run,
             segment,
             audience,
             channel: Some(channel),
+            journey,
             purpose,
             offers,
             use_case,

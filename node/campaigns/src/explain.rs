@@ -12,8 +12,6 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use engine::command::campaign::{OVER_BUDGET, RUN_ENDED};
 use engine::command::journey::entry::RunEntry;
-use engine::command::outcome::Turn;
-use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use engine::decision::obstacle::PROFILING;
@@ -131,14 +129,7 @@ fn reason_now(
     }
     let obstacle = match run.entry() {
         None => customer.forecast(&run.request(&Member::default()), active, now).priority.err(),
-        Some(entry) => {
-            let before = customer.encode();
-            let turn = Turn { active, now, before: &before, left: &[], addresses: None };
-            match customer.apply(&Command::EnterJourney(Box::new(entry)), turn).reply {
-                Reply::JourneyEntered { obstacle } => obstacle,
-                _ => Some("journey_gone".to_owned()),
-            }
-        }
+        Some(entry) => customer.entry_obstacle(&entry, active, now).map(str::to_owned),
     };
     let otherwise = match run.ended_by {
         Some(RunEnd::Budget | RunEnd::Done) if run.pace.best_first == Some(true) => BELOW_CUTOFF,

@@ -78,15 +78,7 @@ pub async fn begin(
         .map(|amount| money_budget(amount, &ask.question.channel, &active.playbook))
         .transpose()?;
     pace.budget = pace.budget.or(pace.money.map(MoneyBudget::parts));
-    let journeys = &active.playbook.journeys;
-    if let Some(id) = body.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
-        let detail = format!(
-            "the playbook has no journey {id}{}",
-            or_nearest(id, journeys.iter().map(|one| &*one.id))
-        );
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail));
-    }
-    let journey = body.journey.as_ref().and_then(|id| journeys.get(id));
+    let journey = body.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
     let purpose = journey.map(|journey| &journey.purpose).or(ask.question.purpose.as_ref());
     if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && pace.control_buckets > Some(0)) {
         let detail = format!("control_share: {purpose} messages reach every customer; omit it");
@@ -244,6 +236,14 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
         let meant = or_nearest(id, playbook.use_cases.iter().map(|one| &*one.id));
         let detail = format!("the playbook has no use_case {id}{meant}");
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_use_case", detail));
+    }
+    let journeys = &playbook.journeys;
+    if let Some(id) = ask.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
+        let detail = format!(
+            "the playbook has no journey {id}{}",
+            or_nearest(id, journeys.iter().map(|one| &*one.id))
+        );
+        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail));
     }
     let can_leave = |offer: &Offer| {
         let goes_by = *question.channel == *PREFERRED || offer.channels.is_empty();

@@ -2,6 +2,7 @@
 
 use crate::http::check_ask;
 use actix_web::{HttpRequest, web};
+use engine::command::journey::entry::{ENTRY_CONDITION, RunEntry};
 use engine::customer::Customer;
 use engine::decision::reach::Reach;
 use engine::decision::script::outside_value;
@@ -13,7 +14,7 @@ use node_api::value::to_json;
 use node_delivery::gateway::{Gateway, MessageLinks};
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
-use node_web::masks::counts::Rounding;
+use node_web::masks::counts::{Rounding, reads_tags};
 use node_web::masks::runs::{RunRule, RunSelection, private_tags};
 use node_web::masks::{TagAccess, TagMask};
 use node_web::reply::{self, ApiResult};
@@ -22,7 +23,9 @@ use node_web::scan::{self, Part, Scan, ScanKind, Sums, fold_page, read_segment};
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::{Playbook, Rule, Timestamp};
+use playbook::base::origin::RunRound;
+use playbook::journeys::Reentry;
+use playbook::{Playbook, Rule, TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
@@ -55,6 +58,7 @@ struct ScanParams {
 struct DryRun {
     segment: Option<Rule>,
     question: DecisionRequest,
+    entry: Option<RunEntry>,
     active: Active,
     links: Arc<MessageLinks>,
     now: Timestamp,
@@ -156,10 +160,15 @@ async fn count_part(core: &Core, part: &mut Part) -> JobResult {
 
 impl DryRun {
     fn new(core: &Core, ask: CampaignAsk, active: Active) -> Result<DryRun, Problem> {
-        let CampaignAsk { segment, question, .. } = check_ask(ask, &active)?;
+        let CampaignAsk { segment, question, journey, .. } = check_ask(ask, &active)?;
         let segment = segment.map(|text| read_segment(&text, &active)).transpose()?;
         let links = Arc::clone(&core.state::<Gateway>().links);
-        Ok(DryRun { segment, question, active, links, now: (core.clock)() })
+        let now = (core.clock)();
+        let entry = journey.zip(question.run.as_ref()).map(|(journey, terms)| {
+            let run = Some(RunRound { run: terms.run.clone(), round: 1 });
+            RunEntry { journey, since: now, run, control_buckets: terms.control_buckets }
+        });
+        Ok(DryRun { segment, question, entry, active, links, now })
     }
 
     /// `None` outside the segment. A reach without customers: the segment may not read this one's tags.
@@ -172,10 +181,35 @@ impl DryRun {
         {
             return is_hidden(rule, customer, playbook, channel, now).then_some(reach);
         }
+        if let Some(entry) = &self.entry {
+            let obstacle = customer.entry_obstacle(entry, &self.active, now);
+            let (could_get, enters) =
+                (u64::from(obstacle != Some(ENTRY_CONDITION)), u64::from(obstacle.is_none()));
+            reach.out.extend(obstacle.map(|code| (code.to_owned(), 1)));
+            return Some(Reach { customers: 1, could_get, would_get: enters, gets_now: enters, ..reach });
+        }
         let mut question = self.question.clone();
         question.run.get_or_insert_default().link_chars = self.links.link_chars(customer.customer_id());
         reach.count(customer, &question, &self.active, now);
         Some(reach)
+    }
+
+    /// The tags that decide which members of the segment are reached.
+    fn tags_read(&self) -> Vec<TagNumber> {
+        if let Some(journey) =
+            self.entry.as_ref().and_then(|it| self.active.playbook.journeys.get(&it.journey))
+        {
+            let mut tags = Vec::from_iter(journey.entry.when.iter().flat_map(Rule::reads_tags));
+            if let Reentry::PerKey(key) = &journey.entry.reentry {
+                tags.extend(key.reads_tags());
+            }
+            return tags;
+        }
+        let offers = self.active.playbook.offers.iter().filter(|offer| {
+            let use_case = offer.use_case().map(|use_case| &use_case.id);
+            self.question.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
+        });
+        offers.flat_map(reads_tags).collect()
     }
 
     fn roundings(
@@ -185,13 +219,10 @@ impl DryRun {
         cursor: Option<&str>,
     ) -> Result<Roundings, Problem> {
         let segment = mask.count(request, self.segment.as_ref(), cursor)?;
-        let offers = self.active.playbook.offers.iter().filter(|offer| {
-            let use_case = offer.use_case().map(|use_case| &use_case.id);
-            self.question.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
-        });
         let terms = self.question.run.as_ref().filter(|terms| terms.control_buckets > 0);
         let control_group = terms.map(|terms| (&*terms.run, terms.control_buckets));
-        let offers = mask.count_offers(request, self.segment.as_ref(), offers, control_group, cursor);
+        let offers =
+            mask.count_offers(request, self.segment.as_ref(), self.tags_read(), control_group, cursor);
         Ok(Roundings { segment, offers: if offers.is_rounded() { offers } else { segment } })
     }
 }

@@ -145,6 +145,7 @@ impl CampaignRunArgs {
             purpose: Some(self.purpose.as_str().into()),
             offers: given(&self.offer),
             use_case: self.use_case.clone(),
+            journey: self.journey.clone(),
             run: Some(self.run.clone()),
             control_share: self.control,
             ..ReachBody::default()
@@ -162,7 +163,6 @@ impl CampaignRunArgs {
             budget_amount: self.budget_amount,
             control_share: self.control,
             best_first: self.best_first.then_some(true),
-            journey: self.journey.clone(),
             hours: given(&self.hours),
             days: given(&self.days),
             after,

@@ -55,6 +55,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
         purpose: body.purpose.clone(),
         offers: body.offers.clone(),
         use_case: body.use_case.clone(),
+        journey: body.journey.clone(),
         ..ReachBody::default()
     };
     let sample = reach::estimate(visit, &question).await;
@@ -193,7 +194,7 @@ fn forecast(
 ) -> Markup {
     let (found, body) = (&sample.found, &plan.body);
     let audience = ui::figure("Audience", sample.audience(), "customers");
-    if body.channel.is_none() || !sample.is_scalable() {
+    if !sample.is_scalable() {
         return html! { div.figures { (audience) } };
     }
     // Quiet hours only defer a message. The sample does not count its parts, so the longest text stands in.
@@ -209,6 +210,9 @@ fn forecast(
     let messages = treated(found.gets_now + deferred) * paid / wanted.max(1.0);
     let about = if sample.is_all() && body.control_share.is_none() { "" } else { "about " };
     let count = |count: f64| format!("{about}{}", grouped(count.round() as u64));
+    if body.journey.is_some() {
+        return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } };
+    }
     let cost = price.map(|cost| format!("{about}{}", visit.formatter.money(cost * paid)));
     let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
     html! {

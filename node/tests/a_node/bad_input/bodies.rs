@@ -519,7 +519,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             "/v1/reach".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null
+                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null, "journey": null
             }),
             &[
                 "segment",
@@ -531,6 +531,7 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "audience",
                 "run",
                 "control_share",
+                "journey",
             ],
         ),
         object(
@@ -539,7 +540,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             "/v1/reach/counts".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null
+                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null, "journey": null
             }),
             &[
                 "segment",
@@ -551,6 +552,7 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "audience",
                 "run",
                 "control_share",
+                "journey",
             ],
         ),
         object(

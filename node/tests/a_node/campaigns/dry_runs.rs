@@ -26,3 +26,20 @@ fn all_nodes_count_what_the_paged_route_and_the_run_find_with_its_control_group(
     );
     tenant.stop();
 }
+
+#[test]
+fn a_dry_run_for_a_journey_applies_its_entry_rule_its_reentry_and_the_control_group() {
+    let tenant = Tenant::start(1, DAY, "");
+    tenant.populate((0..20).map(f64::from));
+    let mut body =
+        json!({"run": "renew", "channel": "sms", "journey": "renewal", "offers": null, "control_share": 0.3});
+    let reach = tenant.post("/v1/reach", &body);
+    assert!(reach["could_get"] == 17 && reach["out"]["entry_condition"] == 3, "{reach}");
+    tenant.begin("renew", &body);
+    let counts = tenant.ended("renew")["counts"].take();
+    assert_eq!([&reach["gets_now"], &reach["out"]], [&counts["entered"], &counts["reasons"]]);
+    assert_eq!(tenant.post("/v1/reach", &body)["out"]["entered_before"], counts["entered"]);
+    body["journey"] = json!("renewl");
+    assert_eq!(tenant.client().json("POST", "/v1/reach", &body).json()["code"], "unknown_journey");
+    tenant.stop();
+}

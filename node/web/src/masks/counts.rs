@@ -90,13 +90,13 @@ impl TagMask {
         self.check_together(&read).map(|()| rounding)
     }
 
-    /// How to report how many of a segment may get these offers: rounded if their rules read a hidden tag and the request can single
+    /// How to report how many of a segment pass rules that read these `tags`: rounded if one is hidden and the request can single
     /// out a person, by its segment or by a `control_group`, whose members follow from its name and size.
-    pub fn count_offers<'a>(
+    pub fn count_offers(
         &self,
         request: &HttpRequest,
         segment: Option<&Rule>,
-        offers: impl Iterator<Item = &'a Offer>,
+        tags: Vec<TagNumber>,
         control_group: Option<(&str, u16)>,
         cursor: Option<&str>,
     ) -> Rounding {
@@ -104,7 +104,7 @@ impl TagMask {
         if control_group.is_none() && !read.iter().copied().any(super::is_identifying) {
             return Rounding::default();
         }
-        let read = read.into_iter().chain(self.declared(offers.flat_map(reads_tags)));
+        let read = read.into_iter().chain(self.declared(tags.into_iter()));
         self.audited(request, read, (segment.map(Rule::text), control_group, cursor))
     }
 

@@ -34,7 +34,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             reach.as_object_mut().into_iter().for_each(|sums| sums.retain(|_, sum| !sum.is_null()));
             print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
         }
-        Shape::Text => print(&describe(&reach)),
+        Shape::Text => print(&describe(&reach, args.journey.as_deref())),
     }
     Ok(())
 }
@@ -83,22 +83,28 @@ fn describe_estimate(sample: &ReachPage, share: f64) -> Option<String> {
     })
 }
 
-fn describe(reach: &ReachPage) -> String {
-    let mut lines = vec![
-        format!(
-            "{} customers scanned, {} of them in the segment{}",
-            format_count(reach.walked as u64),
-            format_count(reach.customers),
-            hidden(reach.not_looked_at)
-        ),
-        format!("{} are eligible under the rules", format_count(reach.could_get)),
-        format!("{} would get it now, if its use case were fully rolled out", format_count(reach.would_get)),
-        format!(
-            "{} get it now, in {} billable message parts",
-            format_count(reach.gets_now),
-            format_count(reach.parts)
-        ),
-    ];
+fn describe(reach: &ReachPage, journey: Option<&str>) -> String {
+    let mut lines = vec![format!(
+        "{} customers scanned, {} of them in the segment{}",
+        format_count(reach.walked as u64),
+        format_count(reach.customers),
+        hidden(reach.not_looked_at)
+    )];
+    match journey {
+        Some(id) => lines.push(format!("{} would enter journey {id} now", format_count(reach.gets_now))),
+        None => lines.extend([
+            format!("{} are eligible under the rules", format_count(reach.could_get)),
+            format!(
+                "{} would get it now, if its use case were fully rolled out",
+                format_count(reach.would_get)
+            ),
+            format!(
+                "{} get it now, in {} billable message parts",
+                format_count(reach.gets_now),
+                format_count(reach.parts)
+            ),
+        ]),
+    }
     lines.extend(reasons(&reach.out).map(|told| format!("excluded: {told}")));
     lines.extend(reach.rounded.then(|| "the counts depend on a private tag, so they are rounded".to_owned()));
     lines.push("a dry run makes no decision requests".to_owned());
@@ -126,6 +132,9 @@ mod tests {
         sums.add(&page, EXAMPLES_MAX);
         sums.add(&page, EXAMPLES_MAX);
         assert_eq!((sums.walked, sums.could_get, sums.gets_now), (10, 8, 2));
-        assert!(describe(&sums).contains("excluded: 4 frequency cap reached; 2 no consent"));
+        assert!(
+            describe(&sums, Some("welcome")).contains("segment\n2 would enter journey welcome now\nexcluded")
+        );
+        assert!(describe(&sums, None).contains("excluded: 4 frequency cap reached; 2 no consent"));
     }
 }

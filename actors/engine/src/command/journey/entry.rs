@@ -11,6 +11,7 @@ use crate::command::journey::steps::JourneyFacts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::{INSTANCES_MAX, JourneyInstance, MissedJourney};
+use learning::active::Active;
 use playbook::arms::is_in_run_control;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::Timestamp;
@@ -23,6 +24,9 @@ use std::sync::Arc;
 const ROUNDS_MAX: usize = 8;
 /// A longer entry key is replaced by its hash.
 const KEY_BYTES_MAX: usize = 64;
+/// The customer does not meet the journey's entry rule.
+pub const ENTRY_CONDITION: &str = "entry_condition";
+const NOT_ROLLED_OUT: &str = "not_rolled_out";
 
 /// A round of a campaign run enters a customer into a journey.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -55,28 +59,17 @@ impl Customer {
         if self.has_entered_since(entry) {
             return reply(None);
         }
-        let facts = JourneyFacts::of(self, journey, None, turn);
-        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
-        let Some(key) = key_of(journey, &facts).filter(|_| holds) else {
-            return reply(Some("entry_condition"));
-        };
-        if journey.is_archived || !journey.lets_in(self.id()) {
-            return reply(Some("not_rolled_out"));
+        let checked = self.check_run_entry(entry, journey, turn);
+        let obstacle = checked.as_ref().err().copied();
+        if matches!(obstacle, Some(ENTRY_CONDITION | NOT_ROLLED_OUT)) {
+            return reply(obstacle);
         }
-        let is_control = |of: &RunRound| is_in_run_control(&of.run, entry.control_buckets, self.id());
-        let obstacle = if !self.may_enter(journey, key.as_ref(), turn) {
-            Some("entered_before")
-        } else if self.journeys.under_way.len() >= INSTANCES_MAX {
-            Some("too_many_journeys")
-        } else {
-            entry.run.as_ref().is_some_and(is_control).then_some("holdout")
-        };
         let mut outcome = reply(obstacle);
         // Whatever the obstacle: an earlier round can only have entered treated customers.
         if let Some(exposure) = facts::of_assignment(self.count_run_entry(entry, journey, turn), turn.now) {
             outcome.emit(exposure);
         }
-        if obstacle.is_none() {
+        if let Ok(key) = checked {
             let instance = JourneyInstance {
                 entered_by: entry.run.clone(),
                 ..JourneyInstance::new(journey, key, turn.now)
@@ -85,6 +78,37 @@ impl Customer {
             self.advance_journeys(turn, &mut outcome);
         }
         outcome
+    }
+
+    /// The code of what would keep a run from entering the customer, who is refreshed to `now`.
+    pub fn entry_obstacle(&self, entry: &RunEntry, active: &Active, now: Timestamp) -> Option<&'static str> {
+        let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
+        self.check_run_entry(entry, journey, Turn { active, now, before: &[], left: &[], addresses: None })
+            .err()
+    }
+
+    /// The key of the new instance, or the code of the obstacle.
+    fn check_run_entry(
+        &self,
+        entry: &RunEntry,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> Result<Option<Name>, &'static str> {
+        let facts = JourneyFacts::of(self, journey, None, turn);
+        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
+        let key = key_of(journey, &facts).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
+        let is_control = |of: &RunRound| is_in_run_control(&of.run, entry.control_buckets, self.id());
+        if journey.is_archived || !journey.lets_in(self.id()) {
+            Err(NOT_ROLLED_OUT)
+        } else if !self.may_enter(journey, key.as_ref(), turn) {
+            Err("entered_before")
+        } else if self.journeys.under_way.len() >= INSTANCES_MAX {
+            Err("too_many_journeys")
+        } else if entry.run.as_ref().is_some_and(is_control) {
+            Err("holdout")
+        } else {
+            Ok(key)
+        }
     }
 
     /// Whether the customer has entered the journey in this round.
