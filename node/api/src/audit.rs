@@ -47,6 +47,9 @@ pub struct AuditEntry {
     /// The new value, if it is short; null: not recorded.
     #[serde(default)]
     pub after: Option<String>,
+    /// Whether an operation that can make a change was only checked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
     /// The HTTP status; 400 or above means that it was not done.
     pub status: u16,
     /// Why it was not done; null: it was.

@@ -27,7 +27,7 @@ use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
-use node_web::admission::note_summary;
+use node_web::admission::{note_dry_run, note_summary};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::runs::private_tags;
@@ -64,6 +64,9 @@ pub async fn begin(
     query: web::Query<CampaignQuery>,
     body: Body<CampaignBody>,
 ) -> ApiResult<CampaignAnswer> {
+    if query.dry_run {
+        note_dry_run(&request);
+    }
     let body = body.read(&core).await?;
     note_summary(&request, Some(body.title.as_ref().unwrap_or(&body.run)));
     let active = core.node.require_playbook()?;

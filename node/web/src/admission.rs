@@ -347,6 +347,13 @@ pub fn note_summary(request: &HttpRequest, summary: Option<&str>) {
     request.extensions_mut().insert(AuditedSummary(summary.map(|text| shortened(text.to_owned()))));
 }
 
+struct AuditedDryRun;
+
+/// Keeps the request's audit entry out of the list of changes.
+pub fn note_dry_run(request: &HttpRequest) {
+    request.extensions_mut().insert(AuditedDryRun);
+}
+
 /// The customer of a request that names one in its body.
 struct AuditedCustomer(String);
 
@@ -406,6 +413,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
         summary: None,
         before: None,
         after: None,
+        dry_run: request.extensions().contains::<AuditedDryRun>(),
         status: 0,
         code: None,
         from: request.peer_addr().map_or_else(String::new, |peer| peer.ip().to_string()),

@@ -25,7 +25,7 @@ use node_api::uses::Breakage;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::access::token::KnownToken;
-use node_web::admission::{note_change, note_subject, note_summary, require};
+use node_web::admission::{note_change, note_dry_run, note_subject, note_summary, require};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
@@ -92,6 +92,7 @@ pub async fn store(
     // An invalid time must leave nothing stored. Whether it is valid does not depend on the zone.
     check_time(&TimeZone::UTC, upload.at.as_deref())?;
     if upload.dry_run {
+        note_dry_run(request);
         let checked = playbooks.check(upload.sent.files).await?;
         let breaks = report_breaks(core, Candidate::Compiled(&checked)).await;
         return Ok(PlaybookAnswer { breaks, ..playbook_answer(&checked, false, false) });

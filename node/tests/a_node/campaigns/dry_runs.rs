@@ -43,3 +43,20 @@ fn a_dry_run_for_a_journey_applies_its_entry_rule_its_reentry_and_the_control_gr
     assert_eq!(tenant.client().json("POST", "/v1/reach", &body).json()["code"], "unknown_journey");
     tenant.stop();
 }
+
+#[test]
+fn dry_runs_are_audited_but_not_listed_as_changes() {
+    let (tenant, body) = (Tenant::start(1, DAY, ""), json!({"run": "spring", "channel": "sms"}));
+    tenant.post("/v1/campaigns?dry_run=true", &body);
+    tenant.client().json(
+        "POST",
+        "/v1/playbooks?dry_run=true",
+        &json!({"files": [{"name": "a.yaml", "text": "tags: []"}]}),
+    );
+    tenant.client().json("PUT", "/v1/campaign-drafts/spring", &body);
+    let entries = |query: &str| tenant.client().get(&format!("/v1/audit{query}")).json()["entries"].take();
+    let (all, changes) = (entries(""), entries("?changes=true"));
+    assert_eq!(all.as_array().unwrap().iter().filter(|entry| entry["dry_run"] == true).count(), 2, "{all}");
+    assert!(changes[0]["what"] == "saveCampaignDraft" && changes[1].is_null(), "{changes}");
+    tenant.stop();
+}

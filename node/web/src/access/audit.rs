@@ -55,7 +55,7 @@ pub struct AuditFilter {
     pub who: Option<String>,
     /// The ids of the customer they are about.
     pub customer: Option<Vec<CustomerId>>,
-    /// Only these operations.
+    /// Only these operations, without their dry runs.
     pub operations: Option<Vec<&'static str>>,
     /// Only those before this place.
     pub before: Option<String>,
@@ -67,7 +67,10 @@ impl AuditFilter {
     /// Whether an entry passes the conditions that its key does not show.
     fn accepts(&self, entry: &AuditEntry) -> bool {
         self.who.as_deref().is_none_or(|who| *entry.who == *who)
-            && self.operations.as_ref().is_none_or(|all| all.iter().any(|one| **one == *entry.what))
+            && self
+                .operations
+                .as_ref()
+                .is_none_or(|all| !entry.dry_run && all.iter().any(|one| **one == *entry.what))
     }
 
     /// The first id that it may want, and the first after those.

@@ -43,7 +43,7 @@ fn is_change(route: &Route) -> bool {
     use Right::{Count, Decide, List, Look, Report, Respond, SeeCustomer, SeeMessages, SeePlaybooks};
     let evaluates = [Count, Decide, List, Look, Report, Respond, SeeCustomer, SeeMessages, SeePlaybooks];
     let is_dry_run = route.right == Right::Draft
-        && !route.path.starts_with("/v1/drafts/")
+        && !route.path.contains("drafts/")
         && !["postPlaybook", "editPlaybook", "importModel"].contains(&route.operation);
     let is_test = route.operation == "testChannel";
     route.method != Method::Get && !evaluates.contains(&route.right) && !is_dry_run && !is_test

@@ -12,7 +12,7 @@ use node_playbooks::sent_files::SentFiles;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::admission::require;
+use node_web::admission::{note_dry_run, require};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -30,7 +30,9 @@ pub async fn import(
 ) -> ApiResult<ImportedModelAnswer> {
     let upload = body.read(&core).await?;
     let is_dry = upload.dry_run == Some(true);
-    if !is_dry {
+    if is_dry {
+        note_dry_run(&request);
+    } else {
         require(&caller, Right::Publish)?;
     }
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());

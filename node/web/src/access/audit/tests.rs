@@ -29,6 +29,7 @@ fn entry(who: &str, at: Timestamp, number: usize) -> AuditEntry {
         summary: None,
         before: None,
         after: None,
+        dry_run: false,
         status: 200,
         code: None,
         from: "127.0.0.1".to_owned(),
