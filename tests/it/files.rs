@@ -304,6 +304,8 @@ fn every_file_of_a_playbook_is_read_or_named() {
         ("    value", "\tvalue", 10, "tab"),
         ("- id: more", "– id: more", 8, "dash"),
         ("id: cinema", "id: cinema\u{200b}", 12, "invisible"),
+        ("tenant:", "ten\u{200d}ant:", 1, "ten<U+200D>ant"),
+        ("tenant:", r#""ten\u200bant":"#, 1, "ten<U+200B>ant"),
         ("tenant:", "```yaml\ntenant:", 1, "code fence"),
     ] {
         let found = validate(&[("all.yaml", PLAYBOOK.replace(from, to).as_bytes())]).json();

@@ -8,7 +8,7 @@ pub use playbook::base::nearest::{nearest, or_nearest, typo_of};
 pub use yaml::plain as plain_scalar;
 
 use crate::parallel::cut_at;
-use playbook::base::typed_text::{BOM, Damage, find_damage};
+use playbook::base::typed_text::{BOM, Damage, find_damage, is_invisible};
 use playbook::diagnostic::{Diagnostic, Severity};
 use std::collections::HashSet;
 
@@ -74,6 +74,22 @@ impl Node {
             NodeKind::Map(_) => "a map",
         }
     }
+}
+
+/// Spells out the characters that a reader could not see, or that would steer a terminal.
+fn reveal(text: &str) -> String {
+    let mut revealed = String::with_capacity(text.len());
+    for letter in text.chars() {
+        // Joiners, fillers and variation selectors are valid in prose, so no check rejects them.
+        let is_format =
+            matches!(letter, '\u{61c}' | '\u{200c}' | '\u{200d}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}');
+        let is_blank = letter.is_control() || letter.is_whitespace() && letter != ' ';
+        match is_invisible(letter) || is_format || is_blank && letter != '\n' {
+            true => revealed += &format!("<U+{:04X}>", u32::from(letter)),
+            false => revealed.push(letter),
+        }
+    }
+    revealed
 }
 
 /// Collects diagnostics.
@@ -192,7 +208,7 @@ impl Findings {
 
     fn diagnostic(&self, severity: Severity, at: FilePosition, what: String, fix: String) -> Diagnostic {
         let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
-        Diagnostic { severity, file, line: at.line as usize, what, fix }
+        Diagnostic { severity, file, line: at.line as usize, what: reveal(&what), fix: reveal(&fix) }
     }
 
     /// Warnings never displace errors.
