@@ -8,6 +8,8 @@ use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, print, print_json, say};
 use clap::Args;
+use compiler::text::{Findings, read_all};
+use node_playbooks::directory::read_directory;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::{FieldList, RowKind};
 use node_tables::row::{Reject, Row, ready};
@@ -21,10 +23,10 @@ use std::path::{Path, PathBuf};
 pub const OFFERS_HELP: &str = "\
 Columns are id, title, text, channel, purpose, segment, from, to, price, value, family and group; only id \
 is needed. A date in `to` is inclusive. A mapping can name them: `columns: {Aktion: {field: title}}`. A \
-segment that is a rule, such as `t.age < 30`, stays one; any other is kept as a comment, and its offer is \
-for nobody until you write the rule.
+segment that is a rule, such as `t.age < 30`, stays one; any other is kept as a comment, and nobody is \
+eligible for its offer until you write the rule. Values are for the active KPI of the playbook in --out.
 
-Then look at them with `rapport playbook validate`, and let their use case become a pilot.";
+Check the result with `rapport playbook validate`, then set the use case's stage to pilot.";
 
 /// The file that is written.
 const FILE: &str = "offers-imported.yaml";
@@ -59,6 +61,13 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     say(&file);
+    let kpi = active_kpi(&args.out);
+    if kpi.is_none() {
+        say(&format_args!(
+            "found no `kpi` in {}, so the values are written for the default, clv",
+            args.out.display()
+        ));
+    }
     let (rows, bar) = file.rows()?;
     let (mut drafts, mut seen, mut rejected) = (Vec::new(), BTreeSet::new(), Vec::new());
     for row in rows {
@@ -67,7 +76,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
                 let offer: Value = serde_json::from_slice(&row.json).unwrap_or_default();
                 let id = offer["id"].as_str().unwrap_or_else(|| row.customer.as_str()).to_owned();
                 match seen.insert(id.clone()) {
-                    true => drafts.push(draft(&id, &offer, &args.use_case)),
+                    true => drafts.push(draft(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv"))),
                     false => {
                         rejected.push(Reject::new(row.line, "twice", format!("offer {id} is a duplicate")));
                     }
@@ -86,13 +95,20 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The playbook need not be valid yet: it may have no offers.
+fn active_kpi(dir: &Path) -> Option<String> {
+    let mut findings = Findings::default();
+    let nodes = read_all(&read_directory(dir).ok()?.files, &mut findings);
+    Some(compiler::source::read(&nodes, &findings.into()).kpi?.value)
+}
+
 /// An offer as lines of YAML, and what is left to do about it.
 struct DraftOffer {
     lines: Vec<String>,
     to_do: Vec<String>,
 }
 
-fn draft(id: &str, offer: &Value, use_case: &str) -> DraftOffer {
+fn draft(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer {
     let text = |key: &str| offer[key].as_str().map(str::trim).filter(|text| !text.is_empty());
     let mut draft = DraftOffer { lines: vec![format!("  - id: {}", quoted(id))], to_do: Vec::new() };
     let mut put = |key: &str, value: String| draft.lines.push(format!("    {key}: {value}"));
@@ -112,7 +128,7 @@ fn draft(id: &str, offer: &Value, use_case: &str) -> DraftOffer {
         put("price", offer["price"].to_string());
     }
     let worth = if offer["value"].is_number() { offer["value"].to_string() } else { "1".to_owned() };
-    put("value", format!("{{clv: {}}}", quoted(&worth)));
+    put("value", format!("{{{}: {}}}", quoted(kpi), quoted(&worth)));
     let channel = text("channel").map(str::to_lowercase);
     if let Some(channel) = &channel {
         put("channels", format!("[{}]", quoted(channel)));
@@ -231,15 +247,17 @@ mod tests {
             use_case: "spring".into(),
             json: true,
         };
+        let rest = "kpi: {active: cash}\ntags: [{id: age, type: int}]\nchannels: {sms: {kind: file, path: s}, email: {kind: file, path: e}}\n";
+        write_new(&out.join("rest.yaml"), rest).expect("written");
         run(&args).expect("imported");
         let text = std::fs::read_to_string(out.join(FILE)).expect("a file");
         assert!(text.contains("To do: write %NAME% as a placeholder"), "{text}");
         assert!(text.contains("the other tool's segment was: Loyal customers"), "{text}");
-        let rest = "tags: [{id: age, type: int}]\nchannels: {sms: {kind: file, path: s}, email: {kind: file, path: e}}\n";
         let files = [("offers.yaml".to_owned(), text), ("rest.yaml".to_owned(), rest.to_owned())];
         let playbook = compile(&files, &Dictionary::default()).expect("a playbook").playbook;
         let offers: Vec<&str> = playbook.offers.iter().map(|offer| &*offer.id).collect();
         assert_eq!(offers, ["loyal", "young-1"]);
+        assert!(&*playbook.kpi == "cash" && playbook.offers.iter().all(|offer| offer.value.is_some()));
         let young = playbook.offer("young-1").expect("there");
         assert_eq!((young.price, young.valid.from().is_some()), (Some(9.9), true));
         assert!(playbook.offers.iter().all(|offer| offer.use_case().is_some_and(|it| it.upto_bucket == 0)));
