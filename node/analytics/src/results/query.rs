@@ -10,8 +10,11 @@ use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
 use node_api::campaign::ROUNDED;
 use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
 use node_api::time::Time;
+use node_delivery::gateway::holds::run_key;
+use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use node_web::masks::counts::Rounding;
+use node_web::masks::runs::RunSelection;
 use playbook::Playbook;
 use playbook::base::day::{Day, Period};
 use playbook::phases::report_id;
@@ -43,11 +46,7 @@ pub async fn report_of(
         && !rounding.is_rounded()
         && !playbook.is_some_and(|playbook| has(playbook, kind, id))
     {
-        let detail = format!(
-            "the active playbook has no {} {id}, and nothing was counted for one in these days",
-            kind.word()
-        );
-        return Err(Problem::missing("unknown_report", detail));
+        return Err(Problem::missing("unknown_report", why_missing(store, kind, id, playbook).await?));
     }
     let mut groups =
         add_up(&counted, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
@@ -142,6 +141,31 @@ pub async fn report_of(
         against,
         groups: answers,
         told,
+    })
+}
+
+async fn why_missing(
+    store: &dyn Store,
+    kind: ReportKind,
+    id: &str,
+    playbook: Option<&Playbook>,
+) -> Result<String, StoreError> {
+    Ok(if kind != ReportKind::Campaign {
+        format!(
+            "the active playbook has no {} {id}, and nothing was counted for one in these days",
+            kind.word()
+        )
+    } else if Document::<RunSelection>::new(store, run_key(id)).peek().await?.is_none() {
+        format!("there is no campaign run or calendar entry {id}; `rapport campaign list` shows the runs")
+    } else if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
+        format!(
+            "run {id} has no report, because the playbook declares no `outcomes`; add them before the next run"
+        )
+    } else {
+        format!(
+            "no eligible customer of run {id} has been counted in these days, or it ran before the playbook had \
+             `outcomes`; `rapport campaign show {id}` has its progress"
+        )
     })
 }
 

@@ -178,3 +178,16 @@ fn quiet_hours_neither_defer_nor_charge_a_holdout_and_reports_still_count_both_s
         tenant.stop();
     }
 }
+
+#[test]
+fn a_missing_report_names_its_cause() {
+    for (more, cause) in [("", "declares no `outcomes`"), (MORE, "no eligible customer")] {
+        let tenant = Tenant::start(1, DAY, more);
+        tenant.begin("spring", &json!({}));
+        for (run, cause) in [("spring", cause), ("sprng", "no campaign run")] {
+            let problem = report(&tenant, run);
+            assert!(problem["code"] == "unknown_report" && problem.to_string().contains(cause), "{problem}");
+        }
+        tenant.stop();
+    }
+}
