@@ -343,4 +343,29 @@ mod tests {
         );
         check("bench run --chaos x", false);
     }
+
+    #[test]
+    fn help_and_column_headings_use_the_standard_terms() {
+        let mut texts = Vec::new();
+        let mut commands = vec![Cli::command()];
+        while let Some(mut command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            texts.push(command.render_long_help().to_string());
+        }
+        let mut paths = vec![std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cmd")];
+        while let Some(path) = paths.pop() {
+            if path.is_dir() {
+                paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+            } else {
+                let source = std::fs::read_to_string(path).unwrap();
+                let tables = source.split("Table::new(&[").skip(1);
+                texts.extend(tables.map(|rest| rest.split(']').next().unwrap().to_owned()));
+            }
+        }
+        let avoided =
+            "asked|question|read out|told|in force|in hand|walk|mistakes|of per |: per |\"each|\"a |\"95 %\"";
+        let found =
+            Vec::from_iter(texts.iter().filter(|text| avoided.split('|').any(|word| text.contains(word))));
+        assert!(texts.len() > 150 && found.is_empty(), "{found:#?} of {}", texts.len());
+    }
 }

@@ -538,3 +538,20 @@ pub fn read_day(field: &str, text: Option<&str>) -> Result<Option<Day>, FieldErr
         FieldError::new("bad_date", format!("{field} must be a day, such as 2026-01-31, not {text:?}"))
     })
 }
+
+/// A playbook does not declare the unit of an outcome's amount. A field with a usual name for money is in the tenant's currency, and any
+/// other formula stands for itself.
+pub fn unit_label<'a>(formula: &'a str, currency: Option<&'a str>) -> &'a str {
+    let field = formula.trim().trim_start_matches("data.");
+    currency.filter(|_| ["amount", "price", "revenue"].contains(&field)).unwrap_or(field)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_money_is_labelled_with_the_currency() {
+        let labels =
+            ["data.amount", "data.mb", "data.amount_mb"].map(|it| super::unit_label(it, Some("EUR")));
+        assert_eq!(labels, ["EUR", "mb", "amount_mb"]);
+    }
+}

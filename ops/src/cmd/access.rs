@@ -146,11 +146,11 @@ fn render(tokens: &[TokenAnswer], now: Timestamp) -> String {
     if tokens.is_empty() {
         return "there are no tokens; `rapport access token create` creates one".to_owned();
     }
-    let mut table = Table::new(&["id", "name", "role", "for", "rate>", "ends", "last used here"]);
+    let mut table = Table::new(&["id", "name", "role", "for", "rate>", "expires", "last used here"]);
     for token in tokens {
         let ends = match (token.revoked_at, token.expires_at) {
             (Some(at), _) => format!("revoked {}", at.show()),
-            (None, Some(at)) if at.0 <= now => format!("ended {}", at.show()),
+            (None, Some(at)) if at.0 <= now => format!("expired {}", at.show()),
             (None, at) => at.show(),
         };
         let limits: Vec<&str> = token

@@ -295,7 +295,7 @@ fn document(value: &PolicyValue) -> Value {
 }
 
 fn table(value: &PolicyValue) -> String {
-    let mut table = Table::new(&["estimate", "reward>", "95 %"]);
+    let mut table = Table::new(&["estimate", "reward>", "95 % interval"]);
     for (name, one) in [
         ("as logged", value.logged),
         ("IPS", value.ips),

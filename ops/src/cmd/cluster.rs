@@ -141,7 +141,16 @@ pub fn say_whose_view(cluster: &ClusterAnswer, server: &str) {
 /// The members, one a row.
 pub fn members_table(agreed: &AgreedAnswer) -> Table {
     let mut table = Table::new(&[
-        "node", "phase", "votes", "shards>", "coming>", "going>", "start>", "silent>", "address", "zone",
+        "node",
+        "phase",
+        "votes",
+        "shards>",
+        "incoming>",
+        "outgoing>",
+        "start>",
+        "silent>",
+        "address",
+        "zone",
     ]);
     for member in &agreed.members {
         // What was agreed last is old where nobody can agree on anything.

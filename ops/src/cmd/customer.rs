@@ -77,7 +77,7 @@ pub enum CustomerCommand {
         #[command(flatten)]
         call: CallArgs,
     },
-    /// Add or remove an alias of a customer: per line, a device or an e-mail address
+    /// Add or remove an alias of a customer: a phone line, a device or an e-mail address
     #[command(subcommand)]
     Alias(AliasCommand),
     /// Temporarily pin or block an offer for one customer

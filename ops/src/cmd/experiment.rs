@@ -42,8 +42,16 @@ pub fn run(command: &ExperimentCommand) -> Result<(), Failure> {
 }
 
 fn render(report: &ExperimentReport) -> String {
-    let mut table =
-        Table::new(&["arm", "customers>", "shown>", "clicked>", "accepted>", "acceptance>", "gain>", "95 %"]);
+    let mut table = Table::new(&[
+        "arm",
+        "customers>",
+        "shown>",
+        "clicked>",
+        "accepted>",
+        "acceptance>",
+        "lift>",
+        "95 % interval",
+    ]);
     let percent = |part: f64| format!("{:+.1} %", part * 100.0);
     for ArmReport { arm, customers, shown, clicked, accepted, acceptance, lift, .. } in &report.arms {
         let gain = lift.as_ref().map(|lift| percent(lift.gain));

@@ -59,7 +59,7 @@ fn render(feeds: &[FeedAnswer]) -> String {
     if feeds.is_empty() {
         return "the playbook has no feeds".to_owned();
     }
-    let mut table = Table::new(&["feed", "kind", "node", "behind>", "position", ""]);
+    let mut table = Table::new(&["feed", "kind", "node", "lag>", "position", ""]);
     for feed in feeds {
         let state = match (feed.stopped, feed.last_error.as_deref()) {
             (true, Some(error)) => format!("stopped: {error}"),

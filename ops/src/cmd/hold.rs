@@ -72,7 +72,10 @@ pub fn hold(args: &HoldArgs) -> Result<(), Failure> {
 pub fn release(hold: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
     let released = client.delete::<HoldAnswer>(&format!("/v1/holds/{}", encode(hold)))?;
-    let next = "Held messages are re-evaluated before they are sent, all within minutes";
+    let next = match &*released.scope {
+        "experiment" => "The experiment resumes",
+        _ => "Held messages are re-evaluated before they are sent, all within minutes",
+    };
     released.print(shape, &format!("released {}. {next}", released.hold));
     Ok(())
 }
@@ -84,12 +87,14 @@ fn held_words(held: &HeldAnswer) -> String {
             format!("\n{count} were already in flight to a gateway and can't be recalled")
         }
     };
-    format!("{}{in_flight}\n`rapport message release {}` ends it", hold_line(&held.hold), held.hold.hold)
+    format!("{}{in_flight}\n`rapport message release {}` undoes this", hold_line(&held.hold), held.hold.hold)
 }
 
 /// A hold in one line.
-pub fn hold_line(HoldAnswer { hold, at, by, reason, .. }: &HoldAnswer) -> String {
-    format!("SENDING IS HELD: {hold}, since {} by {by}: {reason}", at.show())
+pub fn hold_line(HoldAnswer { hold, scope, at, by, reason, .. }: &HoldAnswer) -> String {
+    let state =
+        if *scope == "experiment" { "A/B test stopped, sending continues" } else { "SENDING IS HELD" };
+    format!("{state}: {hold}, since {} by {by}: {reason}", at.show())
 }
 
 #[cfg(test)]
@@ -107,6 +112,15 @@ mod tests {
             ["channel:sms", "by ann: wrong price", "2 were already in flight", "message release channel:sms"]
         {
             assert!(text.contains(expected), "{expected:?} in\n{text}");
+        }
+    }
+
+    #[test]
+    fn a_stopped_experiment_is_no_sending_pause() {
+        for (scope, pauses) in [("experiment", false), ("journey", true)] {
+            let line = hold_line(&fixture(json!({"hold": format!("{scope}:welcome"), "scope": scope})));
+            assert_eq!(line.contains("SENDING IS HELD"), pauses, "{line}");
+            assert!(line.contains(&format!("{scope}:welcome")), "{line}");
         }
     }
 }

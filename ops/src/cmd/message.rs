@@ -125,7 +125,7 @@ fn render(unsent: &[UnsentMessage]) -> String {
     if unsent.is_empty() {
         return "no unsent messages".to_owned();
     }
-    let mut table = Table::new(&["given up at", "customer", "contact", "channel", "why", "attempts>", ""]);
+    let mut table = Table::new(&["failed at", "customer", "contact", "channel", "why", "attempts>", ""]);
     for UnsentMessage { customer, unsent: one } in unsent {
         let doubt = if one.doubtful { "may have been sent; " } else { "" };
         let detail = format!("{doubt}{}", one.detail);

@@ -208,8 +208,8 @@ fn with_warnings(findings: &[Diagnostic]) -> String {
 
 fn count_of_errors(findings: &[Diagnostic]) -> String {
     match findings.iter().filter(|mistake| mistake.severity == Severity::Error).count() {
-        1 => "1 mistake".to_owned(),
-        n => format!("{n} mistakes"),
+        1 => "1 error".to_owned(),
+        n => format!("{n} errors"),
     }
 }
 

@@ -14,7 +14,9 @@ use clap::{Args, Subcommand};
 use feedback::FeedbackArgs;
 use kpis::KpisArgs;
 use leads::LeadsArgs;
-use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery};
+use node_api::report::{
+    GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery, unit_label,
+};
 use node_api::url::encode;
 use node_api::words::word_of;
 use node_tables::cells::csv_line;
@@ -48,7 +50,7 @@ pub enum ReportCommand {
 /// What a report counts, and how it is printed.
 #[derive(Debug, Args)]
 pub struct ReportArgs {
-    /// Its id
+    /// The id or name
     #[arg(value_name = "ID")]
     id: String,
     /// Only customers exposed on this day or later
@@ -75,7 +77,7 @@ pub struct ReportArgs {
 
 #[derive(Debug, Args)]
 struct PrintArgs {
-    /// Print lines of CSV instead of tables
+    /// Print CSV instead of tables
     #[arg(long, conflicts_with = "json")]
     csv: bool,
     #[command(flatten)]
@@ -126,17 +128,17 @@ fn counted(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer
     group.responses.iter().chain(&group.outcomes).chain(&group.goals)
 }
 
-fn groups_table(groups: &[GroupAnswer]) -> Table {
+fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
     let mut table = Table::new(&[
         "group",
         "customers>",
-        "what",
+        "metric",
         "count>",
         "rate>",
-        "lift>",
-        "95 %",
-        "a customer>",
-        "lift>",
+        "lift (points)>",
+        "95 % interval",
+        "per customer>",
+        "difference>",
         "verdict",
     ]);
     for group in groups {
@@ -145,9 +147,9 @@ fn groups_table(groups: &[GroupAnswer]) -> Table {
             let money = outcome.money.as_ref();
             let verdict = match (outcome.verdict, money.and_then(|money| money.verdict)) {
                 (Some(rate), Some(money)) if rate != money => {
-                    format!("{}, money {}", said(rate), said(money))
+                    format!("{}, amount {}", verdict_text(rate), verdict_text(money))
                 }
-                (rate, money) => rate.or(money).map(said).show(),
+                (rate, money) => rate.or(money).map(verdict_text).show(),
             };
             table.push(&[
                 &std::mem::take(&mut name),
@@ -157,7 +159,9 @@ fn groups_table(groups: &[GroupAnswer]) -> Table {
                 &percent(outcome.rate),
                 &points(outcome.lift),
                 &outcome.low.map(|_| format!("{} to {}", points(outcome.low), points(outcome.high))),
-                &money.map(|money| in_unit(money.mean, money.unit.as_deref())),
+                &money.map(|money| {
+                    in_unit(money.mean, money.unit.as_deref().map(|unit| unit_label(unit, currency)))
+                }),
                 &money.and_then(|money| money.lift).map(amount),
                 &verdict,
             ]);
@@ -185,7 +189,8 @@ fn costs_table(report: &ResultsAnswer) -> Table {
 }
 
 fn report_table(report: &ResultsAnswer) -> String {
-    let table = groups_table(&report.groups);
+    let currency = report.currency.as_deref();
+    let table = groups_table(&report.groups, currency);
     let span = match (report.from.as_deref(), report.to.as_deref()) {
         (None, None) => String::new(),
         (from, to) => format!(", {} to {}", from.unwrap_or("the beginning"), to.unwrap_or("today")),
@@ -193,7 +198,7 @@ fn report_table(report: &ResultsAnswer) -> String {
     let mut head = format!("{} {}{span}", report.kind.replace('_', " "), report.id);
     head.extend(report.counted_until.map(|at| format!("; counted until {}", at.show())));
     head.extend(report.hypothesis.iter().map(|text| format!("\nhypothesis: {}", text.show())));
-    head.extend(report.decided_by.iter().map(|text| format!("\ndecided by: {}", text.show())));
+    head.extend(report.decided_by.iter().map(|text| format!("\nprimary metric: {}", text.show())));
     let told: Vec<String> = report.told.iter().map(Show::show).collect();
     if table.is_empty() {
         return format!("{head}\n\nNo customer has been exposed yet.\n{}", told.join("\n"));
@@ -203,7 +208,7 @@ fn report_table(report: &ResultsAnswer) -> String {
     let segments = report
         .segments
         .iter()
-        .map(|(id, groups)| format!("\n\nsegment {}\n{}", id.show(), groups_table(groups)));
+        .map(|(id, groups)| format!("\n\nsegment {}\n{}", id.show(), groups_table(groups, currency)));
     format!(
         "{head}\n\n{table}{}\n\n{}",
         String::from_iter(costs.into_iter().chain(segments)),
@@ -212,7 +217,7 @@ fn report_table(report: &ResultsAnswer) -> String {
 }
 
 /// The verdict for people.
-fn said(verdict: ResultWord) -> String {
+fn verdict_text(verdict: ResultWord) -> String {
     if verdict == ResultWord::TooEarly { "too early to say".to_owned() } else { word_of(verdict) }
 }
 
@@ -276,14 +281,14 @@ mod tests {
 
     fn report() -> ResultsAnswer {
         fixture(json!({
-            "kind": "use_case", "id": "sports", "from": "2026-01-01", "to": null, "against": "control",
+            "kind": "use_case", "id": "sports", "from": "2026-01-01", "to": null, "against": "control", "currency": "EUR",
             "counted_until": "2026-02-01T10:00:00Z", "told": ["optimised, purchase: better."],
             "groups": [{
                 "id": "optimised", "customers": 12_000,
                 "responses": {"accepted": {"count": 600, "rate": 0.05, "lift": null, "low": null, "verdict": null}},
                 "outcomes": {"=purchase": {
                     "count": 1_200, "rate": 0.1, "lift": 0.02, "low": 0.01, "high": 0.03, "verdict": "better",
-                    "money": {"mean": 2.5, "lift": 0.5, "verdict": "too_early"}
+                    "money": {"unit": "data.amount", "mean": 2.5, "lift": 0.5, "verdict": "too_early"}
                 }}
             }],
         }))
@@ -296,8 +301,10 @@ mod tests {
         assert_eq!(lines[0], "use case sports, 2026-01-01 to today; counted until 2026-02-01 10:00:00Z");
         assert!(lines[3].starts_with("optimised     12,000  accepted"), "{shown}");
         assert!(
-            lines[4].contains("+2.00  +1.00 to +3.00") && lines[4].contains("better, money too early to say")
+            lines[4].contains("+2.00  +1.00 to +3.00")
+                && lines[4].contains("better, amount too early to say")
         );
+        assert!(lines[2].contains("per customer") && lines[4].contains(" 2.50 EUR "), "{shown}");
         assert_eq!(lines[6], "optimised, purchase: better.");
     }
 

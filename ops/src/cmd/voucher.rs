@@ -77,7 +77,7 @@ fn render(pools: &[VoucherPoolAnswer]) -> String {
     if pools.is_empty() {
         return "the playbook has no voucher pools".to_owned();
     }
-    let mut table = Table::new(&["pool", "codes>", "given>", "left>", ""]);
+    let mut table = Table::new(&["pool", "codes>", "issued>", "left>", ""]);
     for pool in pools {
         let state = match (pool.left == 0, pool.low) {
             (true, _) => "empty: customers who are owed a code are waiting",

@@ -103,7 +103,7 @@ pub async fn report_of(
         kind.word().replace('_', " ")
     ));
     }
-    told.extend(sentences(&answers, against.as_deref()));
+    told.extend(sentences(&answers, against.as_deref(), playbook.map(|it| &*it.tenant.currency)));
     told.extend(notes);
     if groups.contains_key(FOLLOW_UP) && against.is_none() {
         told.push(NEEDS_OWN_HOLDOUT.to_owned());

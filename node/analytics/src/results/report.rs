@@ -451,7 +451,7 @@ mod tests {
         assert_eq!((shown.accepted, shown.responses["accepted"].lift), (1_350, None));
         assert_eq!((shown.fair, listed.outcomes["purchase"].lift), (Some(true), None));
         assert_eq!((control.customers, control.outcomes["purchase"].lift), (1_000, None));
-        let told = sentences(&answer, Some("universal"));
+        let told = sentences(&answer, Some("universal"), None);
         assert_eq!(told.len(), 2, "the rate and the amount: {told:?}");
         assert!(
             told[0].starts_with(
@@ -468,8 +468,8 @@ mod tests {
             ("universal".to_owned(), counts(500, 0.1, 50, 1.0)),
         ]
         .into();
-        let told = sentences(&OFFER.compare(&groups, Some("universal")), Some("universal"));
+        let told = sentences(&OFFER.compare(&groups, Some("universal")), Some("universal"), None);
         assert!(told[0].contains("should have about") && told[0].contains("before you trust"), "{told:?}");
-        assert!(sentences(&[], None)[0].contains("holdouts"));
+        assert!(sentences(&[], None, None)[0].contains("holdouts"));
     }
 }

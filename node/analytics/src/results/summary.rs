@@ -1,10 +1,10 @@
 //! Summarises a comparison of groups in sentences. Harm is reported first.
 
 use crate::results::report::DAYS_NEEDED_MAX;
-use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord};
+use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, unit_label};
 
 /// The summary of a report.
-pub fn sentences(groups: &[GroupAnswer], against: Option<&str>) -> Vec<String> {
+pub fn sentences(groups: &[GroupAnswer], against: Option<&str>, currency: Option<&str>) -> Vec<String> {
     let Some(against) = against else {
         let what = "There is no control group, so the incremental effect can't be measured: declare one \
             under holdouts.";
@@ -43,7 +43,7 @@ pub fn sentences(groups: &[GroupAnswer], against: Option<&str>) -> Vec<String> {
         }
         for (what, outcome) in figures(group) {
             let rate = rate_words(group, outcome, against);
-            let amount = outcome.money.as_ref().and_then(|money| amount_words(money, against));
+            let amount = outcome.money.as_ref().and_then(|money| amount_words(money, against, currency));
             told.extend(
                 rate.into_iter().chain(amount).map(|words| format!("{}, {what}: {words}.", group.id)),
             );
@@ -83,9 +83,9 @@ fn rate_words(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Op
     ))
 }
 
-fn amount_words(money: &MoneyAnswer, against: &str) -> Option<String> {
+fn amount_words(money: &MoneyAnswer, against: &str, currency: Option<&str>) -> Option<String> {
     let (mean, lift, low, high) = (money.mean, money.lift?, money.low?, money.high?);
-    let unit = money.unit.as_deref().unwrap_or("amount");
+    let unit = money.unit.as_deref().map_or("amount", |unit| unit_label(unit, currency));
     let verdict = verdict_words(money.verdict, money.days_needed);
     Some(format!(
         "a mean of {mean:.2} ({unit}), {lift:+.2} against {against} ({low:+.2} to {high:+.2}): {verdict}"

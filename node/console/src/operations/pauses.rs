@@ -73,9 +73,10 @@ pub fn list(visit: &Visit, holds: &HoldsAnswer) -> Markup {
     html! {
         @if holds.holds.is_empty() && !visit.may(Right::Operate) { (ui::notice(Tone::Good, "Sending is not paused.")) }
         @for hold in &holds.holds {
-            (ui::notice(Tone::Warn, html! { div.row {
+            @let (tone, state) = if hold.scope == "experiment" { (Tone::Neutral, " is stopped") } else { (Tone::Warn, " is paused") };
+            (ui::notice(tone, html! { div.row {
                 span {
-                    strong { (subject(&hold.scope, hold.id.as_deref().unwrap_or_default())) " is paused" }
+                    strong { (subject(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) }
                     " since " (visit.formatter.moment(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
                 }
                 @if visit.may(Right::Release) {

@@ -11,7 +11,7 @@ use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use engine::customer::results::OPTIMISED;
 use maud::{Markup, html};
-use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer};
+use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, unit_label};
 use node_web::access::rights::Right;
 
 pub(super) const WRONG_SIZES: &str = "The sizes of the groups do not fit their planned shares (sample ratio \
@@ -328,21 +328,4 @@ pub(super) fn table(visit: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>) -
 pub(super) fn folded(visit: &Visit, id: &str, label: &str, table: &Markup) -> Markup {
     let is_in_use = visit.query().pairs().iter().any(|(name, _)| name.split('.').next() == Some(id));
     html! { details.folded open[is_in_use] { summary { (label) } (table) } }
-}
-
-/// A playbook does not declare the unit of an outcome's amount. A field with a usual name for money is in the tenant's currency, and any
-/// other formula stands for itself.
-fn unit_label<'a>(formula: &'a str, currency: Option<&'a str>) -> &'a str {
-    let field = formula.trim().trim_start_matches("data.");
-    currency.filter(|_| ["amount", "price", "revenue"].contains(&field)).unwrap_or(field)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_money_is_labelled_with_the_currency() {
-        let labels =
-            ["data.amount", "data.mb", "data.amount_mb"].map(|it| super::unit_label(it, Some("EUR")));
-        assert_eq!(labels, ["EUR", "mb", "amount_mb"]);
-    }
 }

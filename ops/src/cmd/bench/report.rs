@@ -162,7 +162,7 @@ impl fmt::Display for LoadReport {
         let mut table = Table::new(&[
             "operation",
             "count>",
-            "a second>",
+            "per second>",
             "failed>",
             "p50>",
             "p90>",
@@ -253,8 +253,8 @@ pub(super) mod tests {
         let expected = "\
 2 calls per second, each timed from when it was due; 2.0 s measured
 
-operation  count  a second  failed      p50      p90      p99    p99.9      max
-event          3         1       1  1.00 ms  4.00 ms  4.00 ms  4.00 ms  4.00 ms
+operation  count  per second  failed      p50      p90      p99    p99.9      max
+event          3           1       1  1.00 ms  4.00 ms  4.00 ms  4.00 ms  4.00 ms
 
 3 calls, 1 per second; the node used 0.5 CPU seconds: 6 calls per CPU second
 event that failed: 1 overloaded";

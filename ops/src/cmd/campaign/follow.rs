@@ -54,6 +54,9 @@ pub(super) struct RunCounts {
     entered: u64,
     deferred: u64,
     nothing: u64,
+    /// Included in `nothing`.
+    #[serde(skip)]
+    control: u64,
     refused: u64,
     failed: u64,
     parts: u64,
@@ -74,6 +77,7 @@ impl RunCounts {
             entered: self.entered + node.entered,
             deferred: self.deferred + node.deferred,
             nothing: self.nothing + node.nothing,
+            control: node.reasons.get("holdout").copied().unwrap_or(0),
             refused: self.refused + node.refused,
             failed: self.failed + node.failed,
             parts: self.parts + node.parts,
@@ -85,14 +89,18 @@ impl RunCounts {
         let [walked, asked, delivered, deferred, nothing, refused, failed] =
             [self.walked, self.asked, self.delivered, self.deferred, self.nothing, self.refused, self.failed]
                 .map(format_count);
+        let control = match self.control {
+            0 => String::new(),
+            count => format!(" ({} of them in a control group)", format_count(count)),
+        };
         let outcomes = match self.entered {
             0 => {
-                format!("{delivered} queued, {deferred} deferred by quiet hours, {nothing} without an offer")
+                format!("{delivered} queued, {deferred} deferred, {nothing} withheld")
             }
             entered => format!("{} entered the journey, {nothing} did not", format_count(entered)),
         };
         format!(
-            "{walked} customers scanned, {asked} evaluated: {outcomes}, {refused} refused, {failed} \
+            "{walked} customers scanned, {asked} evaluated: {outcomes}{control}, {refused} refused, {failed} \
              failed{}",
             hidden(self.not_looked_at),
         )

@@ -15,10 +15,10 @@ pub fn as_table(runs: &[CampaignAnswer]) -> Table {
         "run",
         "state",
         "done>",
-        "asked>",
+        "evaluated>",
         "queued>",
-        "paid parts>",
-        "a minute>",
+        "billable parts>",
+        "per minute>",
         "sent>",
         "accepted>",
         "cost>",
@@ -174,15 +174,15 @@ mod tests {
             "trouble": {"why": "the store is gone", "since": "2026-03-01T09:00:00Z"}, "waiting": 7,
             "control_share": 0.07, "messages": {"sent": 693, "delivered": 600, "accepted": 9, "cost": 28.1, "not_sent": {"expired": 7}},
             "counts": {"walked": 1000, "asked": 900, "delivered": 700, "nothing": 200, "parts": 710, "not_looked_at": 3,
-                       "reasons": {"consent": 50, "cap": 150}}
+                       "reasons": {"consent": 50, "cap": 110, "holdout": 40}}
         }));
         let told = in_full(&run);
         for expected in [
             "spring: running, 25% of about 4,000 customers, 600 evaluated per minute",
             "customers with t.age < 30 by sms, marketing, for data-xl",
             "STALLED since 2026-03-01 09:00:00Z: the store is gone",
-            "900 evaluated: 700 queued",
-            "why not: 150 frequency cap reached; 50 no consent",
+            "900 evaluated: 700 queued, 0 deferred, 200 withheld (40 of them in a control group)",
+            "why not: 110 frequency cap reached; 50 no consent",
             "710 of 5,000 billable",
             "control group: 7 %",
             "693 sent, 600 delivered, 9 accepted; cost 28.10",

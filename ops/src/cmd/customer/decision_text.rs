@@ -6,6 +6,9 @@ use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer, WithheldAnsw
 use node_api::explanation::{CandidateAnswer, ContributionAnswer, ExplanationAnswer};
 use node_api::overrides::OverrideAnswer;
 
+const LEGEND: &str =
+    "priority = P (propensity) x C (context weight) x V (value in the active KPI) x L (lever)";
+
 /// The list, what speaks for each offer, and why others were held back.
 pub fn render(decision: &DecisionAnswer, explanation: Option<&ExplanationAnswer>) -> String {
     let DecisionAnswer { decision_id, customer, direction, channel, playbook, items, .. } = decision;
@@ -18,7 +21,7 @@ pub fn render(decision: &DecisionAnswer, explanation: Option<&ExplanationAnswer>
     if items.is_empty() {
         page.push_str("\n\nNothing is offered.");
     } else {
-        page.push_str(&format!("\n\n{}", offers(items, explanation)));
+        page.push_str(&format!("\n\n{}\n{LEGEND}", offers(items, explanation)));
     }
     if let Some(OverrideAnswer { offer, by, reason, expires_at, .. }) = &decision.pinned {
         let (offer, until) = (words::title_in(items, offer), expires_at.show());
@@ -28,7 +31,7 @@ pub fn render(decision: &DecisionAnswer, explanation: Option<&ExplanationAnswer>
         page.push_str(&format!("\n\nreserved contact {contact}"));
     }
     if !decision.withheld.is_empty() {
-        page.push_str(&format!("\n\nHeld back\n{}", withheld(&decision.withheld)));
+        page.push_str(&format!("\n\nExcluded\n{}", withheld(&decision.withheld)));
     }
     if let Some(at) = decision.next_free_at {
         page.push_str(&format!("\n\nmore becomes possible at {}", at.show()));
@@ -96,7 +99,7 @@ pub fn render_why(explanation: &ExplanationAnswer, offer: &str) -> String {
     fate.next_free_at.iter().for_each(|at| line("possible at", at));
     if let Some(score) = &fate.score {
         let factors = [score.propensity, score.context_weight, score.value, score.lever, score.priority];
-        let factors = ["P", "C", "V", "L", "priority"].into_iter().zip(factors);
+        let factors = ["propensity", "context", "value", "lever", "priority"].into_iter().zip(factors);
         factors.filter(|(_, factor)| factor.is_finite()).for_each(|(title, factor)| line(title, &factor));
         score.effect.iter().for_each(|effect| line("effect", effect));
         for ContributionAnswer { tag, contribution } in &score.contributions {

@@ -24,7 +24,7 @@ pub fn render(view: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> String
     for (title, table) in [
         ("Journeys", journeys(view)),
         ("Contacts", contacts(&view.contacts, &view.answers)),
-        ("Answers", answers(view)),
+        ("Responses", answers(view)),
         ("Orders", orders(view)),
         ("Waiting to be sent", waiting(view)),
         ("Not sent", unsent(view)),
@@ -46,11 +46,11 @@ pub fn render(view: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> String
 }
 
 fn journeys(view: &CustomerAnswer) -> Table {
-    let mut table = Table::new(&["journey", "step", "offers", "since", "goes on"]).indented(2);
+    let mut table = Table::new(&["journey", "step", "offers", "since", "resumes"]).indented(2);
     for one in &view.journeys {
         let offers =
             one.offer.as_ref().map_or_else(String::new, |offer| words::title_and_id(offer, &one.title));
-        table.push(&[&one.journey, &one.step, &offers, &one.since, &show_or(&one.next_at, "by an event")]);
+        table.push(&[&one.journey, &one.step, &offers, &one.since, &show_or(&one.next_at, "on an event")]);
     }
     if let Some(missed) = &view.journey_turned_away {
         table.push(&[&missed.journey, &"not entered: in too many others", &"", &missed.at, &""]);
@@ -108,7 +108,7 @@ fn products(view: &CustomerAnswer) -> Table {
 
 /// Also used for the history.
 pub fn contacts(contacts: &[ContactAnswer], answers: &[GivenAnswer]) -> Table {
-    let mut table = Table::new(&["at", "about", "channel", "purpose", "became", "contact"]).indented(2);
+    let mut table = Table::new(&["at", "about", "channel", "purpose", "status", "contact"]).indented(2);
     for one in contacts {
         let about = match one.journey {
             Some(_) => words::subject(one, TEXT_MAX),
@@ -122,7 +122,7 @@ pub fn contacts(contacts: &[ContactAnswer], answers: &[GivenAnswer]) -> Table {
 
 /// Answers to what was shown when the customer came to us: those to messages stand there.
 fn answers(view: &CustomerAnswer) -> Table {
-    let mut table = Table::new(&["at", "offer", "channel", "answer"]).indented(2);
+    let mut table = Table::new(&["at", "offer", "channel", "response"]).indented(2);
     for one in view.answers.iter().filter(|one| one.contact_id.is_none()) {
         let offer = words::title_and_id(&one.offer, &one.title);
         table.push(&[&one.at, &offer, &one.channel, &words::answer(&one.answer)]);
@@ -132,7 +132,7 @@ fn answers(view: &CustomerAnswer) -> Table {
 
 /// What was promised, and whether the system that does it has done it.
 fn orders(view: &CustomerAnswer) -> Table {
-    let mut table = Table::new(&["ordered", "what", "by", "for", "became", "id"]).indented(2);
+    let mut table = Table::new(&["ordered", "what", "by", "for", "status", "id"]).indented(2);
     for one in &view.orders {
         let reason = match &one.offer {
             Some(offer) => format!("offer {offer}"),
@@ -144,7 +144,7 @@ fn orders(view: &CustomerAnswer) -> Table {
 }
 
 fn waiting(view: &CustomerAnswer) -> Table {
-    let mut table = Table::new(&["what", "next try", "given up", "tries>", "last error"]).indented(2);
+    let mut table = Table::new(&["what", "next try", "expires", "tries>", "last error"]).indented(2);
     for one in &view.outbox.waiting {
         let contact = view.contacts.iter().find(|contact| contact.contact_id == one.contact_id);
         let about =
@@ -204,7 +204,7 @@ fn overrides(view: &CustomerAnswer) -> Table {
 }
 
 fn open_decisions(view: &CustomerAnswer) -> Table {
-    let mut table = Table::new(&["decision", "offer", "channel", "stands until"]).indented(2);
+    let mut table = Table::new(&["decision", "offer", "channel", "valid until"]).indented(2);
     for one in &view.open_decisions {
         let offer = words::title_and_id(&one.offer, &one.title);
         table.push(&[&one.decision_id, &offer, &one.channel, &one.expires_at]);

@@ -31,8 +31,11 @@ pub fn render(
         (Some(decision), None) => vec![format!("Nothing to offer now{}", words::main_obstacle(decision))],
         (Some(decision), Some(first)) => {
             let why = words::because(precedence(decision, first, view), first, explanation);
-            [offer(first), vec![line("why", &why), line("told", &presentation_text(decision, first, view))]]
-                .concat()
+            [
+                offer(first),
+                vec![line("why", &why), line("offered", &presentation_text(decision, first, view))],
+            ]
+            .concat()
         }
     };
     lines.extend(labelled("before", earlier(first.map(|first| &first.offer), view)));

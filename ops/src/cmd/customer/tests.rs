@@ -99,7 +99,7 @@ fn the_summary_has_script_reasons_history_and_next_steps() {
             "Travel insurance, accepted",
             "Data L, 30 GB, declined",
             "We are sorry that you think of leaving",
-            "journey stay offers 10 off for a year, goes on 2026-03-05",
+            "journey stay offers 10 off for a year, resumes 2026-03-05",
         ] {
             assert!(first.contains(part), "{part} in\n{page}");
         }

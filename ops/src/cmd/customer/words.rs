@@ -78,8 +78,8 @@ pub fn outcome(contact: &ContactAnswer, answers: &[GivenAnswer]) -> String {
 /// How far an order to another system has come, and why no further.
 pub fn order(order: &OrderAnswer) -> String {
     let state = match &*order.state {
-        "waiting" => "not taken yet",
-        "taken" => "taken, no result yet",
+        "waiting" => "not acknowledged yet",
+        "taken" => "acknowledged, no result yet",
         "failed" if order.doubtful => "failed, but perhaps done",
         other => other,
     };
@@ -95,5 +95,5 @@ pub fn journey(one: &JourneyAnswer) -> String {
         Some(offer) => format!("offers {}", title(offer, &one.title)),
         None => format!("is at {}", one.step),
     };
-    format!("journey {} {at}, goes on {}", one.journey, show_or(&one.next_at, "when something happens"))
+    format!("journey {} {at}, resumes {}", one.journey, show_or(&one.next_at, "on an event"))
 }

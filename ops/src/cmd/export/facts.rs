@@ -28,7 +28,7 @@ const TAIL_BYTES: u64 = 1 << 20;
 /// `rapport export facts`.
 #[derive(Debug, Args)]
 pub struct ExportFactsArgs {
-    /// Start after this offset: the `position` of per line already read [default: the oldest retained fact]
+    /// Start after this offset: the `position` of a line already read [default: the oldest retained fact]
     #[arg(long, value_name = "POSITION")]
     pub after: Option<String>,
     /// Only these kinds, separated by commas: decision, contact, response, consent, journey, override, plan, order

@@ -16,7 +16,7 @@ use std::path::Path;
 pub(super) fn open_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<OpenedFile, Failure> {
     let subject = || Ok(TableSubject::plain(kind));
     let read_line =
-        |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value a line, not JSON"));
+        |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value per line, not JSON"));
     let file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;
     say(&file);
     Ok(file)
@@ -46,7 +46,7 @@ pub fn read_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<Vec<St
         values.push(value.to_owned());
     }
     if values.is_empty() {
-        let what = format!("there is no {} in it; write one a line", kind.customer_field());
+        let what = format!("there is no {} in it; write one per line", kind.customer_field());
         return Err(Failure::Usage(format!("{}: {what}", path.display())));
     }
     Ok(values)

@@ -34,7 +34,7 @@ fn card(card: &ModelCard) -> String {
     }
     lines.extend(card.qini.map(|qini| format!("  Qini coefficient {qini:.3}")));
     lines.extend(card.calibration_error.map(|error| format!("  expected calibration error {error:.3}")));
-    let mut table = Table::new(&["expected>", "accepted>", "of>"]).indented(2);
+    let mut table = Table::new(&["expected>", "accepted>", "examples>"]).indented(2);
     for band in &card.calibration {
         table.row([percent(band.told), percent(band.seen), format_count(band.outcomes)]);
     }

@@ -87,7 +87,7 @@ fn about(one: &WaitingDispatch) -> String {
         (Some(offer), Some(journey)) => format!("{offer} (journey {journey})"),
         (Some(offer), None) => offer.to_string(),
         (None, Some(journey)) => format!("journey {journey}"),
-        (None, None) => "chosen then".to_owned(),
+        (None, None) => "not chosen yet".to_owned(),
     }
 }
 
@@ -146,6 +146,6 @@ mod tests {
         check(Some("data-m"), None, "data-m");
         check(Some("data-m"), Some("hello"), "data-m (journey hello)");
         check(None, Some("hello"), "journey hello");
-        check(None, None, "chosen then");
+        check(None, None, "not chosen yet");
     }
 }

@@ -136,10 +136,10 @@ fn offers(report: &PreflightReport) -> Table {
         "applicable>",
         "suitable>",
         "audience>",
-        "would_get>",
-        "gets_now>",
+        "at full rollout>",
+        "reached now>",
         "shown>",
-        "first>",
+        "ranked first>",
     ];
     let mut table = Table::new(&columns);
     for OfferAnswer {
@@ -180,7 +180,7 @@ fn underserved(answer: &UnderservedAnswer) -> String {
 fn bias(tag: &TagGroupsAnswer) -> String {
     let percent = |share: f64| format!("{:.0} %", share * 100.0);
     let mut table =
-        Table::new(&["group", "customers>", "underserved>", "offer", "shown>", "first>"]).indented(2);
+        Table::new(&["group", "customers>", "underserved>", "offer", "shown>", "ranked first>"]).indented(2);
     for group in &tag.groups {
         let name = group.value.as_deref().unwrap_or("(unknown)").show();
         let mut head = [name, group.customers.show(), group.underserved.show()];

@@ -1,10 +1,10 @@
 //! `rapport report kpis`: KPIs over time or by dimension.
 
-use super::{PrintArgs, amount, percent};
+use super::{PrintArgs, amount, in_unit, percent};
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count};
 use clap::{Args, ValueEnum};
-use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer};
+use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer, unit_label};
 use serde_json::{Value, json};
 
 /// Which figures, and how they are printed.
@@ -59,15 +59,16 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         "accepted>",
         "rejected>",
         "acceptance>",
-        "95 %",
+        "95 % interval",
         "cost>",
-        "each>",
+        "per acceptance>",
         "outcomes",
     ]);
     for item in kpis.items.iter().chain([&kpis.total]) {
         let outcomes = item.outcomes.iter().map(|(id, outcome)| {
+            let unit = outcome.unit.as_deref().map(|unit| unit_label(unit, kpis.currency.as_deref()));
             let mean = if outcome.mean.abs() > 0.0 {
-                format!(" ({} each)", outcome.mean.show())
+                format!(" (mean {})", in_unit(outcome.mean, unit))
             } else {
                 String::new()
             };

@@ -83,12 +83,12 @@ impl TeamWork {
 fn table(work: &TeamWork) -> String {
     let mut table = Table::new(&[
         "team",
-        "people>",
-        "questions>",
-        "read out>",
+        "users>",
+        "decisions>",
+        "presented>",
         "accepted>",
         "rejected>",
-        "other answers>",
+        "other responses>",
         "overrides>",
     ]);
     for row in work.rows() {
