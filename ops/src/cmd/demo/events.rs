@@ -7,6 +7,7 @@ use super::world::{Stream, World};
 use crate::rng::Rng;
 use playbook::base::timestamp::DAY_MS;
 use serde_json::{Value, json};
+use std::iter::repeat_n;
 
 /// An event's type and data.
 pub type Event = (&'static str, Value);
@@ -38,12 +39,17 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
         let opened_on = day.checked_sub(days_ago).filter(|day| world.complains(subscriber.number, *day))?;
         Some(world.rng(subscriber.number, opened_on, Stream::Complaint))
     };
+    // Some complain twice at once, which leaves the share of those who complain as it is.
+    let complaint_count = if subscriber.number.is_multiple_of(10) { 2 } else { 1 };
     if let Some(mut rng) = complaint(0) {
         let topic = rng.pick(&["network", "bill", "contract"]);
-        events.push(("telco.complaint.opened", json!({"topic": topic})));
+        events.extend(repeat_n(("telco.complaint.opened", json!({"topic": topic})), complaint_count));
     }
     if let Some(mut rng) = complaint(COMPLAINT_DAYS) {
-        events.push(("telco.complaint.closed", json!({"solved": rng.happens(0.7)})));
+        events.extend(repeat_n(
+            ("telco.complaint.closed", json!({"solved": rng.happens(0.7)})),
+            complaint_count,
+        ));
     }
     let travels = if subscriber.kind == Persona::Traveller { 0.012 } else { 0.0005 };
     if let Some(mut rng) = began(TRIP_DAYS, Stream::Trip, travels) {
@@ -52,18 +58,20 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     if let Some(mut rng) = began(0, Stream::Trip, travels) {
         let (country, zone) = rng.pick(&COUNTRIES);
         events.push(("telco.roaming.started", json!({"country": country, "zone": zone})));
-        events.push(("telco.usage.data", json!({"mb": rng.whole(50, 900), "roaming": true})));
+        events.push(("telco.usage.data", json!({"mb": rng.whole(50, 2_500), "roaming": true})));
     }
     events
 }
 
 fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> Vec<Event> {
-    let (cycle, amount) = (day + subscriber.number, subscriber.charges);
+    let cycle = day + subscriber.number;
+    let amount = subscriber.charges * if subscriber.number.is_multiple_of(23) { 1.5 } else { 1.0 };
     let mut events = Vec::from_iter(cycle.is_multiple_of(7).then(|| data_usage(subscriber, rng)));
     match (cycle % 30, subscriber.kind) {
         (0 | 15, Persona::Prepaid) => {
             let amount = rng.pick(&[5, 10, 15, 20]);
-            events.push(("telco.topup.completed", json!({"amount": amount, "balance": amount + 2})));
+            let balance = amount + rng.weigh(&[(2, 75), (-4, 15), (55, 10)]);
+            events.push(("telco.topup.completed", json!({"amount": amount, "balance": balance})));
         }
         (0, _) => {
             let due_at = world.active_hours(day)[0].plus_ms(10 * DAY_MS).to_string();
@@ -115,7 +123,14 @@ fn occasional(subscriber: &Subscriber, rng: &mut Rng) -> Vec<Event> {
     if rng.happens(0.002) {
         events.push(("telco.basket.left", json!({"offer": rng.pick(&["data-m", "data-l", "unlimited"])})));
     }
-    if subscriber.kind == Persona::Streamer && rng.happens(0.02) {
+    if rng.happens(0.0005) {
+        events.push(("telco.network.outage_ended", json!({"minutes": rng.whole(30, 300)})));
+    }
+    if rng.happens(0.0005) {
+        events.push(("telco.shop.visited", json!({"shop": "Central Station"})));
+    }
+    let is_sports_fan = subscriber.kind == Persona::Streamer && subscriber.number.is_multiple_of(11);
+    if is_sports_fan && rng.happens(0.33) {
         events.push(("telco.content.clip_watched", json!({"topic": "sports"})));
     }
     events

@@ -121,11 +121,12 @@ impl Subscriber {
         [format!("+49161{}", 1_000_000 + self.number), format!("{}@example.com", self.id)]
     }
 
-    /// The postpaid plan that the customer owns at the start. Many have outgrown it.
+    /// The postpaid plan that the customer owns at the start. Many have outgrown it, and some seniors pay for too much.
     pub fn plan(&self) -> Option<&'static str> {
         let plans = [(45_000.0, "data-xl"), (27_000.0, "data-l"), (16_000.0, "data-m"), (0.0, "data-s")];
         let (_, plan) = plans.into_iter().find(|(from_mb, _)| self.month_mb >= *from_mb)?;
-        (self.kind != Persona::Prepaid).then_some(plan)
+        let is_oversized = self.kind == Persona::Senior && self.charges >= 55.0;
+        (self.kind != Persona::Prepaid).then_some(if is_oversized { "data-m" } else { plan })
     }
 
     /// The line of the first import of tags.
@@ -232,7 +233,7 @@ impl Subscriber {
         ]
     }
 
-    /// What is known of the months before the demo, so that there is somebody for every offer of the sample playbook.
+    /// What is known of the months before the demo. Counts over a window expire, so [`super::events`] has to renew them.
     fn past(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let days_ago = |days: u32| Value::from(days_before(world, days).to_string());
         let mut month = || (self.month_mb * rng.between(0.7, 1.2)).round();
