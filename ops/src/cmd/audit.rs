@@ -116,8 +116,9 @@ fn render(entries: &[AuditEntry]) -> String {
             .chain(about)
             .chain(Some(change).filter(|change| !change.is_empty()))
             .collect();
+        let done = if entry.dry_run { "dry run" } else { "done" };
         let result =
-            if entry.status < 400 { "done".to_owned() } else { show_or(&entry.code, &entry.status.show()) };
+            if entry.status < 400 { done.to_owned() } else { show_or(&entry.code, &entry.status.show()) };
         table.push(&[&entry.at, &entry.who, &entry.role, &entry.what, &to.join(", "), &result, &entry.from]);
     }
     table.to_string()

@@ -155,7 +155,7 @@ async fn why_missing(
             "the active playbook has no {} {id}, and nothing was counted for one in these days",
             kind.word()
         )
-    } else if Document::<RunSelection>::new(store, run_key(id)).peek().await?.is_none() {
+    } else if Document::<RunSelection>::new(store, &run_key(id)).peek().await?.is_none() {
         format!("there is no campaign run or calendar entry {id}; `rapport campaign list` shows the runs")
     } else if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
         format!(
