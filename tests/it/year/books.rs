@@ -25,10 +25,12 @@ pub struct Books {
     pub accepted_in_app: u64,
     pub purchases: u64,
     pub households_with_router: BTreeSet<usize>,
-    /// Addresses that replied STOP, that bounced, and that are in the do-not-disturb register.
+    /// Addresses that replied STOP or unsubscribed, that bounced, and that are in the do-not-disturb register.
     pub stopped: BTreeSet<String>,
     pub bounced: BTreeSet<String>,
     pub register: BTreeSet<String>,
+    /// By customer: the HTML of the latest mail with a layout, until its link is used.
+    pub mails: BTreeMap<usize, String>,
     pub paused_channels: BTreeSet<&'static str>,
 }
 
@@ -96,10 +98,13 @@ impl Message {
         if self.to.contains('@') || self.text.len() <= 160 { 1 } else { self.text.len().div_ceil(153) as u64 }
     }
 
+    pub fn part_cents(&self) -> u64 {
+        if self.to.contains('@') { EMAIL_CENTS } else { SMS_PART_CENTS }
+    }
+
     fn figures(&self) -> Figures {
-        let price = if self.to.contains('@') { EMAIL_CENTS } else { SMS_PART_CENTS };
         let accepted = u64::from(self.status == Status::Accepted);
-        let cents = self.parts() * price + accepted * ACCEPTANCE_CENTS;
+        let cents = self.parts() * self.part_cents() + accepted * ACCEPTANCE_CENTS;
         Figures { sent: 1, delivered: u64::from(self.status >= Status::Delivered), accepted, cents }
     }
 }
@@ -148,7 +153,7 @@ impl Books {
         ];
         let for_marketing = [
             ("an opt-out", person.has_opted_out),
-            ("a STOP", self.stopped.contains(&new.to)),
+            ("a STOP or an unsubscribe", self.stopped.contains(&new.to)),
             ("the register", self.register.contains(&new.to)),
             ("the universal control group", person.is_control),
             ("quiet hours", new.hour % DAY == QUIET_HOUR),

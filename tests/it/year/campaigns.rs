@@ -6,7 +6,7 @@
 use super::books::{Books, Message};
 use super::customers::{self, COHORTS};
 use super::marketers::{self, OFFERS};
-use super::site::{count, items, text};
+use super::site::{Site, count, items, text};
 use super::world::{DAY, World, time};
 use super::{gateway, operations};
 use crate::harness::until;
@@ -44,6 +44,7 @@ impl Run {
         let own_rounds = self.rounds.iter().filter(|(person, _)| books.survivor(**person) == new.person);
         let rounds: usize = own_rounds.map(|(_, rounds)| *rounds).sum();
         let parts = earlier().map(Message::parts).sum::<u64>() + new.parts();
+        let cost = (parts * new.part_cents()) as f64 / 100.0;
         let rules = [
             ("a cancellation", self.is_cancelled),
             ("the campaign's control group", self.control.contains(&new.person)),
@@ -52,6 +53,10 @@ impl Run {
                 earlier().filter(|old| old.person == new.person).count() >= rounds,
             ),
             ("the budget", self.request["budget"].as_u64().is_some_and(|budget| parts > budget)),
+            (
+                "the budget in money",
+                self.request["budget_amount"].as_f64().is_some_and(|budget| cost > budget),
+            ),
         ];
         rules.into_iter().find(|(_, is_violated)| *is_violated).map(|(rule, _)| rule)
     }
@@ -75,6 +80,23 @@ pub fn launch_once(world: &mut World) {
 pub fn launch_with_budget(world: &mut World) {
     let (budget, best_first) = (world.rng.within(10, 70), world.rng.percent(30));
     launch(world, &OFFERS, 3, json!({"budget": budget, "best_first": best_first, "every": "2d"}));
+}
+
+/// Each raise continues the one round where the money ran out, and the last pays for everybody.
+pub fn launch_draft_and_raise_budget(world: &mut World) {
+    let Some(index) = launch(world, &OFFERS, 3, json!({"budget_amount": 0.12})) else { return };
+    for amount in [0.25, 100.0] {
+        if world.site.get(&world.runs[index].path(""))["ended_by"] == "done" {
+            return;
+        }
+        world.log(format_args!("its budget is raised to {amount}"));
+        let run = &mut world.runs[index];
+        (run.request["budget_amount"], run.is_over) = (json!(amount), false);
+        approve_draft(&world.site, &run.request);
+        finish_rounds(world);
+    }
+    let shown = world.site.get(&world.runs[index].path(""));
+    world.discrepancies.require(shown["ended_by"] != "budget", format_args!("not continued: {shown}"));
 }
 
 pub fn launch_recurring(world: &mut World) {
@@ -195,10 +217,22 @@ fn launch(world: &mut World, offers: &[&'static str], days: u64, mut request: Js
                         "end": time(ends_at).to_string(), "control_share": world.pick(&[0.0, 0.1, 0.2])});
     request.as_object_mut().unwrap().extend(common.as_object().unwrap().clone());
     world.log(format_args!("launch {request}"));
-    world.site.post("/v1/campaigns", &request);
+    if request["budget_amount"].is_null() {
+        world.site.post("/v1/campaigns", &request);
+    } else {
+        approve_draft(&world.site, &request);
+    }
     world.runs.push(Run { name, request, ends_at, ..Run::default() });
     finish_rounds(world);
     Some(world.runs.len() - 1)
+}
+
+/// Saves and submits a draft, and launches what the node has stored.
+fn approve_draft(site: &Site, request: &Json) {
+    let path = format!("/v1/campaign-drafts/{}", text(&request["run"]));
+    site.call("PUT", &path, request);
+    site.post("/v1/campaigns", &site.post(&format!("{path}/submit"), &json!({}))["campaign"]);
+    site.call("DELETE", &path, &Json::Null);
 }
 
 /// A round evaluates each member of the audience, unless the budget runs out.
@@ -210,11 +244,15 @@ fn book_round(world: &mut World, index: usize, shown: &Json) {
     };
     let members =
         world.books.customers(|one| rule.map_or(one.is_on_list, |rule| rule == cohort_rule(one.cohort)));
+    if run.request["every"].is_null() {
+        // A raised budget continues the same round.
+        (run.evaluated, run.rounds) = (0, BTreeMap::new());
+    }
     let (evaluated, expected) = (count(&shown["counts"]["asked"]), run.evaluated + members.len() as u64);
     if shown["ended_by"] != "budget" || evaluated > expected {
         found.compare(format_args!("{} evaluated", run.name), &evaluated, &expected);
     }
-    if run.evaluated == 0 && run.request["budget"].is_null() {
+    if run.evaluated == 0 && run.request["budget"].is_null() && run.request["budget_amount"].is_null() {
         let mut reasons = BTreeMap::<String, u64>::new();
         for &member in &members {
             let explained = world.site.get(&customers::path(member, &format!("/campaigns/{}", run.name)));

@@ -2,7 +2,7 @@
 
 use super::books::{Person, Status};
 use super::gateway;
-use super::site::{count, items};
+use super::site::{LINKS_URL, count, items};
 use super::world::{DAY, World};
 use serde_json::{Value as Json, json};
 use tests::rng::Rng;
@@ -137,6 +137,20 @@ pub fn withdraw_consent(world: &mut World) {
     let withdrawal = json!([{"purpose": "marketing", "channel": "any", "state": "withdrawn"}]);
     world.site.call("PUT", &path(number, "/consents"), &withdrawal);
     world.books.people[number].has_opted_out = true;
+}
+
+/// Some readers of a mail use the link in its layout, perhaps weeks and many publications later.
+pub fn unsubscribe(world: &mut World) {
+    let readers = world.books.customers(|_| true).into_iter();
+    let mails = Vec::from_iter(readers.filter_map(|number| world.books.mails.remove_entry(&number)).take(3));
+    for (number, html) in mails {
+        world.log(format_args!("customer {number} unsubscribes"));
+        let link = html.split_once(LINKS_URL).and_then(|(_, rest)| rest.split('"').next()).expect(&html);
+        let headers = [("content-type", "application/x-www-form-urlencoded")];
+        let reply = world.site.client().send("POST", link, &headers, b"List-Unsubscribe=One-Click");
+        world.discrepancies.require(reply.status == 200, format_args!("{link}: {reply}"));
+        world.books.stopped.insert(format!("c{number}@mail.example"));
+    }
 }
 
 /// Only the duplicate may be in the journey, since two instances would become one.

@@ -57,6 +57,9 @@ pub fn collect(world: &mut World) {
             REFUSED => *world.books.refused.entry(message.origin).or_default() += 1,
             _ => {
                 check(world, &message);
+                if message.origin == "journey:renewal/tips" {
+                    world.books.mails.insert(message.person, text(&body["content"]["html"]).to_owned());
+                }
                 let index = world.books.messages.len();
                 world.books.messages.push(message);
                 if status == RESPONSE_LOST {

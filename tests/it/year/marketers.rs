@@ -215,10 +215,14 @@ fn audience(cohort: u64) -> Json {
 
 fn journey(version: u64) -> Json {
     let message = |channel: &str, purpose: &str| json!({"channel": channel, "purpose": purpose, "content": content(&format!("Renewed {version}"), 1 + version % 2)});
+    let mut tips = message("email", "marketing");
+    for (key, value) in [("layout", "brand"), ("subject", "Tips"), ("html", "<p>Tips</p>")] {
+        tips["content"][key] = json!(value);
+    }
     json!({"id": "renewal", "entry": {"on": "renewed", "reentry": "1d"}, "steps": [
         {"id": "thanks", "message": message("shortcode", "service"), "then": "rest"},
         {"id": "rest", "wait": {"for": "2d"}, "then": "tips"},
-        {"id": "tips", "message": message("email", "marketing"), "then": "gift"},
+        {"id": "tips", "message": tips, "then": "gift"},
         {"id": "gift", "offer": "gift", "send": "brand", "on_ignore": {"after": "3d", "then": "end"}}
     ]})
 }

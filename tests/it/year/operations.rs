@@ -1,9 +1,9 @@
 //! Outages, sending pauses, restarts, and files from other systems.
 
 use super::campaigns::{self, CHANNELS};
-use super::customers::choose;
+use super::customers::{COHORTS, choose};
 use super::site::count;
-use super::world::{DAY, World};
+use super::world::{DAY, World, time};
 use crate::harness::until;
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -70,6 +70,19 @@ pub fn replace_list(world: &mut World) {
         Some(world.site.get("/v1/audiences/vip/size")).filter(|size| size["counting"] != true)
     });
     world.discrepancies.compare("the size of the list", &count(&counted["size"]), &(members.len() as u64));
+}
+
+/// A file moves customers to another audience. An older file arrives after it, and changes nothing.
+pub fn import_cohorts(world: &mut World) {
+    let (moved, cohort) = (choose(world, "change cohort", 10, |_| true), world.rng.below(COHORTS));
+    for (cohort, hour) in [(cohort, world.hour), ((cohort + 1) % COHORTS, world.hour - 1)] {
+        let rows = moved.iter().map(|number| format!("card-{number};{cohort}"));
+        world
+            .site
+            .import(&["tags", "--as-of", &time(hour).to_string()], &table("customer;cohort", rows))
+            .done();
+    }
+    moved.into_iter().for_each(|number| world.books.people[number].cohort = cohort);
 }
 
 /// The rows have neither ids nor times, and one card is unknown. Days later the file is compressed in place.

@@ -35,6 +35,8 @@ channels:
   relay: {kind: smtp, host: 127.0.0.1, port: RELAY_PORT, tls: none, from: bounces@telco.example, to: t.billing_email, cost: 0.01,
     timeout: 60s, retry_first: 5m, give_up_after: 1h}
   email: {kind: webhook, url: "GATEWAY", to: t.email, cost: 0.01, timeout: 60s, retry_first: 5m}
+layouts:
+  - {id: brand, html: '<html><body>{{ content }}<a href="{{ unsubscribe_url }}">Unsubscribe</a></body></html>'}
 blocklists:
   - {id: dnd, kind: phone, country: DE, channels: [brand]}
 quiet_hours:

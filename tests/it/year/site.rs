@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use storage::{Memory, Store};
 
+pub const LINKS_URL: &str = "https://links.telco.example";
 const SHARDS: u64 = 8;
 
 pub struct Site {
@@ -30,6 +31,7 @@ impl Site {
             shard_count: SHARDS as u32,
             thread_count: 2,
             log: "error".into(),
+            links_url: Some(LINKS_URL.to_owned()),
             deadline_ms: 30_000,
             allowed_paths: folder.display().to_string(),
             ..NodeOptions::default()
