@@ -77,6 +77,29 @@ fn the_server_reports_its_name_and_version() {
 
 #[test]
 #[ignore = "needs cql, --long"]
+fn the_result_of_a_console_form_is_stored_in_the_keyspace_and_survives_a_restart() {
+    let (server, keyspace) = keyspace();
+    let home = home(&server, &keyspace);
+    let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
+    let results = [(); 2].map(|()| {
+        let node = home.start();
+        let reply = node.client().send(
+            "POST",
+            "/console/offers/new",
+            &headers,
+            b"form=f&once=1&do=preview&title=Night+Owl",
+        );
+        assert_eq!(reply.status, 303, "{reply}");
+        let page = node.client().send("GET", reply.header("location"), &headers, b"");
+        assert!(page.status == 200 && String::from_utf8_lossy(&page.body).contains("Night Owl"), "{page}");
+        assert_eq!(node.terminate().code(), Some(0));
+        (reply.header("location").to_owned(), page.body)
+    });
+    assert_eq!(results[0], results[1]);
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
 fn kills_lose_nothing_that_was_acknowledged_in_scylla() {
     let (server, keyspace) = keyspace();
     kills_lose_nothing(&home(&server, &keyspace));

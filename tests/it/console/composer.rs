@@ -1,4 +1,4 @@
-//! The composer: a designed mail through a real SMTP server, pasted HTML in its sandbox, and variants of a journey's translation.
+//! The composer: a designed mail through a real SMTP server (aiosmtpd), pasted HTML in its sandbox, and variants of a journey's translation.
 
 use super::browser::Browser;
 use crate::harness::client::grants;
@@ -55,6 +55,15 @@ fn follow_link(browser: &Browser, mail: &Json, picture: &str, link: &str) {
 fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     let (site, browser) = Site::start();
     let (client, image) = (site.node.client(), format!("{}/console/assets/demo-tv.svg", site.node.server()));
+    browser.open("/console/settings/layouts");
+    browser.press("New layout");
+    browser.fill("Name", "Brand");
+    browser.fill("Footer", "Telco Ltd, Berlin");
+    browser.look_over("layout");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.see("Published: ");
+
     browser.open("/console/offers/new");
     assert!(!browser.warns_before_leaving());
     browser.fill("Name", "Family TV");
@@ -74,6 +83,8 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     browser.fill("Button link", "https://telco.example/tv");
     browser.press("Add text");
     browser.fill("Paragraph", "Cancel at any time.");
+    browser.press("Layout, logo and footer");
+    browser.choose("E-mail layout", "Brand");
     browser.see_in_preview("Hi there");
     browser.press("Review");
     browser.navigate("back");
@@ -114,6 +125,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     client.decide("ann", &request).ok();
     let mail = until("Ann's mail", || site.relay.mails().into_iter().nth(1));
     assert!(mail["parts"]["text/html"].as_str().unwrap().contains("Hi Ann"), "{mail}");
+    assert!(mail["parts"]["text/html"].as_str().unwrap().contains("Telco Ltd, Berlin"), "{mail}");
     follow_link(&browser, &mail, "mail", "Unsubscribe");
     browser.click("main > form button");
     assert_eq!(client.decide("ann", &request).ok()["withheld"][0]["code"], "consent");
