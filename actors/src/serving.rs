@@ -9,6 +9,7 @@ pub mod address_book;
 pub mod options;
 pub mod backlog;
 pub mod metrics;
+pub mod span;
 pub mod identity;
 pub mod region;
 pub mod shard;

@@ -84,6 +84,8 @@ impl Node {
         NodeOptions { store: store_kind, ..options.clone() }.check()?;
         let describe = || FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
         let recorder = telemetry::start(&options, &describe)?;
+        let authorities = || node_web::authorities(&options).map(|trusted| trusted.certificates().to_vec());
+        telemetry::start_traces(&options.node_id, &authorities);
         time_zones::choose_newest();
         let not_listening = |error: std::io::Error| NodeError::not_listening("--http", &options.http, &error);
         let listener = TcpListener::bind(&options.http).map_err(not_listening)?;
@@ -347,7 +349,9 @@ pub fn run(options: NodeOptions) -> Result<(), NodeError> {
             let signal = stop_requested.await;
             info!(signal, "stopping");
         };
-        node.serve_until(told).await
+        let served = node.serve_until(told).await;
+        telemetry::stop_traces();
+        served
     })
 }
 

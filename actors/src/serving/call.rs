@@ -14,7 +14,7 @@ pub struct CustomerCall {
     pub via: Option<Via>,
     /// Shared, because a call through an alias visits two entries.
     pub command: Arc<Command>,
-    /// The W3C trace context of the request, passed on with what the turn sends.
+    /// The W3C trace context: the parent of the turn's span, passed on with what the turn sends.
     pub traceparent: Option<Name>,
     /// A turn that has not started by this time is skipped.
     pub deadline: tokio::time::Instant,

@@ -113,7 +113,7 @@ pub fn evidence_dropped(outcomes: u64) {
 
 /// The turn metrics of one command type.
 pub(crate) struct TurnMeters {
-    command: &'static str,
+    pub command: &'static str,
     outcomes: [OnceLock<Counter>; OUTCOMES.len()],
     seconds: OnceLock<Histogram>,
 }
@@ -131,7 +131,8 @@ impl TurnMeters {
         }
     }
 
-    pub(crate) fn ended(&self, error: Option<&TurnError>, took: Duration) {
+    /// Counts a turn, and returns the code of its error.
+    pub(crate) fn ended(&self, error: Option<&TurnError>, took: Duration) -> Option<&'static str> {
         let outcome = match error {
             None => 0,
             Some(TurnError::Overloaded { .. }) => 1,
@@ -148,6 +149,7 @@ impl TurnMeters {
         self.outcomes[outcome].get_or_init(look_up).increment(1);
         let look_up = || metrics::histogram!("actors_turn_seconds", "command" => self.command);
         self.seconds.get_or_init(look_up).record(took.as_secs_f64());
+        error.map(|_| OUTCOMES[outcome])
     }
 }
 

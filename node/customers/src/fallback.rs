@@ -13,7 +13,7 @@ use engine::command::dry_run::DRY_RUN_ID_PREFIX;
 use engine::command::respond::Response;
 use engine::decision::fallback::FALLBACK_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
-use node_runtime::routing::Priority;
+use node_runtime::routing::{Priority, TRACEPARENT};
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -43,7 +43,11 @@ pub async fn decide_or_fall_back(
     let deadline = Duration::from_millis(core.options.deadline_ms);
     let until = Instant::now() + deadline;
     let (heard, answer) = oneshot::channel();
-    rt::spawn(decide_for_whom_waits(core.clone(), customer.clone(), question.clone(), heard));
+    let deciding = decide_for_whom_waits(core.clone(), customer.clone(), question.clone(), heard);
+    match TRACEPARENT.try_with(Clone::clone) {
+        Ok(traceparent) => rt::spawn(TRACEPARENT.scope(traceparent, deciding)),
+        Err(_) => rt::spawn(deciding),
+    };
     let problem = match timeout_at(until - (deadline / KEPT_SHARE).min(KEPT_MAX), answer).await {
         Ok(Ok(Ok(taken))) => return Ok(taken.response(core, mask)),
         Ok(Ok(Err(problem))) if !problem.passes_by_itself() => return Err(problem),

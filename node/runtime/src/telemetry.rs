@@ -1,12 +1,25 @@
-//! Logs and metrics of the process.
+//! Logs, metrics and traces of the process.
 //!
-//! Both are the process's, not the node's: the first node to start sets them up, others in the same process
+//! They are the process's, not the node's: the first node to start sets them up, others in the same process
 //! (tests, the demo) share them. Nothing that names a customer goes in.
+
+#[cfg(feature = "otlp")]
+mod otlp;
+
+#[cfg(not(feature = "otlp"))]
+mod otlp {
+    pub(super) fn start(_: &str, _: &[super::CertificateDer<'_>]) -> Result<(), String> {
+        Err("this build lacks the feature otlp; build with --features full".to_owned())
+    }
+
+    pub(super) fn stop() {}
+}
 
 use crate::error::NodeError;
 use crate::options::{LogFormat, NodeOptions};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use parking_lot::Mutex;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
@@ -53,6 +66,29 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
     Ok(installed.insert(handle).clone())
 }
 
+/// Starts to export traces if the environment names a collector. A node that can't export them still serves.
+pub fn start_traces(node_id: &str, authorities: &dyn Fn() -> Result<Vec<CertificateDer<'static>>, String>) {
+    if wants_traces(&|name| std::env::var(name).unwrap_or_default()) {
+        match authorities().and_then(|authorities| otlp::start(node_id, &authorities)) {
+            Ok(()) => tracing::info!("exporting traces"),
+            Err(error) => tracing::warn!(error, "traces are not exported"),
+        }
+    }
+}
+
+/// Exports the queued spans, before the process ends.
+pub fn stop_traces() {
+    otlp::stop();
+}
+
+/// Without an endpoint the SDK would send to localhost.
+fn wants_traces(variable: &dyn Fn(&str) -> String) -> bool {
+    let endpoints = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
+    endpoints.into_iter().any(|name| !variable(name).is_empty())
+        && !variable("OTEL_SDK_DISABLED").eq_ignore_ascii_case("true")
+        && variable("OTEL_TRACES_EXPORTER") != "none"
+}
+
 /// Modules that may stand without a level: then everything of them is logged.
 const OURS: &[&str] = &["actors", "cluster", "node", "ops", "storage"];
 
@@ -96,6 +132,22 @@ fn log_to_stderr(options: &NodeOptions) -> Result<(), NodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn traces_are_exported_only_to_a_configured_endpoint() {
+        let check = |set: &[(&str, &str)], expected: bool| {
+            let variable =
+                |name: &str| set.iter().find(|one| one.0 == name).map_or("", |one| one.1).to_owned();
+            assert_eq!(wants_traces(&variable), expected, "{set:?}");
+        };
+        let endpoint = ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector.example");
+        check(&[], false);
+        check(&[("OTEL_TRACES_SAMPLER", "always_on"), ("OTEL_TRACES_EXPORTER", "otlp")], false);
+        check(&[endpoint], true);
+        check(&[("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", endpoint.1)], true);
+        check(&[endpoint, ("OTEL_SDK_DISABLED", "TRUE")], false);
+        check(&[endpoint, ("OTEL_TRACES_EXPORTER", "none")], false);
+    }
 
     #[test]
     fn an_unknown_level_is_refused_by_name() {

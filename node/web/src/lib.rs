@@ -303,7 +303,7 @@ pub async fn observe_request(
     let response = match admission::admit(&core, &mut request).await {
         Ok(()) => match encodings::inflate_body(&mut request) {
             Ok(()) => match limit_page(&core, &mut request).await {
-                Ok(()) => admission::complete(match trace_context::TraceParent::of(request.headers()) {
+                Ok(()) => admission::complete(match trace_context::RequestTrace::of(&request) {
                     None => next.call(request).await?.map_into_boxed_body(),
                     Some(trace) => {
                         let served = async move { Ok(next.call(request).await?.map_into_boxed_body()) };

@@ -7,6 +7,7 @@ use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, not_applied, with_store_timeout};
+use crate::serving::span::TraceSpan;
 use crate::serving::timers::queue::Row;
 use engine::customer::Customer;
 use engine::customer::alias::ALIAS_VERSION;
@@ -44,12 +45,14 @@ impl Shard {
     ) -> Result<(), TurnError> {
         let Some(at) = noted else { return Ok(()) };
         let rows = self.due_rows(&call.customer, vec![at]);
-        match with_store_timeout(
+        let span = TraceSpan::of_store("store timer", call.traceparent.as_ref());
+        let stored = with_store_timeout(
             call.deadline,
             self.shared.store_for(call.urgency).put_due(self.fence(), rows),
         )
-        .await
-        {
+        .await;
+        span.end_with(stored.as_ref());
+        match stored {
             Some(Ok(())) => {}
             // Of the turn itself nothing was saved yet.
             Some(Err(error)) => return Err(as_not_applied(not_applied(error, self.id.0))),

@@ -6,6 +6,7 @@ use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
+use crate::serving::span::{SpanKind, TraceSpan};
 use engine::command::addresses::AddressLookups;
 use engine::command::campaign::CHANNEL_BUSY;
 use engine::command::entry::{EntryAfter, StoredEntry};
@@ -53,12 +54,15 @@ impl ActiveCustomer {
 
 impl Shard {
     /// Runs the turn and records its metrics. Also returns the timer rows that can be deleted.
-    pub(super) async fn run_turn(&self, call: CustomerCall) -> (Result<Answer, TurnError>, Vec<DueRow>) {
+    pub(super) async fn run_turn(&self, mut call: CustomerCall) -> (Result<Answer, TurnError>, Vec<DueRow>) {
         let began = Instant::now();
         let turns = metrics::turns_of(&call.command);
+        let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);
+        span.record("rapport.command", turns.command);
+        span.record("rapport.shard", i64::from(self.id.0));
         let mut done = Vec::new();
         let result = self.apply_and_save(&call, &mut done).await;
-        turns.ended(result.as_ref().err(), began.elapsed());
+        span.end(turns.ended(result.as_ref().err(), began.elapsed()));
         let mut done = if result.is_ok() { self.due_rows(&call.customer, done) } else { Vec::new() };
         if !done.is_empty() && matches!(*call.command, Command::Dispatched(_)) {
             done = self.discard_due(done);
@@ -130,7 +134,9 @@ impl Shard {
         }
         self.wait_for_rate_limit(call.deadline).await?;
         let key = key_of(&call.customer);
+        let span = TraceSpan::of_store("store load", call.traceparent.as_ref());
         let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.urgency).load(&key)).await;
+        span.end_with(loaded.as_ref());
         let stored = match loaded {
             None => return Err(TurnError::Unavailable("reading the customer took too long".to_owned())),
             Some(loaded) => loaded.map_err(|error| not_applied(error, self.id.0))?,
@@ -274,7 +280,9 @@ impl Shard {
             plans: plan_rows(outcome),
             facts: self.fact_row(outcome, revision),
         };
+        let span = TraceSpan::of_store("store save", call.traceparent.as_ref());
         let saved = with_store_timeout(call.deadline, self.shared.store_for(call.urgency).save(save)).await;
+        span.end_with(saved.as_ref());
         let error = match saved {
             Some(Ok(())) => {
                 self.counted(|resident| resident.keep(&call.customer, snapshot, revision));
@@ -319,11 +327,13 @@ impl Shard {
 
     async fn erase(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<Answer, TurnError> {
         let key = key_of(&call.customer);
+        let span = TraceSpan::of_store("store erase", call.traceparent.as_ref());
         let erased = with_store_timeout(
             call.deadline,
             self.shared.store_for(call.urgency).erase(&key, self.fence(), active.revision()),
         )
         .await;
+        span.end_with(erased.as_ref());
         self.counted(|resident| resident.forget(&call.customer));
         let erasure = match erased {
             Some(Ok(erasure)) => erasure,

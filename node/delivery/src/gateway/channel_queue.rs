@@ -17,6 +17,7 @@ use crate::metrics;
 use crate::vouchers::CodeOrder;
 use actix_web::rt;
 use actors::serving::error::TurnError;
+use actors::serving::span::{SpanKind, TraceSpan};
 use engine::command::at_most_once::AttemptClaim;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::send_and_retry::OutboundMessage;
@@ -258,12 +259,7 @@ impl QueueWorker {
             DispatchResult::Sent | DispatchResult::Refused { .. } => breaker.succeeded(),
             DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. } => breaker.failed(now_ms),
         });
-        metrics::count_message(match &result {
-            DispatchResult::Sent => "sent",
-            DispatchResult::NotSent { .. } => "not_sent",
-            DispatchResult::Doubtful { .. } => "doubtful",
-            DispatchResult::Refused { .. } => "refused",
-        });
+        metrics::count_message(failure_code(&result).unwrap_or("sent"));
         // A crash leaves an unreported at-most-once message in doubt, so `in_flight` bounds their number.
         let is_repeatable = queued.message.order.is_none() && !queued.message.is_at_most_once;
         let report = (is_repeatable && result == DispatchResult::Sent).then(|| Arc::clone(&self.reports));
@@ -387,6 +383,8 @@ impl QueueWorker {
             }
         }
         message.content = with_plain_text(content);
+        let span = TraceSpan::child("send", SpanKind::Client, &mut message.traceparent);
+        span.record("rapport.channel", &*self.channel);
         let outgoing = Outgoing {
             message: &message,
             unsubscribe_url,
@@ -395,7 +393,9 @@ impl QueueWorker {
             queued,
             transport: &self.transport,
         };
-        kind.send(&outgoing).await
+        let attempt = kind.send(&outgoing).await;
+        span.end(failure_code(&attempt.result));
+        attempt
     }
 
     fn with_breaker<T>(&self, route: &Route, ask: impl FnOnce(&mut Breaker, u64) -> T) -> T {
@@ -431,6 +431,15 @@ impl QueueWorker {
                 }
             }
         }
+    }
+}
+
+fn failure_code(result: &DispatchResult) -> Option<&'static str> {
+    match result {
+        DispatchResult::Sent => None,
+        DispatchResult::NotSent { .. } => Some("not_sent"),
+        DispatchResult::Doubtful { .. } => Some("doubtful"),
+        DispatchResult::Refused { .. } => Some("refused"),
     }
 }
 

@@ -17,6 +17,7 @@ use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries};
 use actors::serving::region::timers::TIMER_TIMEOUT;
+use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
 use engine::command::Command;
 use futures_util::future::LocalBoxFuture;
@@ -284,7 +285,7 @@ impl AdmittedCall<'_> {
         served.map_err(|error| (error, None))
     }
 
-    async fn ask_other_node(&self, call: PeerCall, owner: &Route) -> Result<Answer, FailedAttempt> {
+    async fn ask_other_node(&self, mut call: PeerCall, owner: &Route) -> Result<Answer, FailedAttempt> {
         let shard = owner.shard.0;
         let unreachable = |detail: String| (CallError::OwnerUnreachable { shard, detail }, None);
         let Some(peers) = self.router.peers.get() else {
@@ -294,17 +295,22 @@ impl AdmittedCall<'_> {
             return Err(unreachable(format!("no address is known for node {}", owner.node)));
         };
         metrics::count_forwarded_calls(1);
-        match peers.send_call(&address, &owner.node, call, owner.epoch, self.deadline).await {
-            Ok(CallOutcome::Answered(answer)) => Ok(answer.into()),
-            Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
-            Ok(CallOutcome::Relayed(_)) => Err((no_answer(), None)),
-            Err(PeerError::NotSent(detail)) => Err(unreachable(detail)),
-            Err(PeerError::Lost(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
-            Err(PeerError::Full) => {
-                let what = "calls being forwarded to the owner";
-                let retry_after_ms = self.router.retry_after_ms;
-                Err((TurnError::Overloaded { what, retry_after_ms }.into(), None))
-            }
-        }
+        let span = TraceSpan::child("forward", SpanKind::Client, &mut call.traceparent);
+        span.record("rapport.owner", tracing::field::display(&owner.node));
+        let result: Result<Answer, FailedAttempt> =
+            match peers.send_call(&address, &owner.node, call, owner.epoch, self.deadline).await {
+                Ok(CallOutcome::Answered(answer)) => Ok(answer.into()),
+                Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
+                Ok(CallOutcome::Relayed(_)) => Err((no_answer(), None)),
+                Err(PeerError::NotSent(detail)) => Err(unreachable(detail)),
+                Err(PeerError::Lost(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
+                Err(PeerError::Full) => {
+                    let what = "calls being forwarded to the owner";
+                    let retry_after_ms = self.router.retry_after_ms;
+                    Err((TurnError::Overloaded { what, retry_after_ms }.into(), None))
+                }
+            };
+        span.end(result.as_ref().err().map(|(error, _)| error.code()));
+        result
     }
 }
