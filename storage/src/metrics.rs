@@ -2,51 +2,44 @@
 //!
 //! Handles are cached, so install the recorder before opening a store.
 
-use metrics::{
-    Counter, Gauge, Histogram, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge,
-    histogram,
-};
+use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-const COMMITS: &str = "storage_commits_total";
-const GROUP: &str = "storage_group_writes";
-const COMMIT: &str = "storage_commit_seconds";
-const WAITING: &str = "storage_waiting_writes";
-const BUSY: &str = "storage_busy_total";
-const CHECKPOINT: &str = "storage_checkpoint_seconds";
-const WAL: &str = "storage_wal_bytes";
-const FREE: &str = "storage_free_bytes";
-const DISK_FULL: &str = "storage_writes_without_room_total";
-const CQL_REQUESTS: &str = "storage_cql_requests_total";
-const CQL_ROWS: &str = "storage_cql_rows_read_total";
-const CQL_BYTES: &str = "storage_cql_read_bytes_total";
+/// Declares a crate's metrics: a constant for each name, and `describe`. It lives in the lowest crate that has metrics.
+#[macro_export]
+macro_rules! declare_metrics {
+    (@counter $($argument:expr),+) => { ::metrics::describe_counter!($($argument),+) };
+    (@gauge $($argument:expr),+) => { ::metrics::describe_gauge!($($argument),+) };
+    (@histogram $($argument:expr),+) => { ::metrics::describe_histogram!($($argument),+) };
+    ($($kind:ident $constant:ident = $name:literal $(in $unit:ident)?, $description:literal;)+) => {
+        $(const $constant: &str = $name;)+
 
-/// Registers the metric descriptions. Call once, after installing the recorder.
-pub fn describe() {
-    describe_counter!(
-        CQL_REQUESTS,
-        "requests to the CQL servers; the kinds `lwt` and `serial_read` take a round of Paxos, `read` and `write` do not"
-    );
-    describe_counter!(CQL_ROWS, "rows read from the CQL servers");
-    describe_counter!(CQL_BYTES, Unit::Bytes, "the size of those rows");
-    describe_counter!(COMMITS, "commits of the embedded store, each one flush to disk");
-    describe_histogram!(GROUP, "writes that shared a commit");
-    describe_histogram!(COMMIT, Unit::Seconds, "how long a commit takes until it is on disk");
-    describe_gauge!(WAITING, "writes queued for the next commit");
-    describe_counter!(BUSY, "calls refused because a queue of the store was full");
-    describe_histogram!(
-        CHECKPOINT,
-        Unit::Seconds,
-        "how long a checkpoint takes, which moves the write-ahead log into the store's file"
-    );
-    describe_gauge!(
-        WAL,
-        Unit::Bytes,
-        "the part of the write-ahead log in use; it grows while another program reads the store's file"
-    );
-    describe_gauge!(FREE, Unit::Bytes, "free space on the disk of the embedded store");
-    describe_counter!(DISK_FULL, "writes refused, with nothing applied, because of low disk space");
+        /// Describes these metrics to the recorder. Call once, after installing it.
+        pub fn describe() {
+            $($crate::declare_metrics!(@$kind $constant, $(::metrics::Unit::$unit,)? $description);)+
+        }
+    };
+}
+
+declare_metrics! {
+    counter CQL_REQUESTS = "storage_cql_requests_total",
+        "requests to the CQL servers; the kinds `lwt` and `serial_read` take a round of Paxos, `read` and \
+         `write` do not";
+    counter CQL_ROWS = "storage_cql_rows_read_total", "rows read from the CQL servers";
+    counter CQL_BYTES = "storage_cql_read_bytes_total" in Bytes, "the size of those rows";
+    counter COMMITS = "storage_commits_total", "commits of the embedded store, each one flush to disk";
+    histogram GROUP = "storage_group_writes", "writes that shared a commit";
+    histogram COMMIT = "storage_commit_seconds" in Seconds, "how long a commit takes until it is on disk";
+    gauge WAITING = "storage_waiting_writes", "writes queued for the next commit";
+    counter BUSY = "storage_busy_total", "calls refused because a queue of the store was full";
+    histogram CHECKPOINT = "storage_checkpoint_seconds" in Seconds,
+        "how long a checkpoint takes, which moves the write-ahead log into the store's file";
+    gauge WAL = "storage_wal_bytes" in Bytes,
+        "the part of the write-ahead log in use; it grows while another program reads the store's file";
+    gauge FREE = "storage_free_bytes" in Bytes, "free space on the disk of the embedded store";
+    counter DISK_FULL = "storage_writes_without_room_total",
+        "writes refused, with nothing applied, because of low disk space";
 }
 
 pub(crate) fn count_cql_request(table: &str, kind: &'static str) {

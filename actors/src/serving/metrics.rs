@@ -12,73 +12,44 @@ use metrics::{Counter, Histogram};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// Names and describes the metrics of this crate.
-pub fn describe() {
-    metrics::describe_counter!(
-        "actors_turns_total",
-        "turns, by command and outcome: done, or the code of the error"
-    );
-    metrics::describe_counter!(
-        "actors_offers_not_finite_total",
+storage::declare_metrics! {
+    counter TURNS = "actors_turns_total", "turns, by command and outcome: done, or the code of the error";
+    counter OFFERS_NOT_FINITE = "actors_offers_not_finite_total",
         "offers dropped from decisions because a formula did not return a number, such as after a division \
-         by zero"
-    );
-    metrics::describe_counter!(
-        "actors_decisions_overridden_total",
-        "decisions changed by an override, by action: pin or block"
-    );
-    metrics::describe_counter!(
-        "actors_plans_total",
-        "entries in the ledger of price plans: issued or cancelled"
-    );
-    metrics::describe_counter!(
-        "actors_orders_total",
-        "state changes of orders to other systems, by state: waiting (created), taken, done or failed"
-    );
-    metrics::describe_counter!(
-        "actors_journeys_turned_away_total",
-        "journeys that were not entered because their customers were in too many others"
-    );
-    metrics::describe_counter!(
-        "actors_evidence_rounds_total",
-        "attempts to store outcome counts, by outcome: kept or failed"
-    );
-    metrics::describe_counter!(
-        "actors_evidence_tables_total",
-        "outcome count tables activated; each one updates the priors"
-    );
-    metrics::describe_counter!(
-        "actors_evidence_dropped_total",
-        "outcomes not counted because the limit of offer and channel pairs is reached"
-    );
-    metrics::describe_counter!("actors_wakes_total", "customer timers fired, by outcome: done or failed");
-    metrics::describe_counter!(
-        "actors_due_rows_total",
+         by zero";
+    counter DECISIONS_OVERRIDDEN = "actors_decisions_overridden_total",
+        "decisions changed by an override, by action: pin or block";
+    counter PLANS = "actors_plans_total", "entries in the ledger of price plans: issued or cancelled";
+    counter ORDERS = "actors_orders_total",
+        "state changes of orders to other systems, by state: waiting (created), taken, done or failed";
+    counter JOURNEYS_TURNED_AWAY = "actors_journeys_turned_away_total",
+        "journeys that were not entered because their customers were in too many others";
+    counter EVIDENCE_ROUNDS = "actors_evidence_rounds_total",
+        "attempts to store outcome counts, by outcome: kept or failed";
+    counter EVIDENCE_TABLES = "actors_evidence_tables_total",
+        "outcome count tables activated; each one updates the priors";
+    counter EVIDENCE_DROPPED = "actors_evidence_dropped_total",
+        "outcomes not counted because the limit of offer and channel pairs is reached";
+    counter TIMERS = "actors_wakes_total", "customer timers fired, by outcome: done or failed";
+    counter DUE_ROWS = "actors_due_rows_total",
         "removals of expired timers, by outcome: removed or left; a timer that is left fires once without \
-         effect"
-    );
-    metrics::describe_histogram!(
-        "actors_handover_pause_seconds",
-        metrics::Unit::Seconds,
+         effect";
+    histogram HANDOVER_PAUSE_SECONDS = "actors_handover_pause_seconds" in Seconds,
         "time that calls waited during a shard handover, by outcome: moved or called_off; measured on the \
-         previous owner"
-    );
-    metrics::describe_histogram!(
-        "actors_turn_seconds",
-        metrics::Unit::Seconds,
-        "turn duration, from its start until it is saved"
-    );
+         previous owner";
+    histogram TURN_SECONDS = "actors_turn_seconds" in Seconds,
+        "turn duration, from its start until it is saved";
 }
 
 /// Records how long a completed or cancelled handover paused a shard.
 pub(crate) fn handover(outcome: &'static str, took: Duration) {
-    metrics::histogram!("actors_handover_pause_seconds", "outcome" => outcome).record(took.as_secs_f64());
+    metrics::histogram!(HANDOVER_PAUSE_SECONDS, "outcome" => outcome).record(took.as_secs_f64());
 }
 
 /// Counts journey entries refused for lack of capacity.
 pub(crate) fn journeys_turned_away(count: usize) {
     if count > 0 {
-        metrics::counter!("actors_journeys_turned_away_total").increment(count as u64);
+        metrics::counter!(JOURNEYS_TURNED_AWAY).increment(count as u64);
     }
 }
 
@@ -86,29 +57,29 @@ pub(crate) fn journeys_turned_away(count: usize) {
 pub(crate) fn timers(fired: usize, failed: usize) {
     for (outcome, count) in [("done", fired), ("failed", failed)].into_iter().filter(|(_, count)| *count > 0)
     {
-        metrics::counter!("actors_wakes_total", "outcome" => outcome).increment(count as u64);
+        metrics::counter!(TIMERS, "outcome" => outcome).increment(count as u64);
     }
 }
 
 pub(crate) fn due_rows_removed(is_removed: bool) {
     let outcome = if is_removed { "removed" } else { "left" };
-    metrics::counter!("actors_due_rows_total", "outcome" => outcome).increment(1);
+    metrics::counter!(DUE_ROWS, "outcome" => outcome).increment(1);
 }
 
 /// Counts an attempt to store merged outcome counts.
 pub fn evidence_round(is_kept: bool) {
     let outcome = if is_kept { "kept" } else { "failed" };
-    metrics::counter!("actors_evidence_rounds_total", "outcome" => outcome).increment(1);
+    metrics::counter!(EVIDENCE_ROUNDS, "outcome" => outcome).increment(1);
 }
 
 /// Counts a table of outcome counts that this node now decides by.
 pub fn evidence_published() {
-    metrics::counter!("actors_evidence_tables_total").increment(1);
+    metrics::counter!(EVIDENCE_TABLES).increment(1);
 }
 
 /// Counts outcomes dropped because the table is full of other offer and channel pairs.
 pub fn evidence_dropped(outcomes: u64) {
-    metrics::counter!("actors_evidence_dropped_total").increment(outcomes);
+    metrics::counter!(EVIDENCE_DROPPED).increment(outcomes);
 }
 
 /// The turn metrics of one command type.
@@ -144,10 +115,10 @@ impl TurnMeters {
         };
         let look_up = || {
             let (command, outcome) = (self.command, OUTCOMES[outcome]);
-            metrics::counter!("actors_turns_total", "command" => command, "outcome" => outcome)
+            metrics::counter!(TURNS, "command" => command, "outcome" => outcome)
         };
         self.outcomes[outcome].get_or_init(look_up).increment(1);
-        let look_up = || metrics::histogram!("actors_turn_seconds", "command" => self.command);
+        let look_up = || metrics::histogram!(TURN_SECONDS, "command" => self.command);
         self.seconds.get_or_init(look_up).record(took.as_secs_f64());
         error.map(|_| OUTCOMES[outcome])
     }
@@ -156,8 +127,8 @@ impl TurnMeters {
 /// The turns of a command, by its label.
 macro_rules! turns {
     ($label:literal) => {{
-        static TURNS: TurnMeters = TurnMeters::of($label);
-        &TURNS
+        static METERS: TurnMeters = TurnMeters::of($label);
+        &METERS
     }};
 }
 
@@ -201,20 +172,20 @@ pub(crate) fn decided(decision: &Decision) {
         .filter(|withheld| matches!(&*withheld.code, "not_finite" | "plan_not_finite"));
     let offers: usize = dropped.map(|withheld| withheld.offers).sum();
     if offers > 0 {
-        metrics::counter!("actors_offers_not_finite_total").increment(offers as u64);
+        metrics::counter!(OFFERS_NOT_FINITE).increment(offers as u64);
     }
     if decision.pinned.is_some() {
-        metrics::counter!("actors_decisions_overridden_total", "action" => "pin").increment(1);
+        metrics::counter!(DECISIONS_OVERRIDDEN, "action" => "pin").increment(1);
     }
     if decision.withheld.iter().any(|withheld| &*withheld.code == "blocked") {
-        metrics::counter!("actors_decisions_overridden_total", "action" => "block").increment(1);
+        metrics::counter!(DECISIONS_OVERRIDDEN, "action" => "block").increment(1);
     }
 }
 
 /// Counts order state transitions.
 pub(crate) fn orders_moved(orders: &[Order]) {
     for order in orders {
-        metrics::counter!("actors_orders_total", "state" => order.state.word()).increment(1);
+        metrics::counter!(ORDERS, "state" => order.state.word()).increment(1);
     }
 }
 
@@ -225,6 +196,6 @@ pub(crate) fn plans_entered(entries: &[LedgerEntry]) {
             LedgerEntry::Issued(_) => "issued",
             LedgerEntry::Cancelled(_) => "cancelled",
         };
-        metrics::counter!("actors_plans_total", "entry" => kind).increment(1);
+        metrics::counter!(PLANS, "entry" => kind).increment(1);
     }
 }

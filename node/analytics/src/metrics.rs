@@ -2,43 +2,23 @@
 
 use learning::PriorTable;
 use learning::tiers::TierFault;
-use metrics::{counter, describe_counter, describe_gauge, gauge};
+use metrics::{counter, gauge};
 use playbook::ModelChoice;
 
-const COUNTED_TURNS: &str = "node_counted_turns_total";
-const EXPIRED_INPUTS: &str = "node_learning_expired_inputs_total";
-const DRIFTED_RATES: &str = "node_drifted_rates";
-const LEARNED_MODEL: &str = "node_learned_model_decides";
-const LEARNING_TIER: &str = "node_learning_rung_decides";
-const LEARNING_FAULT: &str = "node_learning_rung_fault";
-
-/// Describes these metrics to the recorder.
-pub(crate) fn describe() {
-    describe_counter!(
-        COUNTED_TURNS,
-        "turns of the fact log that this node aggregated for reports and outcome counts"
-    );
-    describe_counter!(
-        EXPIRED_INPUTS,
-        "reads of training examples that were skipped because their inputs had expired"
-    );
-    describe_gauge!(
-        DRIFTED_RATES,
+storage::declare_metrics! {
+    counter COUNTED_TURNS = "node_counted_turns_total",
+        "turns of the fact log that this node aggregated for reports and outcome counts";
+    counter EXPIRED_INPUTS = "node_learning_expired_inputs_total",
+        "reads of training examples that were skipped because their inputs had expired";
+    gauge DRIFTED_RATES = "node_drifted_rates",
         "rates of offers, channels, segments and arms that deviate from their baseline; 0 on nodes that do \
-         not count results"
-    );
-    describe_gauge!(
-        LEARNED_MODEL,
-        "1 while the learned interaction model scores offers, 0 while priors and affinities do"
-    );
-    describe_gauge!(
-        LEARNING_TIER,
-        "1 for the active model tier: bayes, interactions, touchpoint or trees; and central or incremental"
-    );
-    describe_gauge!(
-        LEARNING_FAULT,
-        "1 while the preferred model tier is missing, broken, slow or drifting, and a lower tier is used"
-    );
+         not count results";
+    gauge LEARNED_MODEL = "node_learned_model_decides",
+        "1 while the learned interaction model scores offers, 0 while priors and affinities do";
+    gauge LEARNING_TIER = "node_learning_rung_decides",
+        "1 for the active model tier: bayes, interactions, touchpoint or trees; and central or incremental";
+    gauge LEARNING_FAULT = "node_learning_rung_fault",
+        "1 while the preferred model tier is missing, broken, slow or drifting, and a lower tier is used";
 }
 
 /// Counts turns that this node has added up.

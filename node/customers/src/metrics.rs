@@ -1,25 +1,14 @@
 //! Metrics of decisions, replies and erasure requests.
 
-use metrics::{counter, describe_counter, describe_gauge, gauge};
+use metrics::{counter, gauge};
 
-const FALLBACKS: &str = "node_fallbacks_total";
-const OVERDUE: &str = "node_erasure_requests_overdue";
-const UNDECODABLE: &str = "node_replies_undecodable_total";
-
-/// Describes these metrics to the recorder.
-pub(crate) fn describe() {
-    describe_counter!(
-        FALLBACKS,
-        "decision requests with `fallback: true` that timed out and received a fallback response"
-    );
-    describe_counter!(
-        UNDECODABLE,
-        "customers' replies that could not be decoded, and may have been opt-outs"
-    );
-    describe_gauge!(
-        OVERDUE,
-        "erasure requests that have been open for longer than erasure_due_days; one node counts them"
-    );
+storage::declare_metrics! {
+    counter FALLBACKS = "node_fallbacks_total",
+        "decision requests with `fallback: true` that timed out and received a fallback response";
+    counter UNDECODABLE = "node_replies_undecodable_total",
+        "customers' replies that could not be decoded, and may have been opt-outs";
+    gauge OVERDUE = "node_erasure_requests_overdue",
+        "erasure requests that have been open for longer than erasure_due_days; one node counts them";
 }
 
 /// A question was answered without the customer's turn.

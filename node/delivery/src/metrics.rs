@@ -1,44 +1,25 @@
 //! Metrics of messages, gateways and voucher pools.
 
-use metrics::{Unit, counter, describe_counter, describe_gauge, gauge};
+use metrics::{counter, gauge};
 
-const MESSAGES: &str = "node_messages_total";
-const GATEWAY_UP: &str = "node_gateway_up";
-const GATEWAY_WAITING: &str = "node_gateway_waiting_messages";
-const GATEWAY_WAIT: &str = "node_gateway_longest_wait_seconds";
-const BOUNCE_PAUSE: &str = "node_gateway_paused_by_bounces";
-const BLOCKLIST_STALE: &str = "node_blocklist_stale";
-const FAILED_LOOKUPS: &str = "node_address_lookups_failed_total";
-const VOUCHERS_LEFT: &str = "node_vouchers_left";
-
-/// Describes these metrics to the recorder.
-pub(crate) fn describe() {
-    describe_counter!(
-        MESSAGES,
-        "attempts to send a message, by outcome: sent, refused, not_sent, doubtful, held, held_back, too_late, opted_out, \
-         relayed, superseded, no_message_id, dropped or unheard"
-    );
-    describe_gauge!(
-        GATEWAY_UP,
+storage::declare_metrics! {
+    counter MESSAGES = "node_messages_total",
+        "attempts to send a message, by outcome: sent, refused, not_sent, doubtful, held, held_back, \
+         too_late, opted_out, relayed, superseded, no_message_id, dropped or unheard";
+    gauge GATEWAY_UP = "node_gateway_up",
         "1 while the gateway of a channel accepts messages, 0 while it is down; by the playbook's channels, \
-         and billing"
-    );
-    describe_gauge!(GATEWAY_WAITING, "messages queued on this node for the gateway, up to 100,000");
-    describe_gauge!(
-        GATEWAY_WAIT,
-        Unit::Seconds,
-        "age of the oldest queued message, at most the node's uptime"
-    );
-    describe_gauge!(BOUNCE_PAUSE, "1 while a channel is paused after a surge of hard bounces");
-    describe_gauge!(
-        BLOCKLIST_STALE,
-        "1 while a blocklist is older than its max_age and stops marketing; by the playbook's lists"
-    );
-    describe_counter!(
-        FAILED_LOOKUPS,
-        "lookups of addresses that the store answered with an error; their marketing is deferred"
-    );
-    describe_gauge!(VOUCHERS_LEFT, "codes left in a voucher pool; by the playbook's pools");
+         and billing";
+    gauge GATEWAY_WAITING = "node_gateway_waiting_messages",
+        "messages queued on this node for the gateway, up to 100,000";
+    gauge GATEWAY_WAIT = "node_gateway_longest_wait_seconds" in Seconds,
+        "age of the oldest queued message, at most the node's uptime";
+    gauge BOUNCE_PAUSE = "node_gateway_paused_by_bounces",
+        "1 while a channel is paused after a surge of hard bounces";
+    gauge BLOCKLIST_STALE = "node_blocklist_stale",
+        "1 while a blocklist is older than its max_age and stops marketing; by the playbook's lists";
+    counter FAILED_LOOKUPS = "node_address_lookups_failed_total",
+        "lookups of addresses that the store answered with an error; their marketing is deferred";
+    gauge VOUCHERS_LEFT = "node_vouchers_left", "codes left in a voucher pool; by the playbook's pools";
 }
 
 /// An attempt to send a message has ended.

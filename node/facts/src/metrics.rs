@@ -1,19 +1,13 @@
 //! Metrics of feeds.
 
-use metrics::{Unit, counter, describe_counter, describe_gauge, gauge};
+use metrics::{counter, gauge};
 
-const FEED_FACTS: &str = "node_feed_facts_total";
-const FEED_BEHIND: &str = "node_feed_behind_seconds";
-
-/// Describes these metrics to the recorder.
-pub(crate) fn describe() {
-    describe_counter!(FEED_FACTS, "facts that a feed's receiver has acknowledged; by the playbook's feeds");
-    describe_gauge!(
-        FEED_BEHIND,
-        Unit::Seconds,
+storage::declare_metrics! {
+    counter FEED_FACTS = "node_feed_facts_total",
+        "facts that a feed's receiver has acknowledged; by the playbook's feeds";
+    gauge FEED_BEHIND = "node_feed_behind_seconds" in Seconds,
         "feed lag: age of the oldest fact that the receiver has not acknowledged; 0 on nodes that do not \
-         send the feed"
-    );
+         send the feed";
 }
 
 /// The receiver of a feed has taken facts.

@@ -1,65 +1,36 @@
 //! Metrics of events and their sources.
 
-use metrics::{Counter, counter, describe_counter, describe_gauge, gauge};
+use metrics::{Counter, counter, gauge};
 use std::sync::LazyLock;
 
-const EVENTS: &str = "node_events_total";
-const SEGMENT_CALLS: &str = "node_segment_calls_total";
-const SOURCE_RECORDS: &str = "node_source_records_total";
-const SOURCE_CREATED: &str = "node_source_customers_created_total";
-const SOURCE_RESETS: &str = "node_source_resets_total";
-const SOURCE_RECREATED: &str = "node_source_recreated_total";
-const SOURCE_FILES: &str = "node_source_files_total";
-const SOURCE_LAST_FILE: &str = "node_source_last_file_timestamp_seconds";
-const SOURCE_ALERT_AFTER: &str = "node_source_alert_after_seconds";
-const RELAYED_ROWS: &str = "node_import_relayed_rows_total";
-const SOURCE_UP: &str = "node_source_up";
-const SOURCE_PARTITIONS: &str = "node_source_partitions";
-const SOURCE_LAG: &str = "node_source_lag_records";
-
-/// Describes these metrics to the recorder.
-pub(crate) fn describe() {
-    describe_counter!(EVENTS, "events received, by outcome: accepted, duplicate or rejected");
-    describe_counter!(
-        SEGMENT_CALLS,
-        "calls of Segment's SDKs, by outcome: applied, passed_over (the playbook has no name for them) or rejected (in whole or in part)"
-    );
-    describe_counter!(
-        SOURCE_RECORDS,
-        "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused, skipped or lost (deleted by Kafka before they were read)"
-    );
-    describe_counter!(
-        SOURCE_RESETS,
+storage::declare_metrics! {
+    counter EVENTS = "node_events_total", "events received, by outcome: accepted, duplicate or rejected";
+    counter SEGMENT_CALLS = "node_segment_calls_total",
+        "calls of Segment's SDKs, by outcome: applied, passed_over (the playbook has no name for them) or \
+         rejected (in whole or in part)";
+    counter SOURCE_RECORDS = "node_source_records_total",
+        "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused, \
+         skipped or lost (deleted by Kafka before they were read)";
+    counter SOURCE_RESETS = "node_source_resets_total",
         "partitions that restarted before the offset that the source's consumer group had reached: the \
-         group was rewound, or its offsets were lost"
-    );
-    describe_counter!(
-        SOURCE_RECREATED,
-        "partitions whose topic was deleted and created again; records that had not been read are lost"
-    );
-    describe_gauge!(
-        SOURCE_UP,
-        "1 while the source is read, 0 while it or some of its partitions are stalled"
-    );
-    describe_counter!(SOURCE_CREATED, "customers that were created by events of a source");
-    describe_gauge!(SOURCE_PARTITIONS, "partitions of the source that this node reads");
-    describe_gauge!(SOURCE_LAG, "records of these partitions that were not applied yet");
-    describe_counter!(
-        SOURCE_FILES,
-        "files of a folder source, by outcome: applied, duplicate (its content was applied before) or refused (counted at each attempt)"
-    );
-    describe_gauge!(
-        SOURCE_LAST_FILE,
-        "when a folder source last applied a file, or was first read; reported by the node that reads it"
-    );
-    describe_gauge!(
-        SOURCE_ALERT_AFTER,
-        "alert_after of a folder source; 0 once the playbook no longer has it"
-    );
-    describe_counter!(
-        RELAYED_ROWS,
-        "rows of imports that other nodes forwarded to this one, the owner of their customers"
-    );
+         group was rewound, or its offsets were lost";
+    counter SOURCE_RECREATED = "node_source_recreated_total",
+        "partitions whose topic was deleted and created again; records that had not been read are lost";
+    gauge SOURCE_UP = "node_source_up",
+        "1 while the source is read, 0 while it or some of its partitions are stalled";
+    counter SOURCE_CREATED = "node_source_customers_created_total",
+        "customers that were created by events of a source";
+    gauge SOURCE_PARTITIONS = "node_source_partitions", "partitions of the source that this node reads";
+    gauge SOURCE_LAG = "node_source_lag_records", "records of these partitions that were not applied yet";
+    counter SOURCE_FILES = "node_source_files_total",
+        "files of a folder source, by outcome: applied, duplicate (its content was applied before) or \
+         refused (counted at each attempt)";
+    gauge SOURCE_LAST_FILE = "node_source_last_file_timestamp_seconds",
+        "when a folder source last applied a file, or was first read; reported by the node that reads it";
+    gauge SOURCE_ALERT_AFTER = "node_source_alert_after_seconds",
+        "alert_after of a folder source; 0 once the playbook no longer has it";
+    counter RELAYED_ROWS = "node_import_relayed_rows_total",
+        "rows of imports that other nodes forwarded to this one, the owner of their customers";
 }
 
 /// The events of a request have their outcomes.

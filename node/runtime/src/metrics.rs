@@ -5,69 +5,45 @@
 //! must be installed before the first request ([`crate::telemetry`]), and never drops a metric.
 
 use actors::serving::region::Residency;
-use metrics::{Counter, Unit, counter, describe_counter, describe_gauge, gauge};
+use metrics::{Counter, counter, gauge};
 use std::sync::LazyLock;
 use storage::Forgotten;
 
-const REFUSED: &str = "node_calls_refused_total";
-const FORWARDED: &str = "node_calls_forwarded_total";
-const TRIED_AGAIN: &str = "node_calls_tried_again_total";
-const PURGED_ROWS: &str = "node_rows_forgotten_total";
-const PURGE_ROUNDS: &str = "node_forgetting_rounds_total";
-const TRACES: &str = "node_store_traces_left";
-const DOUBTFUL_FACTS: &str = "node_doubtful_facts";
-const CUSTOMERS: &str = "node_resident_customers";
-const BYTES: &str = "node_resident_bytes";
-const CALLS: &str = "node_calls_in_hand";
-const READY: &str = "node_ready";
-const MEMBERS: &str = "node_cluster_members";
-const DATA_DIR_FREE: &str = "node_data_dir_free_bytes";
-const CERTIFICATE: &str = "node_certificate_days_left";
-const JOB_FAILURES: &str = "node_job_failures_total";
-const JOB_FAILING: &str = "node_job_failing";
-const JOB_LAG: &str = "node_job_lag_seconds";
-const CONSUMER_LAG: &str = "node_consumer_lag_seconds";
-const BUILD: &str = "node_build_info";
-
-/// Says to the installed recorder what each metric means. Call once, after installing it.
-pub fn describe() {
-    describe_counter!(REFUSED, "calls refused because the node had too many in flight (in_flight_max)");
-    describe_counter!(FORWARDED, "calls forwarded to the node that owns the customer");
-    describe_counter!(
-        TRIED_AGAIN,
-        "calls that the node retried because a shard was moving or its owner was unavailable"
-    );
-    describe_counter!(PURGED_ROWS, "expired rows purged, by kind: contact, decision or plan");
-    describe_counter!(PURGE_ROUNDS, "completed purge passes over all rows");
-    describe_gauge!(
-        DOUBTFUL_FACTS,
-        "turns whose outcome must be resolved from the customer's state; fact readers wait for them"
-    );
-    describe_gauge!(TRACES, "1 while unused space of the embedded store may hold bytes of erased customers");
-    describe_gauge!(CUSTOMERS, "customers in memory");
-    describe_gauge!(BYTES, Unit::Bytes, "size of the customers in memory, as they are stored");
-    describe_gauge!(CALLS, "calls admitted and not yet answered");
-    describe_gauge!(READY, "1 while the node serves customers, else 0");
-    describe_gauge!(MEMBERS, "nodes that belong to the cluster, running or not");
-    describe_gauge!(
-        DATA_DIR_FREE,
-        Unit::Bytes,
-        "free space on the disk of a cluster node's data directory, which holds its Raft log"
-    );
-    describe_gauge!(
-        CERTIFICATE,
+storage::declare_metrics! {
+    counter REFUSED = "node_calls_refused_total",
+        "calls refused because the node had too many in flight (in_flight_max)";
+    counter FORWARDED = "node_calls_forwarded_total", "calls forwarded to the node that owns the customer";
+    counter TRIED_AGAIN = "node_calls_tried_again_total",
+        "calls that the node retried because a shard was moving or its owner was unavailable";
+    counter PURGED_ROWS = "node_rows_forgotten_total",
+        "expired rows purged, by kind: contact, decision or plan";
+    counter PURGE_ROUNDS = "node_forgetting_rounds_total", "completed purge passes over all rows";
+    gauge DOUBTFUL_FACTS = "node_doubtful_facts",
+        "turns whose outcome must be resolved from the customer's state; fact readers wait for them";
+    gauge TRACES = "node_store_traces_left",
+        "1 while unused space of the embedded store may hold bytes of erased customers";
+    gauge CUSTOMERS = "node_resident_customers", "customers in memory";
+    gauge BYTES = "node_resident_bytes" in Bytes, "size of the customers in memory, as they are stored";
+    gauge CALLS = "node_calls_in_hand", "calls admitted and not yet answered";
+    gauge READY = "node_ready", "1 while the node serves customers, else 0";
+    gauge MEMBERS = "node_cluster_members", "nodes that belong to the cluster, running or not";
+    gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes,
+        "free space on the disk of a cluster node's data directory, which holds its Raft log";
+    gauge CERTIFICATE = "node_certificate_days_left",
         "days until this node's certificate for other nodes expires (peer_tls_certificate); below 0 once it \
-         has expired"
-    );
-    describe_counter!(JOB_FAILURES, "failures of a background job, by kind: error or panic");
-    describe_gauge!(JOB_FAILING, "instances of a background job that have failed and not yet recovered");
-    describe_gauge!(JOB_LAG, Unit::Seconds, "how long a background job has worked without catching up");
-    describe_gauge!(
-        CONSUMER_LAG,
-        Unit::Seconds,
-        "age of the oldest fact that a job on this node may not have processed; 0 for a job that consumes none here"
-    );
-    describe_gauge!(BUILD, "always 1; the label gives the running version");
+         has expired";
+    counter JOB_FAILURES = "node_job_failures_total", "failures of a background job, by kind: error or panic";
+    gauge JOB_FAILING = "node_job_failing",
+        "instances of a background job that have failed and not yet recovered";
+    gauge JOB_LAG = "node_job_lag_seconds" in Seconds,
+        "how long a background job has worked without catching up";
+    gauge CONSUMER_LAG = "node_consumer_lag_seconds" in Seconds,
+        "age of the oldest fact that a job on this node may not have processed; 0 for a job that consumes \
+         none here";
+    gauge BUILD = "node_build_info", "always 1; the label gives the running version";
+}
+
+pub(crate) fn set_build_info() {
     gauge!(BUILD, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
 }
 

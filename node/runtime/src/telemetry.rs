@@ -60,6 +60,7 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
         .and_then(PrometheusBuilder::install_recorder)
         .map_err(refused)?;
     crate::metrics::describe();
+    crate::metrics::set_build_info();
     describe();
     actors::serving::metrics::describe();
     storage::metrics::describe();

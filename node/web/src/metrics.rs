@@ -1,43 +1,22 @@
 //! Metrics of requests, authentication and the audit.
 
-use metrics::{
-    Counter, Histogram, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
-};
+use metrics::{Counter, Histogram, counter, gauge, histogram};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-const REQUESTS: &str = "node_http_requests_total";
-const SECONDS: &str = "node_http_request_seconds";
-const ACCESS_OPEN: &str = "node_access_open";
-const ACCESS_REFUSED: &str = "node_access_refused_total";
-const AUDIT_LOST: &str = "node_audit_lost_total";
-const HTTP_CERTIFICATE: &str = "node_http_certificate_days_left";
-
-/// Describes these metrics to the recorder.
-pub(crate) fn describe() {
-    describe_counter!(REQUESTS, "HTTP requests answered, by route and class of status");
-    describe_histogram!(
-        SECONDS,
-        Unit::Seconds,
-        "request latency, from the request headers to the response headers"
-    );
-    describe_gauge!(
-        ACCESS_OPEN,
-        "1 while authentication is disabled for anyone who reaches the HTTP port, else 0"
-    );
-    describe_counter!(
-        ACCESS_REFUSED,
+storage::declare_metrics! {
+    counter REQUESTS = "node_http_requests_total", "HTTP requests answered, by route and class of status";
+    histogram SECONDS = "node_http_request_seconds" in Seconds,
+        "request latency, from the request headers to the response headers";
+    gauge ACCESS_OPEN = "node_access_open",
+        "1 while authentication is disabled for anyone who reaches the HTTP port, else 0";
+    counter ACCESS_REFUSED = "node_access_refused_total",
         "requests refused by access control, by reason: no_token, bad_token, forbidden, rate_limited or \
-         foreign_origin"
-    );
-    describe_counter!(
-        AUDIT_LOST,
-        "audit entries that were written only to the node's log because the queue to the store was full"
-    );
-    describe_gauge!(
-        HTTP_CERTIFICATE,
-        "days until the HTTP certificate expires (http_tls_certificate); below 0 once it has expired"
-    );
+         foreign_origin";
+    counter AUDIT_LOST = "node_audit_lost_total",
+        "audit entries that were written only to the node's log because the queue to the store was full";
+    gauge HTTP_CERTIFICATE = "node_http_certificate_days_left",
+        "days until the HTTP certificate expires (http_tls_certificate); below 0 once it has expired";
 }
 
 pub(crate) struct RouteMetrics {

@@ -62,8 +62,8 @@ pub fn codes() -> CodeStatuses {
 /// Labels by metric, as they are where it is counted.
 pub fn labels(crate_source: &Path) -> BTreeMap<String, Vec<String>> {
     let text = fs::read_to_string(workspace().join(crate_source)).unwrap();
-    let constant =
-        |name: &str| Some(text.split_once(&format!("const {name}: &str = \""))?.1.split_once('"')?.0);
+    let declarations = text.replace(": &str = ", " = ");
+    let constant = |name: &str| Some(declarations.split_once(&format!(" {name} = \""))?.1.split_once('"')?.0);
     let mut labels = BTreeMap::new();
     for opener in ["counter!(", "gauge!(", "histogram!("] {
         let mut before = "";
