@@ -13,6 +13,7 @@ mod disk;
 mod schema;
 mod queue;
 mod writer;
+mod prepared;
 mod statements;
 mod changes;
 mod latest;

@@ -4,6 +4,7 @@
 
 use super::facts::FactReader;
 use super::latest::LatestStates;
+use super::prepared::prepared;
 use super::queue::{AbandonAtEnd, Queue};
 use super::schema::slots;
 use super::statements::RECORD;
@@ -35,33 +36,43 @@ pub(super) fn run(conn: &Connection, latest: &LatestStates, queue: &Queue<Queued
     }
 }
 
-/// Prepared once per connection.
-pub(super) struct Reader<'c> {
-    latest: &'c LatestStates,
-    load: Statement<'c>,
-    scan: Statement<'c>,
-    contacts: Statement<'c>,
-    decisions: Statement<'c>,
-    decision: Statement<'c>,
-    inputs: Statement<'c>,
-    plans: Statement<'c>,
-    playbook: Statement<'c>,
-    playbooks: Statement<'c>,
-    activations: Statement<'c>,
-    dictionary: Statement<'c>,
-    /// Ascending and descending.
-    plain_rows: [Statement<'c>; 2],
-    partitions_after: Statement<'c>,
-    granted_total: Statement<'c>,
-    totals: Statement<'c>,
-    evidence: Statement<'c>,
-    evidence_table: Statement<'c>,
-    evidence_tables: Statement<'c>,
-    due: Statement<'c>,
-    due_shards: Statement<'c>,
-    record: Statement<'c>,
-    keys_from: Statement<'c>,
-    pub(super) facts: FactReader<'c>,
+prepared! {
+    /// Prepared once per connection.
+    struct Reader<'c>(conn, latest: &'c LatestStates) {
+        latest: &'c LatestStates = latest;
+        pub(super) facts: FactReader<'c> = FactReader::prepare(conn)?;
+        plain_rows: [Statement<'c>; 2] = [
+            conn.prepare(&format!("{PLAIN_ROWS} limit ?5"))?,
+            conn.prepare(&format!("{PLAIN_ROWS} desc limit ?5"))?,
+        ];
+    }
+    statements {
+        load = "select fence, revision, snapshot from customers where key between ?1 and ?2 and id = ?3";
+        scan =
+            "select key, id, fence, revision, snapshot from customers where key between ?1 and ?2 order by \
+             key limit ?3";
+        contacts = &page_sql("contacts");
+        decisions = &page_sql("all_decisions");
+        plans = &page_sql("plans");
+        decision = DECISION;
+        inputs = INPUTS;
+        playbook = "select id, stored_at_ms, body from playbooks where id = ?1";
+        playbooks = "select id, stored_at_ms from playbooks order by stored_at_ms, id";
+        activations = "select playbook_id, at_ms from activations order by number";
+        dictionary = "select version, body from dictionary";
+        partitions_after = "select distinct part from plain_rows where part > ?1 order by part limit ?2";
+        granted_total = "select granted from totals where name = ?1";
+        totals = "select name, granted from totals order by name";
+        evidence = "select body from evidence where shard % ?1 = ?2 order by shard";
+        evidence_table = "select body from evidence_tables where id = ?1";
+        due =
+            "select at_ms, customer, key from due where shard = ?1 and at_ms < ?2
+             order by at_ms, customer, key limit ?3";
+        due_shards = "select distinct shard from due where shard > ?1 order by shard limit ?2";
+        evidence_tables = "select id from evidence_tables order by id";
+        record = RECORD;
+        keys_from = "select key from records where key >= ?1 order by key limit ?2";
+    }
 }
 
 /// Scans one customer's keys, newest first: an index by id would cost each decision another page write.
@@ -82,43 +93,7 @@ pub(super) fn page_sql(table: &str) -> String {
     )
 }
 
-impl<'c> Reader<'c> {
-    pub(super) fn prepare(conn: &'c Connection, latest: &'c LatestStates) -> Result<Reader<'c>> {
-        Ok(Reader {
-            latest,
-            load: conn
-                .prepare("select fence, revision, snapshot from customers where key between ?1 and ?2 and id = ?3")?,
-            scan: conn.prepare(
-                "select key, id, fence, revision, snapshot from customers where key between ?1 and ?2 order by key limit ?3",
-            )?,
-            contacts: conn.prepare(&page_sql("contacts"))?,
-            decisions: conn.prepare(&page_sql("all_decisions"))?,
-            plans: conn.prepare(&page_sql("plans"))?,
-            decision: conn.prepare(DECISION)?,
-            inputs: conn.prepare(INPUTS)?,
-            playbook: conn.prepare("select id, stored_at_ms, body from playbooks where id = ?1")?,
-            playbooks: conn.prepare("select id, stored_at_ms from playbooks order by stored_at_ms, id")?,
-            activations: conn.prepare("select playbook_id, at_ms from activations order by number")?,
-            dictionary: conn.prepare("select version, body from dictionary")?,
-            plain_rows: [conn.prepare(&format!("{PLAIN_ROWS} limit ?5"))?, conn.prepare(&format!("{PLAIN_ROWS} desc limit ?5"))?],
-            partitions_after: conn.prepare("select distinct part from plain_rows where part > ?1 order by part limit ?2")?,
-            granted_total: conn.prepare("select granted from totals where name = ?1")?,
-            totals: conn.prepare("select name, granted from totals order by name")?,
-            evidence: conn
-                .prepare("select body from evidence where shard % ?1 = ?2 order by shard")?,
-            evidence_table: conn.prepare("select body from evidence_tables where id = ?1")?,
-            due: conn.prepare(
-                "select at_ms, customer, key from due where shard = ?1 and at_ms < ?2
-                 order by at_ms, customer, key limit ?3",
-            )?,
-            due_shards: conn.prepare("select distinct shard from due where shard > ?1 order by shard limit ?2")?,
-            evidence_tables: conn.prepare("select id from evidence_tables order by id")?,
-            record: conn.prepare(RECORD)?,
-            keys_from: conn.prepare("select key from records where key >= ?1 order by key limit ?2")?,
-            facts: FactReader::prepare(conn)?,
-        })
-    }
-
+impl Reader<'_> {
     pub(super) fn load(&mut self, customer: &CustomerKey) -> Result<Option<StoredCustomer>> {
         let (first, last) = slots(customer.hash);
         let mut latest = self.latest.committed(first..=last, usize::MAX).into_iter();

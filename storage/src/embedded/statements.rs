@@ -6,6 +6,7 @@ use super::changes::Changes;
 use super::delete_expired::Purge;
 use super::facts::FactStatements;
 use super::latest::{LatestState, LatestStates};
+use super::prepared::prepared;
 use super::schema::{PROBE, slots};
 use super::writer::{Write, WriteOutcome};
 use crate::compare_and_set::{
@@ -15,52 +16,58 @@ use crate::{
     Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, Save, StoreError, StoredDictionary,
     TotalLease, grantable,
 };
-use rusqlite::{Connection, OptionalExtension, Result, Statement, params};
+use rusqlite::{OptionalExtension, Result, Statement, params};
 
 /// Reads a key-value record.
 pub(super) const RECORD: &str = "select value, expires_at_ms from records where key = ?1";
 
-/// Prepared once per connection.
-pub(super) struct WriterStatements<'c> {
-    find: Statement<'c>,
-    find_tombstone: Statement<'c>,
-    insert: Statement<'c>,
-    pub changes: Changes<'c>,
-    pub begin: Statement<'c>,
-    pub commit: Statement<'c>,
-    put_contact: Statement<'c>,
-    put_decision: Statement<'c>,
-    put_inputs: Statement<'c>,
-    put_plan: Statement<'c>,
-    facts: FactStatements<'c>,
-    record: Statement<'c>,
-    put_record: Statement<'c>,
-    delete_record: Statement<'c>,
-    delete: Statement<'c>,
-    delete_contacts: Statement<'c>,
-    delete_decisions: Statement<'c>,
-    delete_older_decisions: Statement<'c>,
-    delete_plans: Statement<'c>,
-    put_tombstone: Statement<'c>,
-    put_playbook: Statement<'c>,
-    activate: Statement<'c>,
-    count_activations: Statement<'c>,
-    find_dictionary: Statement<'c>,
-    put_dictionary: Statement<'c>,
-    put_plain_row: Statement<'c>,
-    delete_plain_row: Statement<'c>,
-    delete_partition: Statement<'c>,
-    find_total: Statement<'c>,
-    put_total: Statement<'c>,
-    give_back_total: Statement<'c>,
-    delete_shard_evidence: Statement<'c>,
-    put_evidence_table: Statement<'c>,
-    delete_evidence_table: Statement<'c>,
-    put_due: Statement<'c>,
-    remove_due: Statement<'c>,
-    purge: Purge<'c>,
-    probe: Statement<'c>,
-    page_count: Statement<'c>,
+prepared! {
+    /// Prepared once per connection.
+    struct WriterStatements<'c>(conn, latest: &'c LatestStates, changes_bytes_max: usize) {
+        pub changes: Changes<'c> = Changes::prepare(conn, latest, changes_bytes_max)?;
+        facts: FactStatements<'c> = FactStatements::prepare(conn)?;
+        purge: Purge<'c> = Purge::prepare(conn)?;
+    }
+    statements {
+        find = "select key, id, fence, revision from customers where key between ?1 and ?2";
+        find_tombstone = "select fence from tombstones where hash = ?1";
+        insert = "insert into customers(key, id, fence, revision, snapshot) values(?1,?2,?3,?4,?5)";
+        pub begin = "begin immediate";
+        pub commit = "commit";
+        put_contact = "insert or replace into contacts(customer, at_ms, id, body) values(?1,?2,?3,?4)";
+        put_inputs = "insert or replace into decision_inputs values(?1,?2,?3,?4)";
+        put_decision = "insert or replace into decisions(customer, at_ms, id, body) values(?1,?2,?3,?4)";
+        put_plan = "insert or ignore into plans(customer, at_ms, id, body) values(?1,?2,?3,?4)";
+        record = RECORD;
+        put_record = "insert or replace into records(key, value, expires_at_ms) values(?1,?2,?3)";
+        delete_record = "delete from records where key = ?1";
+        delete = "delete from customers where key = ?1";
+        delete_contacts = "delete from contacts where customer = ?1";
+        delete_decisions = "delete from decisions where customer = ?1";
+        delete_older_decisions = "delete from older_decisions where customer = ?1";
+        delete_plans = "delete from plans where customer = ?1";
+        put_tombstone = "insert or replace into tombstones(hash, fence, revision) values(?1,?2,?3)";
+        put_playbook = "insert or ignore into playbooks(id, stored_at_ms, body) values(?1,?2,?3)";
+        activate = "insert into activations(playbook_id, at_ms) select id, ?2 from playbooks where id = ?1";
+        count_activations = "select count(*) from activations";
+        find_dictionary = "select version from dictionary";
+        put_dictionary = "insert or replace into dictionary(one, version, body) values(1,?1,?2)";
+        put_plain_row =
+            "insert into plain_rows(part, key, version, value, expires_at_ms) values(?1,?2,?3,?4,?5)
+             on conflict do update set version = ?3, value = ?4, expires_at_ms = ?5 where version <= ?3";
+        delete_plain_row = "delete from plain_rows where part = ?1 and key = ?2 and version <= ?3";
+        delete_partition = "delete from plain_rows where part = ?1 and version <= ?2";
+        find_total = "select granted from totals where name = ?1";
+        put_total = "insert or replace into totals(name, granted) values(?1,?2)";
+        give_back_total = "update totals set granted = max(0, granted - ?2) where name = ?1";
+        delete_shard_evidence = "delete from evidence";
+        put_due = "insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)";
+        remove_due = "delete from due where shard = ?1 and at_ms = ?2 and customer = ?3 and key = ?4";
+        put_evidence_table = "insert or ignore into evidence_tables(id, body) values(?1,?2)";
+        delete_evidence_table = "delete from evidence_tables where id = ?1";
+        probe = PROBE;
+        page_count = "pragma page_count";
+    }
 }
 
 /// Whether a snapshot of this fence and revision may follow what is stored.
@@ -82,75 +89,7 @@ impl CustomerSlot {
     }
 }
 
-impl<'c> WriterStatements<'c> {
-    pub(super) fn prepare(
-        conn: &'c Connection,
-        latest: &'c LatestStates,
-        changes_bytes_max: usize,
-    ) -> Result<WriterStatements<'c>> {
-        Ok(WriterStatements {
-            find: conn
-                .prepare("select key, id, fence, revision from customers where key between ?1 and ?2")?,
-            find_tombstone: conn.prepare("select fence from tombstones where hash = ?1")?,
-            insert: conn.prepare(
-                "insert into customers(key, id, fence, revision, snapshot) values(?1,?2,?3,?4,?5)",
-            )?,
-            changes: Changes::prepare(conn, latest, changes_bytes_max)?,
-            begin: conn.prepare("begin immediate")?,
-            commit: conn.prepare("commit")?,
-            put_contact: conn
-                .prepare("insert or replace into contacts(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
-            put_inputs: conn.prepare("insert or replace into decision_inputs values(?1,?2,?3,?4)")?,
-            put_decision: conn
-                .prepare("insert or replace into decisions(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
-            put_plan: conn
-                .prepare("insert or ignore into plans(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
-            facts: FactStatements::prepare(conn)?,
-            record: conn.prepare(RECORD)?,
-            put_record: conn
-                .prepare("insert or replace into records(key, value, expires_at_ms) values(?1,?2,?3)")?,
-            delete_record: conn.prepare("delete from records where key = ?1")?,
-            delete: conn.prepare("delete from customers where key = ?1")?,
-            delete_contacts: conn.prepare("delete from contacts where customer = ?1")?,
-            delete_decisions: conn.prepare("delete from decisions where customer = ?1")?,
-            delete_older_decisions: conn.prepare("delete from older_decisions where customer = ?1")?,
-            delete_plans: conn.prepare("delete from plans where customer = ?1")?,
-            put_tombstone: conn
-                .prepare("insert or replace into tombstones(hash, fence, revision) values(?1,?2,?3)")?,
-            put_playbook: conn
-                .prepare("insert or ignore into playbooks(id, stored_at_ms, body) values(?1,?2,?3)")?,
-            activate: conn.prepare(
-                "insert into activations(playbook_id, at_ms) select id, ?2 from playbooks where id = ?1",
-            )?,
-            count_activations: conn.prepare("select count(*) from activations")?,
-            find_dictionary: conn.prepare("select version from dictionary")?,
-            put_dictionary: conn
-                .prepare("insert or replace into dictionary(one, version, body) values(1,?1,?2)")?,
-            put_plain_row: conn.prepare(
-                "insert into plain_rows(part, key, version, value, expires_at_ms) values(?1,?2,?3,?4,?5)
-                 on conflict do update set version = ?3, value = ?4, expires_at_ms = ?5 where version <= ?3",
-            )?,
-            delete_plain_row: conn
-                .prepare("delete from plain_rows where part = ?1 and key = ?2 and version <= ?3")?,
-            delete_partition: conn.prepare("delete from plain_rows where part = ?1 and version <= ?2")?,
-            find_total: conn.prepare("select granted from totals where name = ?1")?,
-            put_total: conn.prepare("insert or replace into totals(name, granted) values(?1,?2)")?,
-            give_back_total: conn
-                .prepare("update totals set granted = max(0, granted - ?2) where name = ?1")?,
-            delete_shard_evidence: conn.prepare("delete from evidence")?,
-            put_due: conn
-                .prepare("insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)")?,
-            remove_due: conn
-                .prepare("delete from due where shard = ?1 and at_ms = ?2 and customer = ?3 and key = ?4")?,
-            put_evidence_table: conn
-                .prepare("insert or ignore into evidence_tables(id, body) values(?1,?2)")?,
-            delete_evidence_table: conn.prepare("delete from evidence_tables where id = ?1")?,
-            purge: Purge::prepare(conn)?,
-            probe: conn.prepare(PROBE)?,
-            page_count: conn.prepare("pragma page_count")?,
-        })
-    }
-
+impl WriterStatements<'_> {
     /// Outer error: SQLite's, the transaction is to be given up. Inner error: the refusal of this write alone.
     pub(super) fn apply(&mut self, write: &Write) -> Result<Result<WriteOutcome, StoreError>> {
         match write {

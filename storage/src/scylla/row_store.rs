@@ -40,7 +40,11 @@ impl Scylla {
 #[async_trait]
 impl RowStore for Scylla {
     async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
-        let statement = &self.statements.plain_rows[usize::from(range.descending)];
+        let statement = if range.descending {
+            &self.statements.plain_rows_descending
+        } else {
+            &self.statements.plain_rows
+        };
         let ((mut start, mut end), mut found) = (range.bounds(), Vec::new());
         while found.len() < range.limit && start < end {
             let wanted = (range.limit - found.len()).min(ROWS_PER_READ);

@@ -9,89 +9,149 @@ use scylla::statement::{Consistency, SerialConsistency};
 /// Slots of the ring of changes.
 pub(super) const SLOTS: usize = 15;
 
-/// Prepared statements, by what they do.
-pub(super) struct Statements {
-    pub load: PreparedStatement,
-    pub put_state: PreparedStatement,
-    pub put_change: Vec<PreparedStatement>,
-    pub put_dead: PreparedStatement,
-    pub dead: PreparedStatement,
-    pub load_with_dead: PreparedStatement,
-    pub customers: RowStatements,
-    pub decisions: RowStatements,
-    pub put_piece: PreparedStatement,
-    pub put_marked_piece: PreparedStatement,
-    pub piece: PreparedStatement,
-    pub put_playbook: PreparedStatement,
-    pub playbook: PreparedStatement,
-    pub playbooks: PreparedStatement,
-    pub put_activation: PreparedStatement,
-    pub activations: PreparedStatement,
-    pub put_first_dictionary: PreparedStatement,
-    pub put_dictionary: PreparedStatement,
-    pub dictionary: PreparedStatement,
-    pub put_first_ownership: PreparedStatement,
-    pub ownership: PreparedStatement,
-    pub claim: PreparedStatement,
-    pub renew: PreparedStatement,
-    pub release: PreparedStatement,
-    pub put_history: PreparedStatement,
-    pub history: PreparedStatement,
-    pub holders: PreparedStatement,
-    pub evidence: PreparedStatement,
-    pub delete_evidence: PreparedStatement,
-    pub put_evidence_table: PreparedStatement,
-    pub delete_evidence_table: PreparedStatement,
-    pub delete_piece: PreparedStatement,
-    pub evidence_table: PreparedStatement,
-    pub evidence_tables: PreparedStatement,
-    pub scan: PreparedStatement,
-    pub put_due_bucket: PreparedStatement,
-    pub remove_due_bucket: PreparedStatement,
-    pub due_buckets: PreparedStatement,
-    pub first_due_shards: PreparedStatement,
-    pub next_due_shards: PreparedStatement,
-    pub put_due: PreparedStatement,
-    pub remove_due: PreparedStatement,
-    pub due: PreparedStatement,
-    pub put_first_total: PreparedStatement,
-    pub put_total: PreparedStatement,
-    pub total: PreparedStatement,
-    pub committed_total: PreparedStatement,
-    pub totals: PreparedStatement,
-    pub put_datacenter: PreparedStatement,
-    pub datacenter: PreparedStatement,
-    pub datacenter_everywhere: PreparedStatement,
-    pub put_fact: PreparedStatement,
-    pub remove_fact: PreparedStatement,
-    pub make_fact_anonymous: PreparedStatement,
-    pub facts: PreparedStatement,
-    pub truncate_facts: PreparedStatement,
-    pub put_fact_segment: PreparedStatement,
-    pub fact_segments: PreparedStatement,
-    pub last_fact_segment: PreparedStatement,
-    pub truncate_fact_segments: PreparedStatement,
-    pub claim_fact_log: PreparedStatement,
-    pub put_fact_head: PreparedStatement,
-    pub raise_fact_watermark: PreparedStatement,
-    pub fact_heads: PreparedStatement,
-    pub put_record: PreparedStatement,
-    pub delete_record: PreparedStatement,
-    pub record: PreparedStatement,
-    pub peek_record: PreparedStatement,
-    pub record_keys: PreparedStatement,
-    pub first_record_keys: PreparedStatement,
-    pub next_record_keys: PreparedStatement,
-    pub put_plain_row: PreparedStatement,
-    pub delete_plain_row: PreparedStatement,
-    pub delete_partition: PreparedStatement,
-    /// Ascending and descending.
-    pub plain_rows: [PreparedStatement; 2],
-    pub first_partitions: PreparedStatement,
-    pub next_partitions: PreparedStatement,
-    pub put_sign: PreparedStatement,
-    pub signs: PreparedStatement,
-    pub server_clock: PreparedStatement,
+/// Declares [`Statements`]. Each entry has a field's name, the function that prepares it, and its CQL.
+macro_rules! statements {
+    ($($name:ident: $prepare:ident $text:expr;)+) => {
+        /// Prepared statements, by what they do.
+        pub(super) struct Statements {
+            /// One for each slot.
+            pub put_change: Vec<PreparedStatement>,
+            pub customers: RowStatements,
+            pub decisions: RowStatements,
+            $(pub $name: PreparedStatement,)+
+        }
+
+        impl Statements {
+            pub async fn prepare(link: &Link) -> Result<Box<Statements>, StoreError> {
+                Ok(Box::new(Statements {
+                    put_change: Box::pin(put_change(link)).await?,
+                    customers: Box::pin(RowStatements::prepare(link, "ks.customers")).await?,
+                    decisions: Box::pin(RowStatements::prepare(link, "ks.decisions")).await?,
+                    $($name: Box::pin($prepare(link, $text)).await?,)+
+                }))
+            }
+        }
+    };
+}
+
+statements! {
+    load: read &format!("SELECT DISTINCT id, state, {} FROM ks.customers WHERE id = ?", slot_columns());
+    load_with_dead: read
+        &format!("SELECT DISTINCT id, dead, state, {} FROM ks.customers WHERE id = ?", slot_columns());
+    scan: scan &format!(
+        "SELECT DISTINCT id, state, {} FROM ks.customers WHERE token(id) >= ? AND token(id) <= ? LIMIT ?",
+        slot_columns()
+    );
+    put_state: write "UPDATE ks.customers USING TIMESTAMP ? SET state = ? WHERE id = ?";
+    put_dead: write "UPDATE ks.customers USING TIMESTAMP ? AND TTL ? SET dead[?] = ? WHERE id = ?";
+    dead: read "SELECT DISTINCT id, dead FROM ks.customers WHERE id = ?";
+    put_piece: write "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?)";
+    put_marked_piece: write "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?) USING TIMESTAMP ?";
+    piece: read "SELECT body FROM ks.bodies WHERE id = ? AND piece = ?";
+    put_playbook: write
+        "INSERT INTO ks.playbooks (one, id, stored_at, pieces) VALUES ('all', ?, ?, ?) IF NOT EXISTS";
+    playbook: read "SELECT stored_at, pieces FROM ks.playbooks WHERE one = 'all' AND id = ?";
+    playbooks: read "SELECT id, stored_at FROM ks.playbooks WHERE one = 'all'";
+    put_activation: write
+        "INSERT INTO ks.activations (one, number, playbook_id, at) VALUES ('all', ?, ?, ?) IF NOT EXISTS";
+    activations: read "SELECT number, playbook_id, at FROM ks.activations WHERE one = 'all'";
+    put_first_dictionary: write
+        "INSERT INTO ks.dictionary (one, version, body_id, pieces) VALUES (?, ?, ?, ?) IF NOT EXISTS";
+    put_dictionary: write
+        "UPDATE ks.dictionary SET version = ?, body_id = ?, pieces = ? WHERE one = ? IF version = ?";
+    dictionary: serial_read "SELECT version, body_id, pieces FROM ks.dictionary WHERE one = ?";
+    put_first_ownership: write
+        "INSERT INTO ks.ownership (one, epoch, beat, shard_count) VALUES ('all', 0, 0, ?) IF NOT EXISTS";
+    ownership: serial_read
+        "SELECT epoch, beat, holder, node, shard_count FROM ks.ownership WHERE one = 'all'";
+    claim: write
+        "UPDATE ks.ownership SET epoch = ?, beat = 0, holder = ?, node = ? WHERE one = 'all' IF epoch = ? \
+         AND beat = ?";
+    renew: write "UPDATE ks.ownership SET beat = ? WHERE one = 'all' IF epoch = ?";
+    release: write "UPDATE ks.ownership SET holder = null WHERE one = 'all' IF epoch = ?";
+    put_history: write
+        "INSERT INTO ks.ownership_history (one, epoch, node, holder, claimed_at) VALUES ('all', ?, ?, ?, \
+         ?)";
+    history: read "SELECT epoch, node, claimed_at FROM ks.ownership_history WHERE one = 'all' LIMIT 100";
+    holders: read "SELECT holder FROM ks.ownership_history WHERE one = 'all'";
+    evidence: read "SELECT body FROM ks.evidence WHERE part = ?";
+    delete_evidence: write "DELETE FROM ks.evidence WHERE part = ?";
+    put_evidence_table: write "INSERT INTO ks.evidence_tables (id, pieces) VALUES (?, ?) IF NOT EXISTS";
+    delete_evidence_table: write "DELETE FROM ks.evidence_tables WHERE id = ? IF EXISTS";
+    delete_piece: write "DELETE FROM ks.bodies WHERE id = ? AND piece = ?";
+    evidence_table: read "SELECT pieces FROM ks.evidence_tables WHERE id = ?";
+    evidence_tables: read "SELECT id FROM ks.evidence_tables";
+    put_due_bucket: write "INSERT INTO ks.due_hours (shard, hour, noted) VALUES (?, ?, ?) USING TIMESTAMP ?";
+    remove_due_bucket: write "DELETE FROM ks.due_hours USING TIMESTAMP ? WHERE shard = ? AND hour = ?";
+    first_due_shards: read "SELECT DISTINCT shard FROM ks.due_hours LIMIT ?";
+    next_due_shards: read "SELECT DISTINCT shard FROM ks.due_hours WHERE token(shard) > token(?) LIMIT ?";
+    due_buckets: read
+        "SELECT hour, noted FROM ks.due_hours WHERE shard = ? AND hour >= ? AND hour <= ? LIMIT ?";
+    put_due: write
+        "INSERT INTO ks.due (shard, hour, at, customer, key) VALUES (?, ?, ?, ?, ?) USING TIMESTAMP ?";
+    remove_due: write
+        "DELETE FROM ks.due USING TIMESTAMP ? WHERE shard = ? AND hour = ? AND at = ? AND customer = ? AND \
+         key = ?";
+    due: read "SELECT at, customer, key FROM ks.due WHERE shard = ? AND hour = ? AND at < ? LIMIT ?";
+    put_first_total: write "INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS USING TTL ?";
+    put_total: write "UPDATE ks.totals USING TTL ? SET granted = ? WHERE name = ? IF granted = ?";
+    total: serial_read "SELECT granted FROM ks.totals WHERE name = ?";
+    committed_total: read "SELECT granted FROM ks.totals WHERE name = ?";
+    totals: read "SELECT name FROM ks.totals";
+    put_fact: write
+        "INSERT INTO ks.facts (log, hour, place, customer, personal, body) VALUES (?, ?, ?, ?, ?, ?) USING \
+         TIMESTAMP ? AND TTL ?";
+    remove_fact: write "DELETE FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place = ?";
+    make_fact_anonymous: write
+        "DELETE customer, personal FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place = \
+         ?";
+    facts: read
+        "SELECT place, customer, personal, body FROM ks.facts WHERE log = ? AND hour = ? AND place > ? AND \
+         place <= ? LIMIT ?";
+    truncate_facts: write "DELETE FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place > ?";
+    put_fact_segment: write "INSERT INTO ks.fact_hours (log, hour) VALUES (?, ?) USING TIMESTAMP ?";
+    fact_segments: read "SELECT hour FROM ks.fact_hours WHERE log = ? AND hour >= ? LIMIT ?";
+    last_fact_segment: read
+        "SELECT hour FROM ks.fact_hours WHERE log = ? AND hour <= ? ORDER BY hour DESC LIMIT 1";
+    truncate_fact_segments: write "DELETE FROM ks.fact_hours USING TIMESTAMP ? WHERE log = ? AND hour > ?";
+    claim_fact_log: write "INSERT INTO ks.fact_claims (log, term) VALUES (?, ?) IF NOT EXISTS";
+    put_fact_head: write
+        "INSERT INTO ks.fact_heads (one, log, term, sequence, stage, writer, first_place, last_place, \
+         watermark, idle_until, segment, segment_count) VALUES ('all', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) \
+         USING TIMESTAMP ?";
+    raise_fact_watermark: write "UPDATE ks.fact_heads USING TIMESTAMP ? SET highest = ? WHERE one = 'all'";
+    fact_heads: read
+        "SELECT log, term, sequence, stage, writer, first_place, last_place, watermark, idle_until, \
+         segment, segment_count, highest FROM ks.fact_heads WHERE one = 'all' AND log >= ? AND log <= ?";
+    // Never an INSERT: its row marker would outlive the TTL of a later value.
+    put_record: write
+        "UPDATE ks.records USING TTL ? SET value = ?, expires_at = ? WHERE part = ? AND key = ? IF value = \
+         ?";
+    delete_record: write "DELETE FROM ks.records WHERE part = ? AND key = ? IF value = ?";
+    record: serial_read "SELECT value, expires_at FROM ks.records WHERE part = ? AND key = ?";
+    peek_record: read "SELECT value, expires_at FROM ks.records WHERE part = ? AND key = ?";
+    record_keys: read "SELECT key FROM ks.records WHERE part = ? AND key >= ? LIMIT ?";
+    first_record_keys: read "SELECT key FROM ks.records LIMIT ?";
+    next_record_keys: read "SELECT key FROM ks.records WHERE token(part) > token(?) LIMIT ?";
+    put_plain_row: write
+        "UPDATE ks.plain_rows USING TIMESTAMP ? AND TTL ? SET value = ?, expires_at = ? WHERE part = ? AND \
+         key = ?";
+    delete_plain_row: write "DELETE FROM ks.plain_rows USING TIMESTAMP ? WHERE part = ? AND key = ?";
+    delete_partition: write "DELETE FROM ks.plain_rows USING TIMESTAMP ? WHERE part = ?";
+    plain_rows: read
+        "SELECT key, writetime(value), value, expires_at FROM ks.plain_rows WHERE part = ? AND key >= ? AND \
+         key < ? LIMIT ?";
+    plain_rows_descending: read
+        "SELECT key, writetime(value), value, expires_at FROM ks.plain_rows WHERE part = ? AND key >= ? AND \
+         key < ? ORDER BY key DESC LIMIT ?";
+    first_partitions: read "SELECT DISTINCT part FROM ks.plain_rows LIMIT ?";
+    next_partitions: read "SELECT DISTINCT part FROM ks.plain_rows WHERE token(part) > token(?) LIMIT ?";
+    put_sign: write "INSERT INTO ks.signs (node, at) VALUES (?, ?)";
+    signs: read "SELECT node, at FROM ks.signs";
+    server_clock: read "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
+    datacenter: read "SELECT name FROM ks.datacenter WHERE one = 'all'";
+    datacenter_everywhere: global_read "SELECT name FROM ks.datacenter WHERE one = 'all'";
+    put_datacenter: global_write "INSERT INTO ks.datacenter (one, name) VALUES ('all', ?) IF NOT EXISTS";
 }
 
 /// The statements for a customer's rows, in either of the two tables that have such.
@@ -128,201 +188,54 @@ impl RowStatements {
     }
 }
 
-impl Statements {
-    pub async fn prepare(link: &Link) -> Result<Box<Statements>, StoreError> {
-        let slots: Vec<String> = (1..=SLOTS).map(|slot| format!("c{slot}")).collect();
-        let mut put_change = Vec::with_capacity(SLOTS);
-        for slot in &slots {
-            let text = format!("UPDATE ks.customers USING TIMESTAMP ? SET {slot} = ? WHERE id = ?");
-            put_change.push(link.prepare(&text).await?);
-        }
-        let load = format!("SELECT DISTINCT id, state, {} FROM ks.customers WHERE id = ?", slots.join(", "));
-        let load_with_dead = load.replace(" state,", " dead, state,");
-        let scan = format!(
-            "SELECT DISTINCT id, state, {} FROM ks.customers WHERE token(id) >= ? AND token(id) <= ? LIMIT ?",
-            slots.join(", ")
-        );
-        // A scan must not evict the rows that turns read. Only ScyllaDB has the clause; untested.
-        let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
-        let mut scan = link.prepare_read(&format!("{scan}{bypass}")).await?;
-        scan.set_page_size(super::scan::ROWS_PER_RESPONSE);
-        let write = async |text: &str| link.prepare(text).await;
-        let read = async |text: &str| link.prepare_read(text).await;
-        // These two agree with the replicas of all data centres, not of ours alone.
-        let mut put_datacenter =
-            write("INSERT INTO ks.datacenter (one, name) VALUES ('all', ?) IF NOT EXISTS").await?;
-        put_datacenter.set_serial_consistency(Some(SerialConsistency::Serial));
-        let datacenter = read("SELECT name FROM ks.datacenter WHERE one = 'all'").await?;
-        let mut datacenter_everywhere = datacenter.clone();
-        datacenter_everywhere.set_consistency(Consistency::Serial);
-        Ok(Box::new(Statements {
-            load: read(&load).await?,
-            put_state: write("UPDATE ks.customers USING TIMESTAMP ? SET state = ? WHERE id = ?").await?,
-            put_change,
-            put_dead: write("UPDATE ks.customers USING TIMESTAMP ? AND TTL ? SET dead[?] = ? WHERE id = ?").await?,
-            dead: read("SELECT DISTINCT id, dead FROM ks.customers WHERE id = ?").await?,
-            load_with_dead: read(&load_with_dead).await?,
-            customers: Box::pin(RowStatements::prepare(link, "ks.customers")).await?,
-            decisions: Box::pin(RowStatements::prepare(link, "ks.decisions")).await?,
-            put_piece: write("INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?)").await?,
-            put_marked_piece: write(
-                "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?) USING TIMESTAMP ?",
-            )
-            .await?,
-            piece: read("SELECT body FROM ks.bodies WHERE id = ? AND piece = ?").await?,
-            put_playbook: write(
-                "INSERT INTO ks.playbooks (one, id, stored_at, pieces) VALUES ('all', ?, ?, ?) IF NOT EXISTS",
-            )
-            .await?,
-            playbook: read("SELECT stored_at, pieces FROM ks.playbooks WHERE one = 'all' AND id = ?").await?,
-            playbooks: read("SELECT id, stored_at FROM ks.playbooks WHERE one = 'all'").await?,
-            put_activation: write(
-                "INSERT INTO ks.activations (one, number, playbook_id, at) VALUES ('all', ?, ?, ?) IF NOT EXISTS",
-            )
-            .await?,
-            activations: read("SELECT number, playbook_id, at FROM ks.activations WHERE one = 'all'").await?,
-            put_first_dictionary: write(
-                "INSERT INTO ks.dictionary (one, version, body_id, pieces) VALUES (?, ?, ?, ?) IF NOT EXISTS",
-            )
-            .await?,
-            put_dictionary: write(
-                "UPDATE ks.dictionary SET version = ?, body_id = ?, pieces = ? WHERE one = ? IF version = ?",
-            )
-            .await?,
-            dictionary: serial(
-                read("SELECT version, body_id, pieces FROM ks.dictionary WHERE one = ?").await?,
-            ),
-            put_first_ownership: write(
-                "INSERT INTO ks.ownership (one, epoch, beat, shard_count) VALUES ('all', 0, 0, ?) IF NOT EXISTS",
-            )
-            .await?,
-            ownership: serial(
-                read("SELECT epoch, beat, holder, node, shard_count FROM ks.ownership WHERE one = 'all'").await?,
-            ),
-            claim: write(
-                "UPDATE ks.ownership SET epoch = ?, beat = 0, holder = ?, node = ? WHERE one = 'all' \
-                 IF epoch = ? AND beat = ?",
-            )
-            .await?,
-            renew: write("UPDATE ks.ownership SET beat = ? WHERE one = 'all' IF epoch = ?").await?,
-            release: write("UPDATE ks.ownership SET holder = null WHERE one = 'all' IF epoch = ?").await?,
-            put_history: write(
-                "INSERT INTO ks.ownership_history (one, epoch, node, holder, claimed_at) VALUES ('all', ?, ?, ?, ?)",
-            )
-            .await?,
-            history: read(
-                "SELECT epoch, node, claimed_at FROM ks.ownership_history WHERE one = 'all' LIMIT 100",
-            )
-            .await?,
-            holders: read("SELECT holder FROM ks.ownership_history WHERE one = 'all'").await?,
-            evidence: read("SELECT body FROM ks.evidence WHERE part = ?").await?,
-            delete_evidence: write("DELETE FROM ks.evidence WHERE part = ?").await?,
-            put_evidence_table: write("INSERT INTO ks.evidence_tables (id, pieces) VALUES (?, ?) IF NOT EXISTS")
-                .await?,
-            delete_evidence_table: write("DELETE FROM ks.evidence_tables WHERE id = ? IF EXISTS").await?,
-            delete_piece: write("DELETE FROM ks.bodies WHERE id = ? AND piece = ?").await?,
-            evidence_table: read("SELECT pieces FROM ks.evidence_tables WHERE id = ?").await?,
-            evidence_tables: read("SELECT id FROM ks.evidence_tables").await?,
-            scan,
-            put_due_bucket: write(
-                "INSERT INTO ks.due_hours (shard, hour, noted) VALUES (?, ?, ?) USING TIMESTAMP ?",
-            )
-            .await?,
-            remove_due_bucket: write("DELETE FROM ks.due_hours USING TIMESTAMP ? WHERE shard = ? AND hour = ?").await?,
-            first_due_shards: read("SELECT DISTINCT shard FROM ks.due_hours LIMIT ?").await?,
-            next_due_shards: read("SELECT DISTINCT shard FROM ks.due_hours WHERE token(shard) > token(?) LIMIT ?").await?,
-            due_buckets: read(
-                "SELECT hour, noted FROM ks.due_hours WHERE shard = ? AND hour >= ? AND hour <= ? LIMIT ?",
-            )
-            .await?,
-            put_due: write(
-                "INSERT INTO ks.due (shard, hour, at, customer, key) VALUES (?, ?, ?, ?, ?) USING TIMESTAMP ?",
-            )
-            .await?,
-            remove_due: write(
-                "DELETE FROM ks.due USING TIMESTAMP ? WHERE shard = ? AND hour = ? AND at = ? AND customer = ? \
-                 AND key = ?",
-            )
-            .await?,
-            due: read(
-                "SELECT at, customer, key FROM ks.due WHERE shard = ? AND hour = ? AND at < ? LIMIT ?",
-            )
-            .await?,
-            put_first_total: write("INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS USING TTL ?").await?,
-            put_total: write("UPDATE ks.totals USING TTL ? SET granted = ? WHERE name = ? IF granted = ?").await?,
-            total: serial(read("SELECT granted FROM ks.totals WHERE name = ?").await?),
-            committed_total: read("SELECT granted FROM ks.totals WHERE name = ?").await?,
-            totals: read("SELECT name FROM ks.totals").await?,
-            put_fact: write(
-                "INSERT INTO ks.facts (log, hour, place, customer, personal, body) VALUES (?, ?, ?, ?, ?, ?) \
-                 USING TIMESTAMP ? AND TTL ?",
-            )
-            .await?,
-            remove_fact: write(
-                "DELETE FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place = ?",
-            )
-            .await?,
-            make_fact_anonymous: write(
-                "DELETE customer, personal FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place = ?",
-            )
-            .await?,
-            facts: read(
-                "SELECT place, customer, personal, body FROM ks.facts WHERE log = ? AND hour = ? AND place > ? \
-                 AND place <= ? LIMIT ?",
-            )
-            .await?,
-            truncate_facts: write("DELETE FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place > ?").await?,
-            put_fact_segment: write("INSERT INTO ks.fact_hours (log, hour) VALUES (?, ?) USING TIMESTAMP ?").await?,
-            fact_segments: read("SELECT hour FROM ks.fact_hours WHERE log = ? AND hour >= ? LIMIT ?").await?,
-            last_fact_segment: read("SELECT hour FROM ks.fact_hours WHERE log = ? AND hour <= ? ORDER BY hour DESC LIMIT 1")
-                .await?,
-            truncate_fact_segments: write("DELETE FROM ks.fact_hours USING TIMESTAMP ? WHERE log = ? AND hour > ?").await?,
-            claim_fact_log: write("INSERT INTO ks.fact_claims (log, term) VALUES (?, ?) IF NOT EXISTS").await?,
-            put_fact_head: write(
-                "INSERT INTO ks.fact_heads (one, log, term, sequence, stage, writer, first_place, last_place, watermark, \
-                 idle_until, segment, segment_count) VALUES ('all', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) USING TIMESTAMP ?",
-            )
-            .await?,
-            raise_fact_watermark: write("UPDATE ks.fact_heads USING TIMESTAMP ? SET highest = ? WHERE one = 'all'").await?,
-            fact_heads: read(
-                "SELECT log, term, sequence, stage, writer, first_place, last_place, watermark, idle_until, segment, \
-                 segment_count, highest FROM ks.fact_heads WHERE one = 'all' AND log >= ? AND log <= ?",
-            )
-            .await?,
-            // Never an INSERT: its row marker would outlive the TTL of a later value.
-            put_record: write(
-                "UPDATE ks.records USING TTL ? SET value = ?, expires_at = ? WHERE part = ? AND key = ? IF value = ?",
-            )
-            .await?,
-            delete_record: write("DELETE FROM ks.records WHERE part = ? AND key = ? IF value = ?").await?,
-            record: serial(read("SELECT value, expires_at FROM ks.records WHERE part = ? AND key = ?").await?),
-            peek_record: read("SELECT value, expires_at FROM ks.records WHERE part = ? AND key = ?").await?,
-            record_keys: read("SELECT key FROM ks.records WHERE part = ? AND key >= ? LIMIT ?").await?,
-            first_record_keys: read("SELECT key FROM ks.records LIMIT ?").await?,
-            next_record_keys: read("SELECT key FROM ks.records WHERE token(part) > token(?) LIMIT ?").await?,
-            put_datacenter,
-            datacenter,
-            datacenter_everywhere,
-            put_plain_row: write("UPDATE ks.plain_rows USING TIMESTAMP ? AND TTL ? SET value = ?, expires_at = ? WHERE part = ? AND key = ?").await?,
-            delete_plain_row: write("DELETE FROM ks.plain_rows USING TIMESTAMP ? WHERE part = ? AND key = ?").await?,
-            delete_partition: write("DELETE FROM ks.plain_rows USING TIMESTAMP ? WHERE part = ?").await?,
-            plain_rows: [
-                read("SELECT key, writetime(value), value, expires_at FROM ks.plain_rows WHERE part = ? AND key >= ? AND key < ? LIMIT ?").await?,
-                read("SELECT key, writetime(value), value, expires_at FROM ks.plain_rows WHERE part = ? AND key >= ? AND key < ? ORDER BY key DESC LIMIT ?").await?,
-            ],
-            first_partitions: read("SELECT DISTINCT part FROM ks.plain_rows LIMIT ?").await?,
-            next_partitions: read("SELECT DISTINCT part FROM ks.plain_rows WHERE token(part) > token(?) LIMIT ?").await?,
-            put_sign: write("INSERT INTO ks.signs (node, at) VALUES (?, ?)").await?,
-            signs: read("SELECT node, at FROM ks.signs").await?,
-            server_clock: read("SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'").await?,
-        }))
+fn slot_columns() -> String {
+    (1..=SLOTS).map(|slot| format!("c{slot}")).collect::<Vec<_>>().join(", ")
+}
+
+async fn put_change(link: &Link) -> Result<Vec<PreparedStatement>, StoreError> {
+    let mut statements = Vec::with_capacity(SLOTS);
+    for slot in 1..=SLOTS {
+        let text = format!("UPDATE ks.customers USING TIMESTAMP ? SET c{slot} = ? WHERE id = ?");
+        statements.push(link.prepare(&text).await?);
     }
+    Ok(statements)
+}
+
+async fn write(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+    link.prepare(text).await
+}
+
+async fn read(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+    link.prepare_read(text).await
 }
 
 /// Reads what compare-and-set may still be about to finish.
-fn serial(mut statement: PreparedStatement) -> PreparedStatement {
+async fn serial_read(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+    let mut statement = read(link, text).await?;
     statement.set_consistency(Consistency::LocalSerial);
-    statement
+    Ok(statement)
+}
+
+/// A serial read from the replicas of all data centres, not of ours alone.
+async fn global_read(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+    let mut statement = read(link, text).await?;
+    statement.set_consistency(Consistency::Serial);
+    Ok(statement)
+}
+
+/// A compare-and-set among the replicas of all data centres.
+async fn global_write(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+    let mut statement = write(link, text).await?;
+    statement.set_serial_consistency(Some(SerialConsistency::Serial));
+    Ok(statement)
+}
+
+async fn scan(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+    // A scan must not evict the rows that turns read. Only ScyllaDB has the clause; untested.
+    let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
+    let mut statement = read(link, &format!("{text}{bypass}")).await?;
+    statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
+    Ok(statement)
 }
 
 #[cfg(test)]
