@@ -161,25 +161,16 @@ fn unit(text: &str, seed: u64) -> f64 {
     (xxh3_64_with_seed(text.as_bytes(), seed) >> 11) as f64 / (1u64 << 53) as f64
 }
 
-/// Which group a customer was in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Arm {
-    /// The best list.
-    Optimised,
-    /// An exploring list.
-    Test,
-    /// Held out of marketing.
-    Control,
-}
-
-impl Arm {
-    /// The word used in answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            Arm::Optimised => "optimised",
-            Arm::Test => "test",
-            Arm::Control => "control",
-        }
+crate::word_enum! {
+    /// Which group a customer was in.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Arm {
+        /// The best list.
+        Optimised = "optimised",
+        /// An exploring list.
+        Test = "test",
+        /// Held out of marketing.
+        Control = "control",
     }
 }
 

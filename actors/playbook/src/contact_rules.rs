@@ -94,28 +94,17 @@ impl Suppress {
     }
 }
 
-/// How far a suppression reaches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
-pub enum SuppressScope {
-    Offer,
-    Family,
-    Group,
-    /// All offers of its owner.
-    Partner,
-    /// Every offer.
-    All,
-}
-
-impl SuppressScope {
-    /// The word used in playbooks and answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            SuppressScope::Offer => "offer",
-            SuppressScope::Family => "family",
-            SuppressScope::Group => "group",
-            SuppressScope::Partner => "partner",
-            SuppressScope::All => "all",
-        }
+crate::word_enum! {
+    /// How far a suppression reaches.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+    pub enum SuppressScope {
+        Offer = "offer",
+        Family = "family",
+        Group = "group",
+        /// All offers of its owner.
+        Partner = "partner",
+        /// Every offer.
+        All = "all",
     }
 }
 

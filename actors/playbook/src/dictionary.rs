@@ -18,35 +18,19 @@ use std::sync::Arc;
 #[serde(transparent)]
 pub struct TagNumber(pub u32);
 
-/// A tag's type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum TagKind {
-    Int,
-    /// A finite number.
-    Number,
-    Bool,
-    /// One of the listed values.
-    Enum,
-    /// Text, at most 256 bytes.
-    Text,
-    Time,
-}
-
-impl TagKind {
-    /// All types, in the order they are listed to authors.
-    pub const ALL: [TagKind; 6] =
-        [TagKind::Int, TagKind::Number, TagKind::Bool, TagKind::Enum, TagKind::Text, TagKind::Time];
-
-    /// The word used in playbooks.
-    pub fn word(self) -> &'static str {
-        match self {
-            TagKind::Int => "int",
-            TagKind::Number => "number",
-            TagKind::Bool => "bool",
-            TagKind::Enum => "enum",
-            TagKind::Text => "string",
-            TagKind::Time => "time",
-        }
+crate::word_enum! {
+    /// A tag's type.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    pub enum TagKind {
+        Int = "int",
+        /// A finite number.
+        Number = "number",
+        Bool = "bool",
+        /// One of the listed values.
+        Enum = "enum",
+        /// Text, at most 256 bytes.
+        Text = "string",
+        Time = "time",
     }
 }
 

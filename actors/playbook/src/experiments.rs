@@ -60,23 +60,15 @@ pub struct Experiment {
     pub excluded_until: OnceLock<Vec<Timestamp>>,
 }
 
-/// Which figure of a KPI is compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Measure {
-    /// The share of customers with at least one.
-    #[default]
-    Rate,
-    /// The amount per customer.
-    Amount,
-}
-
-impl Measure {
-    /// The word used in playbooks and answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            Measure::Rate => "rate",
-            Measure::Amount => "amount",
-        }
+crate::word_enum! {
+    /// Which figure of a KPI is compared.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum Measure {
+        /// The share of customers with at least one.
+        #[default]
+        Rate = "rate",
+        /// The amount per customer.
+        Amount = "amount",
     }
 }
 

@@ -7,37 +7,22 @@ use crate::base::spelling::is_same_word;
 use crate::base::value::Name;
 use std::fmt;
 
-/// Why a tag may be kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ground {
-    /// The customer consented, and may withdraw.
-    Consent,
-    /// The contract with the customer needs it.
-    Contract,
-    /// A law demands it.
-    LegalObligation,
-    /// Somebody's life is at stake.
-    VitalInterests,
-    /// It serves the public.
-    PublicTask,
-    /// Our interest outweighs the customer's.
-    LegitimateInterest,
-}
-
-impl Ground {
-    /// All grounds, as playbooks name them.
-    pub const WORDS: [(&str, Ground); 6] = [
-        ("consent", Ground::Consent),
-        ("contract", Ground::Contract),
-        ("legal_obligation", Ground::LegalObligation),
-        ("vital_interests", Ground::VitalInterests),
-        ("public_task", Ground::PublicTask),
-        ("legitimate_interest", Ground::LegitimateInterest),
-    ];
-
-    /// As playbooks name it.
-    pub fn word(self) -> &'static str {
-        Ground::WORDS.iter().find(|(_, ground)| *ground == self).map_or("", |(word, _)| word)
+crate::word_enum! {
+    /// Why a tag may be kept.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Ground {
+        /// The customer consented, and may withdraw.
+        Consent = "consent",
+        /// The contract with the customer needs it.
+        Contract = "contract",
+        /// A law demands it.
+        LegalObligation = "legal_obligation",
+        /// Somebody's life is at stake.
+        VitalInterests = "vital_interests",
+        /// It serves the public.
+        PublicTask = "public_task",
+        /// Our interest outweighs the customer's.
+        LegitimateInterest = "legitimate_interest",
     }
 }
 

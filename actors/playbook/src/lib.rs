@@ -324,45 +324,23 @@ impl Objective {
     }
 }
 
-/// The model tier that scores offers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ModelChoice {
-    /// The highest healthy tier.
-    #[default]
-    Auto,
-    /// Priors and affinities alone.
-    Bayes,
-    /// The customer-offer interaction model, regardless of its health.
-    Interactions,
-    /// The interaction model with per-channel weights and sampling.
-    Touchpoint,
-    /// The highest healthy tier, plus a policy that accounts for a message's long-term effect.
-    Central,
-    /// Boosted trees.
-    Trees,
-}
-
-impl ModelChoice {
-    /// All of them, in the order they are listed to authors.
-    pub const ALL: [ModelChoice; 6] = [
-        ModelChoice::Auto,
-        ModelChoice::Bayes,
-        ModelChoice::Interactions,
-        ModelChoice::Touchpoint,
-        ModelChoice::Central,
-        ModelChoice::Trees,
-    ];
-
-    /// The word used in playbooks.
-    pub fn word(self) -> &'static str {
-        match self {
-            ModelChoice::Auto => "auto",
-            ModelChoice::Bayes => "bayes",
-            ModelChoice::Interactions => "interactions",
-            ModelChoice::Touchpoint => "touchpoint",
-            ModelChoice::Central => "central",
-            ModelChoice::Trees => "trees",
-        }
+crate::word_enum! {
+    /// The model tier that scores offers.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum ModelChoice {
+        /// The highest healthy tier.
+        #[default]
+        Auto = "auto",
+        /// Priors and affinities alone.
+        Bayes = "bayes",
+        /// The customer-offer interaction model, regardless of its health.
+        Interactions = "interactions",
+        /// The interaction model with per-channel weights and sampling.
+        Touchpoint = "touchpoint",
+        /// The highest healthy tier, plus a policy that accounts for a message's long-term effect.
+        Central = "central",
+        /// Boosted trees.
+        Trees = "trees",
     }
 }
 

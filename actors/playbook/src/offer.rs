@@ -21,44 +21,24 @@ pub struct BestHour {
     pub otherwise: Option<u8>,
 }
 
-/// What kind of action an offer is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OfferKind {
-    /// Something to buy.
-    Offer,
-    Service,
-    /// Keeping a customer.
-    Retention,
-    Info,
-    /// A question to the customer.
-    Survey,
-    /// Stay silent: offers that rank below it are not shown.
-    Nothing,
+crate::word_enum! {
+    /// What kind of action an offer is.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum OfferKind {
+        /// Something to buy.
+        Offer = "offer",
+        Service = "service",
+        /// Keeping a customer.
+        Retention = "retention",
+        Info = "info",
+        /// A question to the customer.
+        Survey = "survey",
+        /// Stay silent: offers that rank below it are not shown.
+        Nothing = "nothing",
+    }
 }
 
 impl OfferKind {
-    /// All kinds, in the order in which they are declared.
-    pub const ALL: [OfferKind; 6] = [
-        OfferKind::Offer,
-        OfferKind::Service,
-        OfferKind::Retention,
-        OfferKind::Info,
-        OfferKind::Survey,
-        OfferKind::Nothing,
-    ];
-
-    /// The word used in playbooks and answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            OfferKind::Offer => "offer",
-            OfferKind::Service => "service",
-            OfferKind::Retention => "retention",
-            OfferKind::Info => "info",
-            OfferKind::Survey => "survey",
-            OfferKind::Nothing => "nothing",
-        }
-    }
-
     /// The same word as a name that is made once.
     #[inline]
     pub fn name(self) -> Name {

@@ -10,31 +10,20 @@ use crate::locale::look_up_language;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a text means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Meaning {
-    /// Opt out.
-    Stop,
-    /// Opt back in.
-    Start,
-    /// Yes to what was offered.
-    Yes,
-    /// No to what was offered.
-    No,
-    /// None of these, or two languages mean different things by it.
-    Unknown,
-}
-
-impl Meaning {
-    /// The word used in answers and events.
-    pub fn word(self) -> &'static str {
-        match self {
-            Meaning::Stop => "stop",
-            Meaning::Start => "start",
-            Meaning::Yes => "yes",
-            Meaning::No => "no",
-            Meaning::Unknown => "unknown",
-        }
+crate::word_enum! {
+    /// What a text means.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Meaning {
+        /// Opt out.
+        Stop = "stop",
+        /// Opt back in.
+        Start = "start",
+        /// Yes to what was offered.
+        Yes = "yes",
+        /// No to what was offered.
+        No = "no",
+        /// None of these, or two languages mean different things by it.
+        Unknown = "unknown",
     }
 }
 

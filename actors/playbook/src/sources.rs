@@ -81,27 +81,15 @@ pub struct BrokerUser {
     pub mechanism: Mechanism,
 }
 
-/// The SASL mechanism.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mechanism {
-    Plain,
-    /// SCRAM-SHA-256.
-    Scram256,
-    /// SCRAM-SHA-512.
-    Scram512,
-}
-
-impl Mechanism {
-    /// All there are, by Kafka's names.
-    pub const ALL: [(&str, Mechanism); 3] = [
-        ("PLAIN", Mechanism::Plain),
-        ("SCRAM-SHA-256", Mechanism::Scram256),
-        ("SCRAM-SHA-512", Mechanism::Scram512),
-    ];
-
-    /// Kafka's name.
-    pub fn word(self) -> &'static str {
-        Mechanism::ALL.iter().find(|(_, known)| *known == self).map_or("", |(word, _)| word)
+crate::word_enum! {
+    /// The SASL mechanism.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Mechanism {
+        Plain = "PLAIN",
+        /// SCRAM-SHA-256.
+        Scram256 = "SCRAM-SHA-256",
+        /// SCRAM-SHA-512.
+        Scram512 = "SCRAM-SHA-512",
     }
 }
 

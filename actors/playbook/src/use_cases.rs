@@ -13,30 +13,20 @@ pub const PILOT_SHARE_MAX: f64 = 0.2;
 /// The share that a pilot reaches when the playbook does not say.
 pub const PILOT_SHARE: f64 = 0.05;
 
-/// How far a use case is, in the order of the stages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RolloutStage {
-    /// Nobody gets its offers.
-    Draft,
-    /// Few do.
-    Pilot,
-    /// All do, or a share that grows.
-    Scale,
+crate::word_enum! {
+    /// How far a use case is, in the order of the stages.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum RolloutStage {
+        /// Nobody gets its offers.
+        Draft = "draft",
+        /// Few do.
+        Pilot = "pilot",
+        /// All do, or a share that grows.
+        Scale = "scale",
+    }
 }
 
 impl RolloutStage {
-    /// All stages, in their order.
-    pub const ALL: [RolloutStage; 3] = [RolloutStage::Draft, RolloutStage::Pilot, RolloutStage::Scale];
-
-    /// The word used in playbooks.
-    pub fn word(self) -> &'static str {
-        match self {
-            RolloutStage::Draft => "draft",
-            RolloutStage::Pilot => "pilot",
-            RolloutStage::Scale => "scale",
-        }
-    }
-
     /// Whether the next playbook may have a use case at this stage that is at `before` now; `None`: it is new.
     pub fn may_follow(self, before: Option<RolloutStage>) -> bool {
         match before {

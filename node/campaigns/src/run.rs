@@ -130,29 +130,19 @@ pub enum RunState {
     Ended,
 }
 
-/// Why a run has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RunEnd {
-    /// Everybody was asked.
-    Done,
-    /// Its end has come.
-    Time,
-    /// Its budget is used up.
-    Budget,
-    /// Somebody ended it.
-    Stopped,
-}
-
-impl RunEnd {
-    /// The word used in answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            RunEnd::Done => "done",
-            RunEnd::Time => "time",
-            RunEnd::Budget => "budget",
-            RunEnd::Stopped => "stopped",
-        }
+playbook::word_enum! {
+    /// Why a run has ended.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename_all = "snake_case")]
+    pub enum RunEnd {
+        /// Everybody was asked.
+        Done = "done",
+        /// Its end has come.
+        Time = "time",
+        /// Its budget is used up.
+        Budget = "budget",
+        /// Somebody ended it.
+        Stopped = "stopped",
     }
 }
 

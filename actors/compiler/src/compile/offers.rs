@@ -209,8 +209,7 @@ fn owner(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
 }
 
 fn kind(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> OfferKind {
-    let words = OfferKind::ALL.map(|kind| (kind.word(), kind));
-    text.and_then(|text| look_up.word(text, about, &words)).unwrap_or(OfferKind::Offer)
+    text.and_then(|text| look_up.word(text, about, &OfferKind::WORDS)).unwrap_or(OfferKind::Offer)
 }
 
 /// A misspelt purpose would bypass consent and caps, so a near match of a known one is an error.

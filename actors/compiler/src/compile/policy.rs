@@ -406,11 +406,10 @@ fn offers_of(
 /// The use cases, sorted by id.
 pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
     look_up.unique(source.use_cases.iter().map(|one| &one.id), "use case");
-    let words = RolloutStage::ALL.map(|wave| (wave.word(), wave));
     let mut use_cases = Vec::with_capacity(source.use_cases.len());
     for written in &source.use_cases {
         let about = format!("use case {}", written.id.value);
-        let Some(wave) = look_up.word(&written.stage, &about, &words) else { continue };
+        let Some(wave) = look_up.word(&written.stage, &about, &RolloutStage::WORDS) else { continue };
         let (usual, most) = match wave {
             RolloutStage::Draft => (0.0, 0.0),
             RolloutStage::Pilot => (PILOT_SHARE, PILOT_SHARE_MAX),
@@ -459,9 +458,10 @@ pub fn learning(source: &Source, look_up: &mut LookUp<'_>) -> Learning {
     }
     let written = source.learning_strength.as_ref();
     let strength = written.and_then(|number| look_up.within(number, 1.0, 1e9, "strength of learning"));
-    let words = ModelChoice::ALL.map(|model| (model.word(), model));
-    let model =
-        source.learning_model.as_ref().and_then(|text| look_up.word(text, "model of learning", &words));
+    let model = source
+        .learning_model
+        .as_ref()
+        .and_then(|text| look_up.word(text, "model of learning", &ModelChoice::WORDS));
     Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
 }
 

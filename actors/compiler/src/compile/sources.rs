@@ -107,7 +107,7 @@ pub fn user(
     look_up: &mut LookUp<'_>,
 ) -> Option<BrokerUser> {
     let mechanism = match written_mechanism {
-        Some(text) => look_up.word(text, about, &Mechanism::ALL),
+        Some(text) => look_up.word(text, about, &Mechanism::WORDS),
         None => Some(Mechanism::Plain),
     };
     match (name, written_mechanism) {

@@ -134,7 +134,7 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
         return None;
     };
     let words = Ground::WORDS.map(|(word, _)| word);
-    let Some((_, ground)) = Ground::WORDS.into_iter().find(|(known, _)| *known == word.value) else {
+    let Some(ground) = Ground::from_word(&word.value) else {
         let fix = match nearest(&word.value, words) {
             Some(near) => format!("did you mean {near}?"),
             None => format!("use {}", words.join(", ")),
@@ -190,7 +190,7 @@ fn reason_template(text: Option<&Text>, id: &str, findings: &mut Findings) -> Op
 
 /// The type named by a word.
 pub fn kind_of(word: &str) -> Option<TagKind> {
-    TagKind::ALL.into_iter().find(|kind| kind.word() == word)
+    TagKind::from_word(word)
 }
 
 /// The type named by a word, or a finding.

@@ -22,45 +22,32 @@ use playbook::channels::BILLING;
 use playbook::contact_rules::OnQuiet;
 use playbook::lawful::needs_consent;
 
-/// Why a message has not left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WaitReason {
-    /// Its gateway takes no messages; it is tried again by itself.
-    GatewayDown,
-    /// Its last attempt failed; the next one has its time.
-    Retry,
-    /// It was passed to its gateway, and has no result yet.
-    InFlight,
-    /// More messages wait for the gateway than there is room for.
-    QueueFull,
-    /// Quiet hours apply.
-    QuietHours,
-    /// It leaves at the hour at which the customer looks at messages.
-    BestHour,
-    /// Another one comes before it: a message in its channel, or an instruction to billing.
-    InOrder,
-    /// Somebody stopped the sending.
-    Held,
-    /// A blocklist is stale, or could not be read.
-    Blocklist,
+playbook::word_enum! {
+    /// Why a message has not left.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum WaitReason {
+        /// Its gateway takes no messages; it is tried again by itself.
+        GatewayDown = "gateway_down",
+        /// Its last attempt failed; the next one has its time.
+        Retry = "retry",
+        /// It was passed to its gateway, and has no result yet.
+        InFlight = "in_hand",
+        /// More messages wait for the gateway than there is room for.
+        QueueFull = "queue_full",
+        /// Quiet hours apply.
+        QuietHours = "quiet_hours",
+        /// It leaves at the hour at which the customer looks at messages.
+        BestHour = "best_hour",
+        /// Another one comes before it: a message in its channel, or an instruction to billing.
+        InOrder = "in_order",
+        /// Somebody stopped the sending.
+        Held = CODE,
+        /// A blocklist is stale, or could not be read.
+        Blocklist = "blocklist",
+    }
 }
 
 impl WaitReason {
-    /// The word used in answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            WaitReason::GatewayDown => "gateway_down",
-            WaitReason::Retry => "retry",
-            WaitReason::InFlight => "in_hand",
-            WaitReason::QueueFull => "queue_full",
-            WaitReason::QuietHours => "quiet_hours",
-            WaitReason::BestHour => "best_hour",
-            WaitReason::InOrder => "in_order",
-            WaitReason::Held => CODE,
-            WaitReason::Blocklist => "blocklist",
-        }
-    }
-
     /// Whether it leaves as soon as its gateway takes it.
     pub fn is_up_to_gateway(self) -> bool {
         matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InFlight)

@@ -15,83 +15,42 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_bytes::Bytes;
 use std::borrow::Cow;
 
-/// What a fact is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FactKind {
-    /// A decision request was answered.
-    Decision,
-    /// A contact was reserved or changed state.
-    Contact,
-    /// A response to an offer.
-    Response,
-    /// A consent was given or taken.
-    Consent,
-    /// A journey was entered, went on, reached a goal or ended.
-    Journey,
-    /// A manual override.
-    Override,
-    /// A price plan was issued or cancelled.
-    Plan,
-    /// An order to another system was made, taken, done or failed.
-    Order,
-    /// An event that counts as a result.
-    Outcome,
-    /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
-    Assignment,
-    /// A message was withheld or abandoned.
-    Delivery,
-    /// A customer was erased.
-    Erasure,
-    /// A token was revoked or replaced.
-    Revocation,
-    /// Addresses were added to a blocklist or removed from it.
-    Blocklist,
-    /// A voucher code was issued.
-    Voucher,
-    /// A request for erasure was recorded or withdrawn.
-    ErasureRequest,
-}
-
-impl FactKind {
-    pub const ALL: [FactKind; 16] = [
-        FactKind::Decision,
-        FactKind::Contact,
-        FactKind::Response,
-        FactKind::Consent,
-        FactKind::Journey,
-        FactKind::Override,
-        FactKind::Plan,
-        FactKind::Order,
-        FactKind::Outcome,
-        FactKind::Assignment,
-        FactKind::Delivery,
-        FactKind::Erasure,
-        FactKind::Revocation,
-        FactKind::Blocklist,
-        FactKind::Voucher,
-        FactKind::ErasureRequest,
-    ];
-
-    /// The name in the API and in storage.
-    pub fn word(self) -> &'static str {
-        match self {
-            FactKind::Decision => "decision",
-            FactKind::Contact => "contact",
-            FactKind::Response => "response",
-            FactKind::Consent => "consent",
-            FactKind::Journey => "journey",
-            FactKind::Override => "override",
-            FactKind::Plan => "plan",
-            FactKind::Order => "order",
-            FactKind::Outcome => "outcome",
-            FactKind::Assignment => "assignment",
-            FactKind::Delivery => "delivery",
-            FactKind::Erasure => "erasure",
-            FactKind::Revocation => "revocation",
-            FactKind::Blocklist => "blocklist",
-            FactKind::Voucher => "voucher",
-            FactKind::ErasureRequest => "erasure_request",
-        }
+playbook::word_enum! {
+    /// What a fact is about.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum FactKind {
+        /// A decision request was answered.
+        Decision = "decision",
+        /// A contact was reserved or changed state.
+        Contact = "contact",
+        /// A response to an offer.
+        Response = "response",
+        /// A consent was given or taken.
+        Consent = "consent",
+        /// A journey was entered, went on, reached a goal or ended.
+        Journey = "journey",
+        /// A manual override.
+        Override = "override",
+        /// A price plan was issued or cancelled.
+        Plan = "plan",
+        /// An order to another system was made, taken, done or failed.
+        Order = "order",
+        /// An event that counts as a result.
+        Outcome = "outcome",
+        /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
+        Assignment = "assignment",
+        /// A message was withheld or abandoned.
+        Delivery = "delivery",
+        /// A customer was erased.
+        Erasure = "erasure",
+        /// A token was revoked or replaced.
+        Revocation = "revocation",
+        /// Addresses were added to a blocklist or removed from it.
+        Blocklist = "blocklist",
+        /// A voucher code was issued.
+        Voucher = "voucher",
+        /// A request for erasure was recorded or withdrawn.
+        ErasureRequest = "erasure_request",
     }
 }
 

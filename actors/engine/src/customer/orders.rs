@@ -73,26 +73,16 @@ pub struct Order {
     pub is_doubtful: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OrderState {
-    /// The system has not taken it yet.
-    Waiting,
-    /// The system has taken it.
-    Taken,
-    Done,
-    /// It is not done, and will not be.
-    Failed,
-}
-
-impl OrderState {
-    /// The name in the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            OrderState::Waiting => "waiting",
-            OrderState::Taken => "taken",
-            OrderState::Done => "done",
-            OrderState::Failed => "failed",
-        }
+playbook::word_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum OrderState {
+        /// The system has not taken it yet.
+        Waiting = "waiting",
+        /// The system has taken it.
+        Taken = "taken",
+        Done = "done",
+        /// It is not done, and will not be.
+        Failed = "failed",
     }
 }
 

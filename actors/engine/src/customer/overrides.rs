@@ -13,21 +13,13 @@ pub const OVERRIDE_LASTS_MS_MAX: i64 = 90 * DAY_MS;
 /// Maximum length of the reason and of the author.
 pub const OVERRIDE_TEXT_BYTES_MAX: usize = 256;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum OverrideAction {
-    /// Ranks the offer first wherever it is allowed.
-    Pin,
-    /// Excludes the offer.
-    Block,
-}
-
-impl OverrideAction {
-    /// The name in the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            OverrideAction::Pin => "pin",
-            OverrideAction::Block => "block",
-        }
+playbook::word_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum OverrideAction {
+        /// Ranks the offer first wherever it is allowed.
+        Pin = "pin",
+        /// Excludes the offer.
+        Block = "block",
     }
 }
 

@@ -44,42 +44,23 @@ pub const RUN_CONTROL: &str = "campaign_control";
 /// The groups that have no counterpart in a control group.
 pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
 
-/// What a report is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum ReportKind {
-    /// An entry of `use_cases`.
-    #[serde(rename = "u")]
-    UseCase,
-    #[serde(rename = "o")]
-    Offer,
-    /// An entry of the calendar that offers belong to.
-    #[serde(rename = "c")]
-    Campaign,
-    #[serde(rename = "j")]
-    Journey,
-    /// An experiment, or a control group.
-    #[serde(rename = "e")]
-    Experiment,
-}
-
-impl ReportKind {
-    pub const ALL: [ReportKind; 5] = [
-        ReportKind::UseCase,
-        ReportKind::Offer,
-        ReportKind::Campaign,
-        ReportKind::Journey,
-        ReportKind::Experiment,
-    ];
-
-    /// The word of the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            ReportKind::UseCase => "use_case",
-            ReportKind::Offer => "offer",
-            ReportKind::Campaign => "campaign",
-            ReportKind::Journey => "journey",
-            ReportKind::Experiment => "experiment",
-        }
+playbook::word_enum! {
+    /// What a report is about.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum ReportKind {
+        /// An entry of `use_cases`.
+        #[serde(rename = "u")]
+        UseCase = "use_case",
+        #[serde(rename = "o")]
+        Offer = "offer",
+        /// An entry of the calendar that offers belong to.
+        #[serde(rename = "c")]
+        Campaign = "campaign",
+        #[serde(rename = "j")]
+        Journey = "journey",
+        /// An experiment, or a control group.
+        #[serde(rename = "e")]
+        Experiment = "experiment",
     }
 }
 

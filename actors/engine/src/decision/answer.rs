@@ -68,22 +68,14 @@ impl Treatment {
     }
 }
 
-/// What a decision was based on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Basis {
-    /// Everything known of the customer.
-    Full,
-    /// Channel, place, time and owned products only: no consent to profiling.
-    ContextOnly,
-}
-
-impl Basis {
-    /// The name used in the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            Basis::Full => "full",
-            Basis::ContextOnly => "context_only",
-        }
+playbook::word_enum! {
+    /// What a decision was based on.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Basis {
+        /// Everything known of the customer.
+        Full = "full",
+        /// Channel, place, time and owned products only: no consent to profiling.
+        ContextOnly = "context_only",
     }
 }
 

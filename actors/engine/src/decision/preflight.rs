@@ -111,25 +111,16 @@ pub struct Finding {
     pub text: String,
 }
 
-/// How grave a finding is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Gravity {
-    /// The playbook should not become active.
-    Fail,
-    /// It works, perhaps not as meant.
-    Warn,
-    /// Cannot be judged from here.
-    Note,
-}
-
-impl Gravity {
-    /// The name used in the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            Gravity::Fail => "fail",
-            Gravity::Warn => "warn",
-            Gravity::Note => "note",
-        }
+playbook::word_enum! {
+    /// How grave a finding is.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Gravity {
+        /// The playbook should not become active.
+        Fail = "fail",
+        /// It works, perhaps not as meant.
+        Warn = "warn",
+        /// Cannot be judged from here.
+        Note = "note",
     }
 }
 

@@ -71,28 +71,20 @@ impl ConsentRecord {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum ConsentState {
-    Granted,
-    Denied,
-    Withdrawn,
-    /// Not asked.
-    Unknown,
+crate::word_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+    pub enum ConsentState {
+        Granted = "granted",
+        Denied = "denied",
+        Withdrawn = "withdrawn",
+        /// Not asked.
+        Unknown = "unknown",
+    }
 }
 
 impl ConsentState {
     /// Whether it is a denial or a withdrawal.
     pub fn is_opt_out(self) -> bool {
         matches!(self, ConsentState::Denied | ConsentState::Withdrawn)
-    }
-
-    /// The word used in requests and answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            ConsentState::Granted => "granted",
-            ConsentState::Denied => "denied",
-            ConsentState::Withdrawn => "withdrawn",
-            ConsentState::Unknown => "unknown",
-        }
     }
 }

@@ -165,24 +165,18 @@ impl Delivery {
     }
 }
 
-/// Who began a conversation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum Direction {
-    /// The customer came to us.
-    Inbound,
-    /// We go to the customer: a contact is reserved.
-    Outbound,
+crate::word_enum! {
+    /// Who began a conversation.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+    pub enum Direction {
+        /// The customer came to us.
+        Inbound = "inbound",
+        /// We go to the customer: a contact is reserved.
+        Outbound = "outbound",
+    }
 }
 
 impl Direction {
-    /// The word used in requests, rules and answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            Direction::Inbound => "inbound",
-            Direction::Outbound => "outbound",
-        }
-    }
-
     /// How long an offer can be answered when the playbook does not say.
     pub fn answer_within_ms(self) -> i64 {
         match self {

@@ -20,33 +20,21 @@ const RECHECK_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
 /// Minimum recheck interval.
 const RECHECK_AFTER_MS_MIN: i64 = 1_000;
 
-/// What a hold stops.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum HoldScope {
-    /// Every message.
-    All,
-    /// What goes by a channel.
-    Channel,
-    /// Offers of a campaign.
-    Campaign,
-    Offer,
-    /// Messages and offers of a journey.
-    Journey,
-    /// A campaign run, and the messages that it has decided or deferred.
-    Run,
-}
-
-impl HoldScope {
-    /// The word of the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            HoldScope::All => "all",
-            HoldScope::Channel => "channel",
-            HoldScope::Campaign => "campaign",
-            HoldScope::Offer => "offer",
-            HoldScope::Journey => "journey",
-            HoldScope::Run => "run",
-        }
+crate::word_enum! {
+    /// What a hold stops.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum HoldScope {
+        /// Every message.
+        All = "all",
+        /// What goes by a channel.
+        Channel = "channel",
+        /// Offers of a campaign.
+        Campaign = "campaign",
+        Offer = "offer",
+        /// Messages and offers of a journey.
+        Journey = "journey",
+        /// A campaign run, and the messages that it has decided or deferred.
+        Run = "run",
     }
 }
 

@@ -232,22 +232,13 @@ pub struct Link {
     pub merged: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum LinkState {
-    /// Wanted: its entry may or may not point here yet.
-    Pending,
-    Active,
-    /// About to end: its entry may or may not point here still.
-    Ending,
-}
-
-impl LinkState {
-    /// The word of the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            LinkState::Pending => "pending",
-            LinkState::Active => "active",
-            LinkState::Ending => "ending",
-        }
+crate::word_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+    pub enum LinkState {
+        /// Wanted: its entry may or may not point here yet.
+        Pending = "pending",
+        Active = "active",
+        /// About to end: its entry may or may not point here still.
+        Ending = "ending",
     }
 }

@@ -1,26 +1,28 @@
 //! Response kinds and their originators.
 
-/// A delivery status or a customer's response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
-pub enum ResponseKind {
-    /// It left for the channel.
-    Sent,
-    /// It reached the device.
-    Delivered,
-    /// It was on the screen.
-    Seen,
-    /// It was followed.
-    Clicked,
-    Accepted,
-    Rejected,
-    /// Nothing came back.
-    Ignored,
-    /// It could not be delivered.
-    Failed,
-    /// Its time ran out before it was sent.
-    Expired,
-    /// It was called back before it was sent.
-    Cancelled,
+crate::word_enum! {
+    /// A delivery status or a customer's response.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+    pub enum ResponseKind {
+        /// It left for the channel.
+        Sent = "sent",
+        /// It reached the device.
+        Delivered = "delivered",
+        /// It was on the screen.
+        Seen = "seen",
+        /// It was followed.
+        Clicked = "clicked",
+        Accepted = "accepted",
+        Rejected = "rejected",
+        /// Nothing came back.
+        Ignored = "ignored",
+        /// It could not be delivered.
+        Failed = "failed",
+        /// Its time ran out before it was sent.
+        Expired = "expired",
+        /// It was called back before it was sent.
+        Cancelled = "cancelled",
+    }
 }
 
 impl ResponseKind {
@@ -31,22 +33,6 @@ impl ResponseKind {
     /// Whether a rule of suppression can count it.
     pub fn may_suppress(self) -> bool {
         ResponseKind::MAY_SUPPRESS.contains(&self)
-    }
-
-    /// The word used in requests.
-    pub fn word(self) -> &'static str {
-        match self {
-            ResponseKind::Sent => "sent",
-            ResponseKind::Delivered => "delivered",
-            ResponseKind::Seen => "seen",
-            ResponseKind::Clicked => "clicked",
-            ResponseKind::Accepted => "accepted",
-            ResponseKind::Rejected => "rejected",
-            ResponseKind::Ignored => "ignored",
-            ResponseKind::Failed => "failed",
-            ResponseKind::Expired => "expired",
-            ResponseKind::Cancelled => "cancelled",
-        }
     }
 }
 

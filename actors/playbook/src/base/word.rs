@@ -43,6 +43,42 @@ fn kept(word: &str) -> Option<&'static str> {
     Some(fresh)
 }
 
+/// Declares an enum whose variants have fixed names in playbooks and the API: `Variant = "name",`.
+///
+/// The names have no effect on serde, and so none on stored formats.
+#[macro_export]
+macro_rules! word_enum {
+    (
+        $(#[$attribute:meta])*
+        $vis:vis enum $name:ident { $($(#[$variant_attribute:meta])* $variant:ident = $word:expr,)+ }
+    ) => {
+        $(#[$attribute])*
+        $vis enum $name {
+            $($(#[$variant_attribute])* $variant,)+
+        }
+
+        #[allow(dead_code, reason = "few enums need all of these")]
+        impl $name {
+            /// All variants, in the order of their declaration.
+            pub const ALL: [$name; [$($word),+].len()] = [$($name::$variant),+];
+            /// The same, with their names.
+            pub const WORDS: [(&'static str, $name); [$($word),+].len()] = [$(($word, $name::$variant)),+];
+
+            /// The name in playbooks and the API.
+            pub fn word(self) -> &'static str {
+                match self {
+                    $($name::$variant => $word,)+
+                }
+            }
+
+            /// The variant with exactly this name.
+            pub fn from_word(word: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|variant| variant.word() == word)
+            }
+        }
+    };
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

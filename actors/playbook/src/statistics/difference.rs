@@ -14,26 +14,16 @@ pub const SAME_WITHIN: f64 = 0.2;
 /// Fewer customers than this estimate their variance too badly to show equivalence.
 const SAME_CUSTOMERS_MIN: f64 = 30.0;
 
-/// The result of comparing a group with a baseline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GroupVerdict {
-    Better,
-    Worse,
-    /// A difference that matters would have been seen.
-    Same,
-    /// Not enough data yet.
-    TooEarly,
-}
-
-impl GroupVerdict {
-    /// The word used in answers.
-    pub fn word(self) -> &'static str {
-        match self {
-            GroupVerdict::Better => "better",
-            GroupVerdict::Worse => "worse",
-            GroupVerdict::Same => "same",
-            GroupVerdict::TooEarly => "too_early",
-        }
+crate::word_enum! {
+    /// The result of comparing a group with a baseline.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum GroupVerdict {
+        Better = "better",
+        Worse = "worse",
+        /// A difference that matters would have been seen.
+        Same = "same",
+        /// Not enough data yet.
+        TooEarly = "too_early",
     }
 }
 

@@ -10,35 +10,19 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The row of what has no offer, channel or arm.
 const NONE: &str = "none";
 
-/// The dimension to group by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KpisBy {
-    Day,
-    Offer,
-    Channel,
-    /// The playbook's segments.
-    Segment,
-    /// Arms of experiments.
-    Arm,
-    /// Campaign runs, journey steps and the kinds of requests.
-    Origin,
-}
-
-impl KpisBy {
-    /// All ways.
-    pub const ALL: [KpisBy; 6] =
-        [KpisBy::Day, KpisBy::Offer, KpisBy::Channel, KpisBy::Segment, KpisBy::Arm, KpisBy::Origin];
-
-    /// The word of the API.
-    pub fn word(self) -> &'static str {
-        match self {
-            KpisBy::Day => "day",
-            KpisBy::Offer => "offer",
-            KpisBy::Channel => "channel",
-            KpisBy::Segment => "segment",
-            KpisBy::Arm => "arm",
-            KpisBy::Origin => "origin",
-        }
+playbook::word_enum! {
+    /// The dimension to group by.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum KpisBy {
+        Day = "day",
+        Offer = "offer",
+        Channel = "channel",
+        /// The playbook's segments.
+        Segment = "segment",
+        /// Arms of experiments.
+        Arm = "arm",
+        /// Campaign runs, journey steps and the kinds of requests.
+        Origin = "origin",
     }
 }
 

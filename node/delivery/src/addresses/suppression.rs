@@ -18,25 +18,17 @@ const LIFTS_MAX: usize = 256;
 /// The version of an entry is a time in microseconds.
 const VERSIONS_PER_MS: i64 = 1_000;
 
-/// Why an address is on the built-in list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Cause {
-    /// A hard bounce: nothing is sent there.
-    Bounced,
-    /// A spam complaint: no marketing is.
-    Complained,
-    /// A STOP reply. START lifts it.
-    Stopped,
-}
-
-impl Cause {
-    pub(crate) fn word(self) -> &'static str {
-        match self {
-            Cause::Bounced => "bounced",
-            Cause::Complained => "complained",
-            Cause::Stopped => "stopped",
-        }
+playbook::word_enum! {
+    /// Why an address is on the built-in list.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename_all = "snake_case")]
+    pub enum Cause {
+        /// A hard bounce: nothing is sent there.
+        Bounced = "bounced",
+        /// A spam complaint: no marketing is.
+        Complained = "complained",
+        /// A STOP reply. START lifts it.
+        Stopped = "stopped",
     }
 }
 

@@ -40,32 +40,22 @@ const SHAPES: [AttributeShape; 6] = [
     ),
 ];
 
-/// What a resource is. What others refer to comes first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the standard's own words")]
-pub enum ResourceKind {
-    Category,
-    Specification,
-    Price,
-    Offering,
+playbook::word_enum! {
+    /// What a resource is. What others refer to comes first.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[allow(missing_docs, reason = "the standard's own words")]
+    pub enum ResourceKind {
+        Category = "category",
+        Specification = "productSpecification",
+        Price = "productOfferingPrice",
+        Offering = "productOffering",
+    }
 }
 
 impl ResourceKind {
-    pub const ALL: [Self; 4] = [Self::Category, Self::Specification, Self::Price, Self::Offering];
-
     /// The kind that a path or a `@type` names.
     pub fn read(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.word().eq_ignore_ascii_case(word))
-    }
-
-    /// As in paths.
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Category => "category",
-            Self::Specification => "productSpecification",
-            Self::Price => "productOfferingPrice",
-            Self::Offering => "productOffering",
-        }
     }
 
     /// Whether decisions go by this resource.

@@ -5,15 +5,17 @@
 
 use node_runtime::options::AccessMode;
 
-/// Who may come without a token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AuthMode {
-    /// Everybody.
-    Open,
-    /// Programs of this machine, which alone reach the port. Who comes through a proxy needs a token.
-    Machine,
-    /// Nobody.
-    Closed,
+playbook::word_enum! {
+    /// Who may come without a token.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum AuthMode {
+        /// Everybody.
+        Open = "open",
+        /// Programs of this machine, which alone reach the port. Who comes through a proxy needs a token.
+        Machine = "loopback",
+        /// Nobody.
+        Closed = "tokens",
+    }
 }
 
 impl AuthMode {
@@ -22,15 +24,6 @@ impl AuthMode {
             (AccessMode::Open, ..) | (AccessMode::Auto, false, _) => AuthMode::Open,
             (AccessMode::Auto, true, true) => AuthMode::Machine,
             (AccessMode::Auto, true, false) | (AccessMode::Tokens, ..) => AuthMode::Closed,
-        }
-    }
-
-    /// One word for lists: what is asked for tokens.
-    pub fn word(self) -> &'static str {
-        match self {
-            AuthMode::Open => "open",
-            AuthMode::Machine => "loopback",
-            AuthMode::Closed => "tokens",
         }
     }
 
