@@ -4,8 +4,8 @@ use super::look_up::LookUp;
 use super::offers::OfferDependencies;
 use super::orders;
 use crate::source::{Offer as WrittenOffer, Text, extras as written};
-use crate::text::nearest;
 use playbook::base::limits::ANSWER_WITHIN_MS_MAX;
+use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::extras::AcceptedBy;
@@ -96,10 +96,7 @@ pub fn event_type<'a>(
 ) -> Option<(&'a Name, &'a EventType)> {
     let found = events.get_key_value(named.value.as_str());
     if found.is_none() {
-        let fix = match nearest(&named.value, events.keys().map(|known| &**known)) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under events".into(),
-        };
+        let fix = suggest(&named.value, events.keys().map(|known| &**known), "declare it under events");
         look_up.error(named.at, format!("{about}: unknown event {}", named.value), fix);
     }
     found

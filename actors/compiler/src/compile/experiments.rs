@@ -9,10 +9,10 @@ use super::times::{Edge, moment};
 use crate::source::{
     ArmLever as WrittenLever, Experiment as Written, ExperimentArm as WrittenArm, Located, Source, Text,
 };
-use crate::text::nearest;
 use jiff::tz::TimeZone;
 use playbook::Contents;
 use playbook::arms::BUCKETS;
+use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::experiments::{
     ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, Measure, StopRule, step_key,
@@ -99,10 +99,11 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
     };
     let named = written.kpi.iter().chain(&written.guardrails);
     for kpi in named.filter(|kpi| !around.decides.contains(kpi.value.as_str())) {
-        let fix = match nearest(&kpi.value, around.decides.iter().copied()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => format!("name one of {}", Vec::from_iter(around.decides.iter().copied()).join(", ")),
-        };
+        let fix = suggest(
+            &kpi.value,
+            around.decides.iter().copied(),
+            &format!("name one of {}", Vec::from_iter(around.decides.iter().copied()).join(", ")),
+        );
         look_up.error(kpi.at, format!("{about}: unknown outcome {}", kpi.value), fix);
     }
     let mut arms = Vec::new();
@@ -227,10 +228,7 @@ fn arm(
     let tested = tested.filter(|(key, _)| step_purpose(key, around.source).is_none());
     let named = listed.chain(tested.map(|(offer, content)| (offer.as_str(), content.at)));
     for (offer, at) in named.filter(|(offer, _)| !offers.contains(offer)) {
-        let fix = match nearest(offer, offers.iter().copied()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "name an offer of this playbook".into(),
-        };
+        let fix = suggest(offer, offers.iter().copied(), "name an offer of this playbook");
         look_up.error(at, format!("{about}: unknown offer {offer}"), fix);
     }
     if let Some(beyond) = written.list.get(LIST_MAX) {

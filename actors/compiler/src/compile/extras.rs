@@ -9,10 +9,10 @@ use super::texts::{Names, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
 use crate::source::{Located, Offer as WrittenOffer, Source, Text, extras as written};
-use crate::text::nearest;
 use jiff::tz::TimeZone;
 use playbook::arms::BUCKETS;
 use playbook::base::limits::ANSWER_WITHIN_MS_MAX;
+use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
@@ -54,10 +54,11 @@ pub fn fit_rules(source: &Source, look_up: &mut LookUp<'_>) -> Vec<FitRule> {
             if let Some(name) = name
                 && !known.contains(name.value.as_str())
             {
-                let fix = match nearest(&name.value, known.iter().copied()) {
-                    Some(near) => format!("did you mean {near}?"),
-                    None => "give offers of it a volume, or leave the rule out".into(),
-                };
+                let fix = suggest(
+                    &name.value,
+                    known.iter().copied(),
+                    "give offers of it a volume, or leave the rule out",
+                );
                 let what = format!("{about}: no offer with a volume has the {what} {}", name.value);
                 look_up.error(name.at, what, fix);
             }
@@ -95,10 +96,7 @@ pub(super) fn use_case(
     look_up: &mut LookUp<'_>,
 ) -> Option<UseCase> {
     let Some(found) = known.iter().find(|one| *one.id == *named.value) else {
-        let fix = match nearest(&named.value, known.iter().map(|one| &*one.id)) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under use_cases".into(),
-        };
+        let fix = suggest(&named.value, known.iter().map(|one| &*one.id), "declare it under use_cases");
         look_up.error(named.at, format!("{about}: unknown use case {}", named.value), fix);
         return None;
     };

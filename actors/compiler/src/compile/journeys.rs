@@ -12,9 +12,10 @@ use super::texts::{JourneyWords, Names, check_texts};
 use super::times::{Edge, moment};
 use crate::source::journeys::After;
 use crate::source::{Located, Source, Text, journeys as written};
-use crate::text::{FilePosition, nearest};
+use crate::text::FilePosition;
 use jiff::tz::TimeZone;
 use playbook::base::msgpack;
+use playbook::base::nearest::suggest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::channels::PREFERRED;
@@ -437,10 +438,7 @@ impl JourneySource<'_, '_> {
         let offer = step.offer.as_ref()?;
         let is_known = self.around.offers.contains(offer.value.as_str());
         if !is_known {
-            let fix = match nearest(&offer.value, self.around.offers.iter().copied()) {
-                Some(near) => format!("did you mean {near}?"),
-                None => "name one that is declared".into(),
-            };
+            let fix = suggest(&offer.value, self.around.offers.iter().copied(), "name one that is declared");
             look_up.error(offer.at, format!("{about}: unknown offer {}", offer.value), fix);
         }
         let send = match &step.send {
@@ -640,10 +638,11 @@ impl JourneySource<'_, '_> {
         }
         let place = self.steps.iter().position(|id| *id == text.value);
         if place.is_none() {
-            let fix = match nearest(&text.value, self.steps.iter().copied().chain(["end"])) {
-                Some(near) => format!("did you mean {near}?"),
-                None => "name one of its steps, or end".to_owned(),
-            };
+            let fix = suggest(
+                &text.value,
+                self.steps.iter().copied().chain(["end"]),
+                "name one of its steps, or end",
+            );
             look_up.error(text.at, format!("{}: unknown step {}", self.about, text.value), fix);
         }
         place.map(Some)
@@ -652,10 +651,11 @@ impl JourneySource<'_, '_> {
     fn event(&self, text: &Text, look_up: &mut LookUp<'_>) -> Option<&EventType> {
         let found = self.around.known.events.get(text.value.as_str());
         if found.is_none() {
-            let fix = match nearest(&text.value, self.around.known.events.keys().map(|name| &**name)) {
-                Some(near) => format!("did you mean {near}?"),
-                None => "name one that is declared".into(),
-            };
+            let fix = suggest(
+                &text.value,
+                self.around.known.events.keys().map(|name| &**name),
+                "name one that is declared",
+            );
             look_up.error(text.at, format!("{}: unknown event {}", self.about, text.value), fix);
         }
         found

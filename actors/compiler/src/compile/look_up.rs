@@ -5,6 +5,7 @@ use super::times::duration;
 use crate::parallel::in_halves;
 use crate::source::{Located, Offer, Source, Text};
 use crate::text::{FilePosition, Findings, nearest, typo_of};
+use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::value::{Name, Value};
 use playbook::conditions::Conditions;
@@ -101,10 +102,7 @@ impl<'a> LookUp<'a> {
         if self.findings.is_full() {
             return None;
         }
-        let fix = match nearest(&id.value, self.tags.keys().copied()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under tags".into(),
-        };
+        let fix = suggest(&id.value, self.tags.keys().copied(), "declare it under tags");
         self.error(id.at, format!("{about}: unknown tag {}", id.value), fix);
         None
     }
@@ -346,10 +344,7 @@ impl<'a> LookUp<'a> {
         if let Some(known) = self.canonical_channel(name) {
             return Some(known);
         }
-        let fix = match nearest(name, self.vocabulary.channels.iter()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under channels".into(),
-        };
+        let fix = suggest(name, self.vocabulary.channels.iter(), "declare it under channels");
         self.error(at, format!("{about}: unknown channel {name}"), fix);
         None
     }

@@ -15,6 +15,7 @@ use crate::source::{Affinity as WrittenAffinity, Located, Offer as WrittenOffer,
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
 use playbook::EventType;
+use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
@@ -370,10 +371,7 @@ fn enum_value(
         return Some(TagValue::Enum(value));
     }
     let values = dictionary.enum_values(tag);
-    let fix = match nearest(text, values.iter().map(|value| &**value)) {
-        Some(near) => format!("did you mean {near}?"),
-        None => "use one of the tag's values".into(),
-    };
+    let fix = suggest(text, values.iter().map(|value| &**value), "use one of the tag's values");
     look_up.error(at, format!("{about}: {text} is not a value of the tag"), fix);
     None
 }

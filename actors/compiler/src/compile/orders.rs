@@ -4,7 +4,7 @@ use super::look_up::LookUp;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
 use crate::source::{Order as Written, Source, Text};
-use crate::text::nearest;
+use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -148,10 +148,7 @@ pub fn named(text: &Text, orders: &OrderCatalogue, about: &str, look_up: &mut Lo
     if let Some((known, _)) = orders.get_key_value(text.value.as_str()) {
         return Some(Name::clone(known));
     }
-    let fix = match nearest(&text.value, orders.keys().map(|id| &**id)) {
-        Some(near) => format!("did you mean {near}?"),
-        None => "declare it under orders".into(),
-    };
+    let fix = suggest(&text.value, orders.keys().map(|id| &**id), "declare it under orders");
     look_up.error(text.at, format!("{about}: unknown order {}", text.value), fix);
     None
 }

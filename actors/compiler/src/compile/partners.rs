@@ -5,7 +5,8 @@ use super::extras::audience_min;
 use super::look_up::LookUp;
 use super::texts::tags_read;
 use crate::source::{Offer as WrittenOffer, Source};
-use crate::text::{FilePosition, nearest};
+use crate::text::FilePosition;
+use playbook::base::nearest::suggest;
 use playbook::offer::Offer;
 use playbook::text_message::texts_of;
 use playbook::{Partner, Rule, TagNumber};
@@ -34,10 +35,11 @@ pub fn check(
     let Some(name) = offer.owner.strip_prefix("partner:").filter(|_| !partners.is_empty()) else { return };
     let at = written.owner.as_ref().map_or(written.id.at, |owner| owner.at);
     let Some(partner) = partners.iter().find(|partner| *partner.id == *name) else {
-        let fix = match nearest(name, partners.iter().map(|partner| &*partner.id)) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under partners, with the tags it may read".into(),
-        };
+        let fix = suggest(
+            name,
+            partners.iter().map(|partner| &*partner.id),
+            "declare it under partners, with the tags it may read",
+        );
         look_up.error(at, format!("{about}: unknown partner {name}"), fix);
         return;
     };

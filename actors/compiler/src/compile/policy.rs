@@ -12,6 +12,7 @@ use crate::text::nearest;
 use jiff::tz::TimeZone;
 use playbook::arms::BUCKETS;
 use playbook::base::limits::{RESPONSE_KEPT_MS, RESPONSES_MAX};
+use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -121,10 +122,8 @@ impl<'a> Scoping<'a> {
             if let Some(name) = name
                 && !known.contains(name.value.as_str())
             {
-                let fix = match nearest(&name.value, known.iter().copied()) {
-                    Some(near) => format!("did you mean {near}?"),
-                    None => format!("name a {what} of some offer"),
-                };
+                let fix =
+                    suggest(&name.value, known.iter().copied(), &format!("name a {what} of some offer"));
                 look_up.error(name.at, format!("{about}: no offer has the {what} {}", name.value), fix);
             }
         }

@@ -2,7 +2,7 @@
 
 use super::look_up::LookUp;
 use crate::source::{Located, Measure as WrittenMeasure, Offer, PricePlan as Written, Source};
-use crate::text::nearest;
+use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::price_plans::{
@@ -230,10 +230,7 @@ pub fn named_by(
         }
     }
     if !plans.declared.contains(named.value.as_str()) {
-        let fix = match nearest(&named.value, plans.declared.iter().copied()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under price_plans".into(),
-        };
+        let fix = suggest(&named.value, plans.declared.iter().copied(), "declare it under price_plans");
         look_up.error(named.at, format!("{about}: unknown price plan {}", named.value), fix);
     }
     plans.sound.iter().find(|plan| *plan.id == *named.value).cloned()

@@ -4,6 +4,7 @@ use super::channels::{brokers, topic};
 use super::look_up::LookUp;
 use crate::source::{EventSource as Written, RecordMapping as WrittenMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
+use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::sources::{
     BrokerAccess, BrokerUser, EventSource, Mechanism, RecordData, RecordMapping, RecordType, UnknownSubjects,
@@ -168,10 +169,7 @@ fn record_type(
             words.insert(Name::from(word.as_str()), Name::from(kind.value.as_str()));
             continue;
         }
-        let fix = match nearest(&kind.value, events.iter().copied()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under events".to_owned(),
-        };
+        let fix = suggest(&kind.value, events.iter().copied(), "declare it under events");
         look_up.error(kind.at, format!("{about}: unknown event type {}", kind.value), fix);
     }
     if events.contains(text.value.as_str()) {

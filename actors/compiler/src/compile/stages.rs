@@ -3,7 +3,7 @@
 use super::accepted_by::event_type;
 use super::look_up::LookUp;
 use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
-use crate::text::nearest;
+use playbook::base::nearest::suggest;
 use playbook::base::spelling::word_key;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
@@ -114,10 +114,7 @@ fn one_move(
 fn stage(text: &Text, stages: &[LifeStage], look_up: &mut LookUp<'_>) -> Option<usize> {
     let place = stages.iter().position(|stage| *stage.name == *text.value);
     if place.is_none() {
-        let fix = match nearest(&text.value, stages.iter().map(|stage| &*stage.name)) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "name one of its stages".to_owned(),
-        };
+        let fix = suggest(&text.value, stages.iter().map(|stage| &*stage.name), "name one of its stages");
         look_up.error(text.at, format!("{ABOUT}: unknown stage {}", text.value), fix);
     }
     place

@@ -2,8 +2,9 @@
 
 use super::times::duration;
 use crate::source::{Source, Tag as WrittenTag, Text};
-use crate::text::{FilePosition, Findings, nearest};
+use crate::text::{FilePosition, Findings};
 use playbook::audiences::TAG_PREFIX;
+use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::value::Name;
 use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
@@ -135,10 +136,7 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
     };
     let words = Ground::WORDS.map(|(word, _)| word);
     let Some(ground) = Ground::from_word(&word.value) else {
-        let fix = match nearest(&word.value, words) {
-            Some(near) => format!("did you mean {near}?"),
-            None => format!("use {}", words.join(", ")),
-        };
+        let fix = suggest(&word.value, words, &format!("use {}", words.join(", ")));
         findings.error(word.at, format!("{about}: {} is not a lawful basis", word.value), fix);
         return None;
     };
@@ -163,10 +161,7 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
     let known = |text: &Text| PURPOSES.into_iter().find(|known| is_same_word(known, &text.value));
     for purpose in &written.purposes {
         if known(purpose).is_none() {
-            let fix = match nearest(&purpose.value, PURPOSES) {
-                Some(near) => format!("did you mean {near}?"),
-                None => format!("use {}", PURPOSES.join(", ")),
-            };
+            let fix = suggest(&purpose.value, PURPOSES, &format!("use {}", PURPOSES.join(", ")));
             findings.error(purpose.at, format!("{about}: unknown purpose {}", purpose.value), fix);
         }
     }
@@ -197,10 +192,11 @@ pub fn kind_of(word: &str) -> Option<TagKind> {
 pub fn kind(word: &Text, about: &str, findings: &mut Findings) -> Option<TagKind> {
     let kind = kind_of(&word.value);
     if kind.is_none() {
-        let fix = match nearest(&word.value, TagKind::ALL.map(TagKind::word)) {
-            Some(near) => format!("did you mean {near}?"),
-            None => format!("use {}", TagKind::ALL.map(TagKind::word).join(", ")),
-        };
+        let fix = suggest(
+            &word.value,
+            TagKind::ALL.map(TagKind::word),
+            &format!("use {}", TagKind::ALL.map(TagKind::word).join(", ")),
+        );
         findings.error(word.at, format!("{about}: unknown type {}", word.value), fix);
     }
     kind

@@ -2,8 +2,8 @@
 
 use super::look_up::LookUp;
 use crate::source::{Source, Text, Voucher as Written};
-use crate::text::nearest;
 use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::nearest::suggest;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::Name;
 use playbook::{Adapter, VoucherPool};
@@ -64,10 +64,7 @@ pub fn named(text: &Text, pools: &PoolCatalogue, about: &str, look_up: &mut Look
     if let Some((known, _)) = pools.get_key_value(text.value.as_str()) {
         return Some(Name::clone(known));
     }
-    let fix = match nearest(&text.value, pools.keys().map(|id| &**id)) {
-        Some(near) => format!("did you mean {near}?"),
-        None => "declare it under vouchers".into(),
-    };
+    let fix = suggest(&text.value, pools.keys().map(|id| &**id), "declare it under vouchers");
     look_up.error(text.at, format!("{about}: unknown voucher pool {}", text.value), fix);
     None
 }

@@ -3,7 +3,8 @@
 use super::keys::PLAYBOOK;
 use super::shape::{Keys, Presence, Shape};
 use super::{Located, Text};
-use crate::text::{FilePosition, Findings, Node, NodeKind, nearest};
+use crate::text::{FilePosition, Findings, Node, NodeKind};
+use playbook::base::nearest::suggest;
 use playbook::base::value::Value;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -82,10 +83,8 @@ impl<'a> Fields<'a> {
         for (key, node) in self.entries {
             if !self.is_open && self.declared.get(key).is_none() {
                 let known = self.declared.names();
-                let fix = match nearest(key, known.iter().copied()) {
-                    Some(near) => format!("did you mean {near}?"),
-                    None => format!("known keys are {}", known.join(", ")),
-                };
+                let fix =
+                    suggest(key, known.iter().copied(), &format!("known keys are {}", known.join(", ")));
                 let what = format!("{} has an unknown key {key}", self.about);
                 self.findings.borrow_mut().error(node.at, what, fix);
             }

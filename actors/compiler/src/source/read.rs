@@ -8,7 +8,8 @@ use super::{
     Voucher, channels, extras, read_policy,
 };
 use crate::parallel::in_halves;
-use crate::text::{FilePosition, Findings, Node, NodeKind, nearest};
+use crate::text::{FilePosition, Findings, Node, NodeKind};
+use playbook::base::nearest::suggest;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -126,10 +127,8 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
             source.languages = Fields::section(node, "languages", findings).map(extras::languages);
         }
         _ => {
-            let fix = match nearest(name, PLAYBOOK.names()) {
-                Some(near) => format!("did you mean {near}?"),
-                None => format!("the sections are {}", PLAYBOOK.names().join(", ")),
-            };
+            let fix =
+                suggest(name, PLAYBOOK.names(), &format!("the sections are {}", PLAYBOOK.names().join(", ")));
             findings.borrow_mut().error(node.at, format!("unknown section {name}"), fix);
         }
     }

@@ -17,6 +17,11 @@ pub fn nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> O
         .map(|(_, word)| word)
 }
 
+/// The fix for an unknown word: `did you mean sms?`, or `otherwise` when none is near.
+pub fn suggest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>, otherwise: &str) -> String {
+    nearest(written, words).map_or_else(|| otherwise.to_owned(), |near| format!("did you mean {near}?"))
+}
+
 /// Ends a message about a word that nobody knows: `; did you mean sms?`, or nothing when none is near.
 pub fn or_nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> String {
     nearest(written, words).map_or_else(String::new, |near| format!("; did you mean {near}?"))

@@ -1,7 +1,7 @@
 //! Names in rules: `t.*`, `c.*`, `data.*` and `event.time`, looked up and typed.
 
 use super::{Checker, ExprType};
-use crate::base::nearest::nearest;
+use crate::base::nearest::{nearest, suggest};
 use crate::base::spelling::is_same_word;
 use crate::dictionary::{TagKind, TagNumber};
 use crate::fields::TEXT_FIELDS;
@@ -63,10 +63,8 @@ impl Checker<'_> {
         if let Some(found) = self.scope.audiences.get(id) {
             return Some(found.clone());
         }
-        let fix = match nearest(id, self.scope.audiences.keys().map(|known| &**known)) {
-            Some(near) => format!("did you mean {near}?"),
-            None => "declare it under audiences".into(),
-        };
+        let fix =
+            suggest(id, self.scope.audiences.keys().map(|known| &**known), "declare it under audiences");
         self.fault(format!("unknown audience {id}"), fix)
     }
 
