@@ -2,8 +2,8 @@
 //!
 //! Writer and reader derive the same prediction from what came before. A good one saves bytes; a bad one costs none.
 
-use crate::customer::packed::put_unsigned;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::{put_unsigned, take_unsigned, unzigzag, zigzag};
 
 /// Text within one of these alphabets takes four bits a character.
 const ALPHABETS: [&[u8; 16]; 2] = [b"0123456789abcdef", b"0123456789.,-: %"];
@@ -122,15 +122,7 @@ impl<'a> Input<'a> {
     }
 
     fn unsigned(&mut self) -> Result<u64, Unreadable> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.byte()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(self.damaged())
+        take_unsigned(&mut self.rest).ok_or_else(|| self.damaged())
     }
 
     /// Any number written by [`put_count`].
@@ -202,14 +194,6 @@ fn ulp_distance(number: f64, from: f64) -> u64 {
 
 fn plus_ulp(number: f64, distance: u8) -> f64 {
     f64::from_bits(number.to_bits().wrapping_add_signed(unzigzag(distance.into())))
-}
-
-fn zigzag(value: i64) -> u64 {
-    ((value << 1) ^ (value >> 63)) as u64
-}
-
-fn unzigzag(value: u64) -> i64 {
-    (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 
 #[cfg(test)]

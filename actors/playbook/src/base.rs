@@ -12,6 +12,7 @@ pub mod typed_text;
 pub mod nearest;
 pub mod sort;
 pub mod msgpack;
+pub mod varint;
 pub mod customer_id;
 pub mod day;
 pub mod word;

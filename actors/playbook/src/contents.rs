@@ -5,6 +5,7 @@
 
 use crate::base::msgpack;
 use crate::base::value::Value;
+use crate::base::varint::{put_unsigned, take_unsigned};
 use std::fmt;
 
 /// The key of the fallback content for channels without their own.
@@ -156,15 +157,7 @@ impl<'a> Packed<'a> {
 
     #[inline]
     fn length(&mut self) -> usize {
-        let mut length = 0;
-        for shift in (0..).step_by(7) {
-            let byte = self.byte();
-            length |= usize::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                break;
-            }
-        }
-        length
+        take_unsigned(&mut self.0).expect("it was packed here") as usize
     }
 
     fn bytes(&mut self) -> &'a [u8] {
@@ -230,16 +223,8 @@ fn has_braces(packed: &[u8]) -> bool {
     packed.windows(2).any(|pair| pair == b"{{" || pair == b"{%")
 }
 
-fn put_length(out: &mut Vec<u8>, mut length: usize) {
-    while length >= 0x80 {
-        out.push(length as u8 | 0x80);
-        length >>= 7;
-    }
-    out.push(length as u8);
-}
-
 fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_length(out, bytes.len());
+    put_unsigned(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
 
@@ -262,12 +247,12 @@ fn put_value(out: &mut Vec<u8>, value: &Value) {
         }
         Value::List(values) => {
             out.push(kind::LIST);
-            put_length(out, values.len());
+            put_unsigned(out, values.len() as u64);
             values.iter().for_each(|value| put_value(out, value));
         }
         Value::Map(map) => {
             out.push(kind::MAP);
-            put_length(out, map.len());
+            put_unsigned(out, map.len() as u64);
             for (name, value) in map.iter() {
                 put_bytes(out, name.as_bytes());
                 put_value(out, value);

@@ -2,12 +2,13 @@
 //!
 //! I9: an id takes effect once, for 48 hours or until newer ids evict it.
 
-use crate::customer::packed::{SectionReader, put_unsigned};
+use crate::customer::packed::SectionReader;
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
 use playbook::base::limits::{CALL_IDS_MAX, EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::put_unsigned;
 use serde::{Deserialize, Serialize, Serializer};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;

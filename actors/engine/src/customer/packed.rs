@@ -3,15 +3,6 @@
 use crate::customer::section::SectionBytes;
 use playbook::base::unreadable::Unreadable;
 
-/// Writes an unsigned LEB128 varint.
-pub(crate) fn put_unsigned(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
 /// Reads a section from its start.
 pub(super) struct SectionReader<'a> {
     section: &'a SectionBytes,

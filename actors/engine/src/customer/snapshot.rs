@@ -21,6 +21,7 @@ use crate::customer::journey::ChangedTags;
 use crate::customer::section::{Section, SectionBytes};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::put_unsigned;
 use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -252,7 +253,7 @@ fn put_head(table: &[(u8, usize)], bytes: &mut [u8]) -> usize {
     head.extend([VERSION, there.clone().count() as u8]);
     for (number, length) in there {
         head.push(*number);
-        put_length(&mut head, *length);
+        put_unsigned(&mut head, *length as u64);
     }
     let start = HEAD_BYTES_MAX - head.len();
     bytes[start..HEAD_BYTES_MAX].copy_from_slice(&head);
@@ -268,14 +269,6 @@ fn check_checksum(bytes: &[u8]) -> Result<(), Unreadable> {
         Some((sealed, sum)) if checksum(sealed) == *sum => Ok(()),
         _ => Err(Unreadable::new(WHAT, "it is damaged: its checksum is wrong")),
     }
-}
-
-fn put_length(out: &mut Vec<u8>, mut length: usize) {
-    while length >= 0x80 {
-        out.push(length as u8 | 0x80);
-        length >>= 7;
-    }
-    out.push(length as u8);
 }
 
 /// Where each section lies.

@@ -4,11 +4,12 @@
 //! Format: kind count, length-prefixed kinds, record count, records (oldest first).
 
 use super::{Contact, ContactProgress, ReceivedReceipts};
-use crate::customer::packed::{SectionReader, put_unsigned};
+use crate::customer::packed::SectionReader;
 use crate::customer::section::SectionBytes;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::put_unsigned;
 use std::ops::Range;
 use std::sync::OnceLock;
 

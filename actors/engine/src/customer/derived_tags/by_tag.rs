@@ -1,9 +1,10 @@
 //! A map by tag whose values are decoded lazily. Untouched values are written back verbatim.
 
-use crate::customer::packed::{SectionReader, put_unsigned};
+use crate::customer::packed::SectionReader;
 use crate::customer::section::{Section, SectionFormat};
 use playbook::TagNumber;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::put_unsigned;
 use serde::{Serialize, Serializer};
 
 /// Sorted by tag.

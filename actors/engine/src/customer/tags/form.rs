@@ -7,10 +7,11 @@ use super::bits::{fold, unfold};
 use super::block::Block;
 use super::sources::Sources;
 use super::{BLOCK_TAGS, BLOCK_TAGS_MAX, TagEntry, TagVector};
-use crate::customer::packed::{SectionReader, put_unsigned};
+use crate::customer::packed::SectionReader;
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::TagNumber;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::put_unsigned;
 use smallvec::SmallVec;
 use std::cell::Cell;
 

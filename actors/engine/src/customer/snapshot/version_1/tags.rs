@@ -1,9 +1,12 @@
 //! The tag vector of version 1: delta-encoded numbers and times, and values prefixed by their kind.
 
+use crate::customer::packed::SectionReader;
+use crate::customer::section::SectionBytes;
 use crate::customer::tags::TagVector;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
+use playbook::base::varint::unzigzag;
 use playbook::{TagNumber, TagValue};
 
 const WHAT: &str = "tag vector";
@@ -22,7 +25,8 @@ mod kind {
 }
 
 pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, Unreadable> {
-    let mut input = Input { bytes };
+    let section = SectionBytes::new(&bytes.into(), 0..bytes.len());
+    let mut input = SectionReader::new(&section, WHAT);
     let source_count = input.count(1)?;
     let sources =
         (0..source_count).map(|_| input.text().map(Into::into)).collect::<Result<Vec<Name>, _>>()?;
@@ -35,15 +39,13 @@ pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, U
             return Err(wrong("a tag stands twice"));
         }
         number = number.checked_add(step).ok_or_else(|| wrong("a tag number is too large"))?;
-        as_of = as_of.wrapping_add(input.signed()?);
+        as_of = as_of.wrapping_add(unzigzag(input.unsigned()?));
         let source = usize::try_from(input.unsigned()?).ok().and_then(|ix| sources.get(ix));
         let source = source.ok_or_else(|| wrong("no such source"))?;
-        let value = input.value()?;
+        let value = value(&mut input)?;
         tags.put(TagNumber(number), value, Timestamp::from_ms(as_of), source);
     }
-    if !input.bytes.is_empty() {
-        return Err(wrong("bytes are left over"));
-    }
+    input.end()?;
     Ok(tags)
 }
 
@@ -51,70 +53,26 @@ fn wrong(detail: &str) -> Unreadable {
     Unreadable::new(WHAT, detail)
 }
 
-struct Input<'a> {
-    bytes: &'a [u8],
+fn value(input: &mut SectionReader<'_>) -> Result<TagValue, Unreadable> {
+    let [kind] = array(input)?;
+    Ok(match kind {
+        kind::INT => TagValue::Int(unzigzag(input.unsigned()?)),
+        kind::NUMBER_INT => TagValue::Number(unzigzag(input.unsigned()?) as f64),
+        kind::NUMBER_32 => TagValue::Number(f64::from(f32::from_le_bytes(array(input)?))),
+        kind::NUMBER_64 => TagValue::Number(f64::from_le_bytes(array(input)?)),
+        kind::FALSE => TagValue::Bool(false),
+        kind::TRUE => TagValue::Bool(true),
+        kind::ENUM => {
+            TagValue::Enum(u16::try_from(input.unsigned()?).map_err(|_| wrong("no such enum value"))?)
+        }
+        kind::TEXT => TagValue::Text(input.text()?.into()),
+        kind::TIME => TagValue::Time(Timestamp::from_ms(unzigzag(input.unsigned()?))),
+        other => return Err(Unreadable::new(WHAT, format!("kind {other} is of a newer version"))),
+    })
 }
 
-impl<'a> Input<'a> {
-    fn take(&mut self, count: usize) -> Result<&'a [u8], Unreadable> {
-        let (taken, rest) = self.bytes.split_at_checked(count).ok_or_else(|| wrong("it is cut off"))?;
-        self.bytes = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], Unreadable> {
-        let mut array = [0; N];
-        array.copy_from_slice(self.take(N)?);
-        Ok(array)
-    }
-
-    fn unsigned(&mut self) -> Result<u64, Unreadable> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let [byte] = self.array()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(wrong("a number does not end"))
-    }
-
-    fn signed(&mut self) -> Result<i64, Unreadable> {
-        let folded = self.unsigned()?;
-        Ok((folded >> 1) as i64 ^ -((folded & 1) as i64))
-    }
-
-    /// A count of things that take at least `bytes_each`: more than the rest can hold is refused before anything is
-    /// allocated.
-    fn count(&mut self, bytes_each: usize) -> Result<usize, Unreadable> {
-        let count = usize::try_from(self.unsigned()?).map_err(|_| wrong("a count is too large"))?;
-        if count > self.bytes.len() / bytes_each {
-            return Err(wrong("a count is too large"));
-        }
-        Ok(count)
-    }
-
-    fn text(&mut self) -> Result<&'a str, Unreadable> {
-        let length = self.count(1)?;
-        std::str::from_utf8(self.take(length)?).map_err(|_| wrong("text is not UTF-8"))
-    }
-
-    fn value(&mut self) -> Result<TagValue, Unreadable> {
-        let [kind] = self.array()?;
-        Ok(match kind {
-            kind::INT => TagValue::Int(self.signed()?),
-            kind::NUMBER_INT => TagValue::Number(self.signed()? as f64),
-            kind::NUMBER_32 => TagValue::Number(f64::from(f32::from_le_bytes(self.array()?))),
-            kind::NUMBER_64 => TagValue::Number(f64::from_le_bytes(self.array()?)),
-            kind::FALSE => TagValue::Bool(false),
-            kind::TRUE => TagValue::Bool(true),
-            kind::ENUM => {
-                TagValue::Enum(u16::try_from(self.unsigned()?).map_err(|_| wrong("no such enum value"))?)
-            }
-            kind::TEXT => TagValue::Text(self.text()?.into()),
-            kind::TIME => TagValue::Time(Timestamp::from_ms(self.signed()?)),
-            other => return Err(Unreadable::new(WHAT, format!("kind {other} is of a newer version"))),
-        })
-    }
+fn array<const N: usize>(input: &mut SectionReader<'_>) -> Result<[u8; N], Unreadable> {
+    let mut array = [0; N];
+    array.copy_from_slice(input.take(N)?);
+    Ok(array)
 }
