@@ -41,6 +41,7 @@ prepared! {
     struct Reader<'c>(conn, latest: &'c LatestStates) {
         latest: &'c LatestStates = latest;
         pub(super) facts: FactReader<'c> = FactReader::prepare(conn)?;
+        // Ascending and descending.
         plain_rows: [Statement<'c>; 2] = [
             conn.prepare(&format!("{PLAIN_ROWS} limit ?5"))?,
             conn.prepare(&format!("{PLAIN_ROWS} desc limit ?5"))?,

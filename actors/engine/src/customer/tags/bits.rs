@@ -124,13 +124,3 @@ impl<'a> BitReader<'a> {
         u64::from_le_bytes(word)
     }
 }
-
-/// Zigzag encoding.
-pub(super) fn fold(value: i64) -> u64 {
-    ((value << 1) ^ (value >> 63)) as u64
-}
-
-/// The inverse of [`fold`].
-pub(super) fn unfold(folded: u64) -> i64 {
-    (folded >> 1) as i64 ^ -((folded & 1) as i64)
-}

@@ -3,7 +3,6 @@
 //! A typical tag takes less than three and a half bytes, with its time and source. Reading never panics and never allocates more than
 //! the input can hold.
 
-use super::bits::{fold, unfold};
 use super::block::Block;
 use super::sources::Sources;
 use super::{BLOCK_TAGS, BLOCK_TAGS_MAX, TagEntry, TagVector};
@@ -11,7 +10,7 @@ use crate::customer::packed::SectionReader;
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::TagNumber;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::varint::put_unsigned;
+use playbook::base::varint::{put_unsigned, unzigzag, zigzag};
 use smallvec::SmallVec;
 use std::cell::Cell;
 
@@ -99,7 +98,7 @@ fn put_blocks(out: &mut Vec<u8>, blocks: &[Block]) {
         block.write(&mut bodies);
         put_unsigned(out, u64::from(block.first().0 - previous));
         put_unsigned(out, block.len() as u64);
-        put_unsigned(out, fold((bodies.len() - start) as i64 - usual_length(block.len())));
+        put_unsigned(out, zigzag((bodies.len() - start) as i64 - usual_length(block.len())));
         previous = block.first().0;
     }
     out.append(&mut bodies);
@@ -129,7 +128,7 @@ fn take_blocks(input: &mut SectionReader<'_>) -> Result<Vec<Block>, Unreadable> 
             .ok()
             .filter(|count| (1..=BLOCK_TAGS_MAX).contains(count))
             .ok_or_else(|| wrong("a block has no tags or too many"))?;
-        let length = unfold(input.unsigned()?).checked_add(usual_length(count));
+        let length = unzigzag(input.unsigned()?).checked_add(usual_length(count));
         let length = length.and_then(|length| usize::try_from(length).ok());
         table.push((TagNumber(first), count, length.ok_or_else(|| wrong("a block has no length"))?));
     }

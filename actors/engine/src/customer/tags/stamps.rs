@@ -4,11 +4,12 @@
 //! the gap in tags and the time delta. A flag extends an exception to the following tags. Tags with the base stamp cost nothing.
 
 use super::TagEntry;
-use super::bits::{BitReader, BitWriter, fold, unfold};
+use super::bits::{BitReader, BitWriter};
 use super::form::wrong;
 use super::sources::SourceNumber;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::{unzigzag, zigzag};
 
 /// 2020-01-01: times after it, to the year 2053, take few bits.
 pub(super) const EPOCH_MS: i64 = 1_577_836_800_000;
@@ -133,7 +134,7 @@ fn put_near(bits: &mut BitWriter<'_>, at: Timestamp, base: Timestamp) {
     let near = |form: usize| {
         let (unit_ms, width) = NEAR[form];
         let since = since.filter(|since| since % unit_ms == 0)?;
-        Some(fold(since / unit_ms)).filter(|units| units >> width == 0).map(|units| (form, units, width))
+        Some(zigzag(since / unit_ms)).filter(|units| units >> width == 0).map(|units| (form, units, width))
     };
     let in_minutes = || whole_units(at, FAR[0].0, FAR[0].1).is_none().then(|| near(2)).flatten();
     match near(0).or_else(|| near(1)).or_else(in_minutes) {
@@ -151,7 +152,7 @@ fn take_near(bits: &mut BitReader<'_>, base: Timestamp) -> Result<Timestamp, Unr
         return Ok(take_far(bits));
     }
     let (unit_ms, width) = NEAR[form as usize];
-    let since = unfold(bits.take(width)) * unit_ms;
+    let since = unzigzag(bits.take(width)) * unit_ms;
     let ms = base.ms().checked_add(since).ok_or_else(|| wrong("a time is beyond all times"))?;
     Ok(Timestamp::from_ms(ms))
 }

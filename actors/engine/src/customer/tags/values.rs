@@ -3,12 +3,13 @@
 //! Numbers take the shortest lossless form; most are short decimals such as 29.90. For a text only the length is written here,
 //! and [`super::block`] writes the bytes.
 
-use super::bits::{BitReader, BitWriter, fold, unfold};
+use super::bits::{BitReader, BitWriter};
 use super::form::wrong;
 use super::stamps::{EPOCH_MS, whole_units};
 use playbook::TagValue;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::varint::{unzigzag, zigzag};
 
 /// Kind codes. The first seven take three bits, the others [`kind::MORE`] plus four bits. Never reuse a released code.
 mod kind {
@@ -91,7 +92,7 @@ fn put_kind(bits: &mut BitWriter<'_>, code: u64) {
 }
 
 fn put_int(bits: &mut BitWriter<'_>, int: i64) {
-    let folded = fold(int);
+    let folded = zigzag(int);
     if (0..128).contains(&int) {
         put(bits, kind::INT_SMALL, int as u64, 7);
     } else if folded >> 16 == 0 {
@@ -132,7 +133,7 @@ fn decimal(number: f64) -> Option<(usize, u64)> {
         let digits = number * power + 0.5_f64.copysign(number);
         let whole = digits as i64;
         let exact = digits.abs() < 2_147_483_648.0 && (whole as f64 / power).to_bits() == number.to_bits();
-        exact.then(|| (places, fold(whole)))
+        exact.then(|| (places, zigzag(whole)))
     })
 }
 
@@ -149,18 +150,18 @@ pub(super) fn take_value(bits: &mut BitReader<'_>) -> Result<TakenValue, Unreada
         kind::INT_SMALL => TagValue::Int(bits.take(7) as i64),
         kind::ENUM_SMALL => TagValue::Enum(bits.take(4) as u16),
         kind::HUNDREDTHS_SMALL => number(2, bits.take(7) as i64),
-        kind::HUNDREDTHS => number(2, unfold(bits.take(20))),
-        kind::INT_16 => TagValue::Int(unfold(bits.take(16))),
-        kind::INT_32 => TagValue::Int(unfold(bits.take(32))),
-        kind::INT_64 => TagValue::Int(unfold(bits.take_word())),
+        kind::HUNDREDTHS => number(2, unzigzag(bits.take(20))),
+        kind::INT_16 => TagValue::Int(unzigzag(bits.take(16))),
+        kind::INT_32 => TagValue::Int(unzigzag(bits.take(32))),
+        kind::INT_64 => TagValue::Int(unzigzag(bits.take_word())),
         kind::ENUM => TagValue::Enum(bits.take(16) as u16),
         kind::WHOLE_SMALL => number(0, bits.take(10) as i64),
-        kind::WHOLE => number(0, unfold(bits.take(20))),
-        kind::TENTHS => number(1, unfold(bits.take(16))),
-        kind::TEN_THOUSANDTHS => number(4, unfold(bits.take(16))),
+        kind::WHOLE => number(0, unzigzag(bits.take(20))),
+        kind::TENTHS => number(1, unzigzag(bits.take(16))),
+        kind::TEN_THOUSANDTHS => number(4, unzigzag(bits.take(16))),
         kind::DECIMAL => {
             let places = bits.take(2) as usize;
-            number(places, unfold(bits.take(32)))
+            number(places, unzigzag(bits.take(32)))
         }
         kind::NUMBER_32 => TagValue::Number(f64::from(f32::from_bits(bits.take(32) as u32))),
         kind::NUMBER_64 => TagValue::Number(f64::from_bits(bits.take_word())),
