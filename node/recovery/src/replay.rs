@@ -95,15 +95,15 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
     match (fact.kind.strip_prefix("rapport."), subject) {
         (Some("consent"), Some(customer)) => consent(core, &customer, fact).await,
         (Some("erasure"), Some(customer)) => {
-            let (Erasure { hashes, .. }, hash) =
-                (data(&fact)?, journal::key_of(core)?.hash(customer.as_str()));
-            if !hashes.contains(&hash) {
+            let Erasure { hashes, key_id, .. } = data(&fact)?;
+            let key = journal::JournalKey::all(&core.options).into_iter().find(|key| key.id() == key_id);
+            if !key.is_some_and(|key| hashes.contains(&key.hash(customer.as_str()))) {
                 return Err(unreadable(
-                    "none of its hashes is that of its subject under this node's journal_key",
+                    "none of its hashes is that of its subject under this node's journal_key or journal_old_keys",
                 ));
             }
             let is_due = since.is_some_and(|since| fact.time >= since);
-            if !is_due && journal::is_erased_since(core, &hash, fact.time.0).await? {
+            if !is_due && journal::is_erased_since(core, customer.as_str(), fact.time.0).await? {
                 return Ok(Applied::Nothing);
             }
             erase_customer(core, &customer).await.map(|_| Applied::Erased)

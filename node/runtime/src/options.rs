@@ -6,6 +6,7 @@
 mod check;
 mod file;
 mod keys;
+mod secrets;
 
 use crate::error::NodeError;
 use schemars::JsonSchema;
@@ -43,8 +44,10 @@ pub struct NodeOptions {
     pub oidc_audience: String,
     /// The console's client id at the provider. Tokens that were issued for it are accepted too. Default none: `oidc_audience`.
     pub oidc_client_id: Option<String>,
-    /// The secret of that client; better given as RAPPORT_OIDC_CLIENT_SECRET than in a file. Default none: a public client.
+    /// The secret of that client. Default none: a public client.
     pub oidc_client_secret: Option<String>,
+    /// A file from which `oidc_client_secret` is read at startup. Default none.
+    pub oidc_client_secret_file: Option<PathBuf>,
     /// The scopes that the console requests, separated by spaces. Default none: `openid profile email`, and `offline_access` where the
     /// provider needs it to issue refresh tokens.
     pub oidc_scopes: Option<String>,
@@ -73,8 +76,14 @@ pub struct NodeOptions {
     /// afterwards. Default false.
     pub start_paused: bool,
     /// The secret, of at least 16 bytes, under which the journal hashes the ids of erased customers; the same for all nodes. Keep it
-    /// apart from the store and its backups, and give it as RAPPORT_JOURNAL_KEY. Default none.
+    /// apart from the store and its backups. Default none.
     pub journal_key: Option<String>,
+    /// A file from which `journal_key` is read at startup. Default none.
+    pub journal_key_file: Option<PathBuf>,
+    /// Former values of `journal_key`, one per line, for replaying erasures from before a rotation. Default none.
+    pub journal_old_keys: Option<String>,
+    /// A file from which `journal_old_keys` is read at startup. Default none.
+    pub journal_old_keys_file: Option<PathBuf>,
     /// Where customers are stored. `embedded` is SQLite in the data directory and needs nothing else;
     /// `scylla` is a ScyllaDB or Cassandra cluster, prepared with `rapport store migrate`. Default embedded.
     pub store: StoreKind,
@@ -84,8 +93,10 @@ pub struct NodeOptions {
     pub keyspace: String,
     /// The role to log in as at the scylla store. Default none.
     pub scylla_user: Option<String>,
-    /// Its password; better given as RAPPORT_SCYLLA_PASSWORD than in a file. Default none.
+    /// Its password. Default none.
     pub scylla_password: Option<String>,
+    /// A file from which `scylla_password` is read at startup. Default none.
+    pub scylla_password_file: Option<PathBuf>,
     /// The data centre whose servers are queried and whose quorum counts, the same for every node of a
     /// keyspace. Default that of the first server.
     pub scylla_datacenter: Option<String>,
@@ -278,6 +289,7 @@ impl Default for NodeOptions {
             oidc_audience: "rapport".into(),
             oidc_client_id: None,
             oidc_client_secret: None,
+            oidc_client_secret_file: None,
             oidc_scopes: None,
             oidc_role_claim: "role".into(),
             oidc_team_claim: "team".into(),
@@ -289,11 +301,15 @@ impl Default for NodeOptions {
             console_banner: None,
             start_paused: false,
             journal_key: None,
+            journal_key_file: None,
+            journal_old_keys: None,
+            journal_old_keys_file: None,
             store: StoreKind::Embedded,
             scylla: "127.0.0.1:9042".into(),
             keyspace: "rapport".into(),
             scylla_user: None,
             scylla_password: None,
+            scylla_password_file: None,
             scylla_datacenter: None,
             scylla_tls_authority: None,
             scylla_tls_certificate: None,
@@ -418,10 +434,11 @@ impl NodeOptions {
     pub fn own_files(&self) -> impl Iterator<Item = &Path> {
         let http = [&self.http_tls_certificate, &self.http_tls_key, &self.http_tls_client_authority];
         let peer = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
-        let others = [&self.admin_token_file, &self.channel_secrets_dir];
+        let others = [&self.admin_token_file, &self.channel_secrets_dir, &self.oidc_client_secret_file];
+        let secrets = [&self.journal_key_file, &self.journal_old_keys_file, &self.scylla_password_file];
         let channel = [&self.channel_authorities, &self.channel_tls_certificate, &self.channel_tls_key];
         let store = [&self.scylla_tls_authority, &self.scylla_tls_certificate, &self.scylla_tls_key];
-        [http, peer, store, channel].into_iter().flatten().chain(others).filter_map(Option::as_deref)
+        [http, peer, store, channel, others, secrets].into_iter().flatten().filter_map(Option::as_deref)
     }
 
     /// How the store over CQL is reached.

@@ -10,6 +10,7 @@ use engine::command::journal::{Erasure, JournalRecord, Revocation};
 use engine::customer::fact::FactKind;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
+use node_runtime::options::NodeOptions;
 use node_runtime::routing::{Priority, Router};
 use node_runtime::store::secret_key::{self, SecretKey};
 use playbook::base::customer_id::CustomerId;
@@ -27,7 +28,13 @@ const CLOCKS_DIFFER_MS: i64 = 1_000;
 #[derive(Clone, Copy)]
 pub struct JournalKey<'a>(pub &'a str);
 
-impl JournalKey<'_> {
+impl<'a> JournalKey<'a> {
+    /// The current key, and those from before a rotation.
+    pub fn all(options: &'a NodeOptions) -> Vec<Self> {
+        let old = options.journal_old_keys.iter().flat_map(|keys| keys.lines()).filter(|key| !key.is_empty());
+        options.journal_key.as_deref().into_iter().chain(old).map(JournalKey).collect()
+    }
+
     /// The keyed hash of a customer's id: 128 bits in hexadecimal.
     pub fn hash(self, id: &str) -> Name {
         keyed_hash(self.0.as_bytes(), id)
@@ -117,14 +124,20 @@ pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreE
     }
 }
 
-/// Whether this store has erased the id with this hash since a time.
-pub async fn is_erased_since(core: &Core, hash: &str, since: Timestamp) -> Result<bool, StoreError> {
-    let rows = core.store.rows(RowRange::one(&partition(hash), ERASED), (core.clock)().ms()).await?;
-    Ok(rows.first().is_some_and(|row| row.version / 1_000 + CLOCKS_DIFFER_MS >= since.ms()))
+/// Whether this store has erased an id since a time, under any key: a replay marks it under the current one.
+pub async fn is_erased_since(core: &Core, id: &str, since: Timestamp) -> Result<bool, StoreError> {
+    for key in JournalKey::all(&core.options) {
+        let rows =
+            core.store.rows(RowRange::one(&partition(&key.hash(id)), ERASED), (core.clock)().ms()).await?;
+        if rows.first().is_some_and(|row| row.version / 1_000 + CLOCKS_DIFFER_MS >= since.ms()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// This node's key.
-pub fn key_of(core: &Core) -> Result<JournalKey<'_>, Problem> {
+fn key_of(core: &Core) -> Result<JournalKey<'_>, Problem> {
     core.options.journal_key.as_deref().map(JournalKey).ok_or_else(|| {
         let detail = "the journal records erasures, and this node has no journal_key to hash ids with; nothing was erased";
         Problem::new(StatusCode::CONFLICT, "no_journal_key", detail)

@@ -112,7 +112,7 @@ pub fn options_without_flags(
         Some(path) => NodeOptions::from_file(path)?,
         None => NodeOptions::default(),
     };
-    from_file.with_environment(variables)
+    from_file.with_environment(variables)?.with_secret_files()
 }
 
 /// What the operator typed or wrote into a file is wrong usage; all else is the world's.

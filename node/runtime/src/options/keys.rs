@@ -58,7 +58,7 @@ pub(super) fn sample() -> String {
     })
 }
 
-fn fields_of(options: &NodeOptions) -> Map<String, Value> {
+pub(super) fn fields_of(options: &NodeOptions) -> Map<String, Value> {
     match serde_json::to_value(options) {
         Ok(Value::Object(fields)) => fields,
         _ => Map::new(),

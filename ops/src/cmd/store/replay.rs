@@ -44,7 +44,7 @@ pub struct ReplayArgs {
     /// Skip what was recorded before this time; choose one some minutes before the backup began
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
-    /// The nodes' configuration file, for its `journal_key`
+    /// The nodes' configuration file, for its `journal_key` and `journal_old_keys`
     #[arg(long, env = "RAPPORT_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -74,10 +74,12 @@ struct Replay<'a> {
 pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let ((client, shape), since) = (args.call.open(), optional_time("--since", args.since.as_deref())?);
     let options = options_without_flags(args.config.as_deref(), std::env::vars());
-    let secret = options.map_err(|error| node_failure(&error))?.journal_key;
-    let key = secret.as_deref().map(JournalKey);
-    let erasures = latest_erasures(args, since, key)?;
-    let erasure_of = |id: &str| erasures.get(&key?.hash(id));
+    let options = options.map_err(|error| node_failure(&error))?;
+    let keys = JournalKey::all(&options);
+    let erasures = latest_erasures(args, since, &keys)?;
+    let erasure_of = |id: &str| {
+        keys.iter().filter_map(|key| erasures.get(&key.hash(id))).max_by_key(|line| line.recorded_at)
+    };
     let (lines, places, done) = Default::default();
     let mut replay = Replay { client: client.clone(), since, lines, places, done, rejected: 0 };
     // Consents of those who registered again under an erased id.
@@ -133,7 +135,7 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
 fn latest_erasures<'a>(
     args: &'a ReplayArgs,
     since: Option<Time>,
-    key: Option<JournalKey<'_>>,
+    keys: &[JournalKey<'_>],
 ) -> Result<HashMap<Name, Line<'a>>, Failure> {
     let mut latest = HashMap::<Name, Line<'a>>::new();
     each_line(args, since, &mut |line| {
@@ -147,8 +149,11 @@ fn latest_erasures<'a>(
         };
         let erasure: Erasure = serde_json::from_value(Json::Object(line.fact.data.clone()))
             .map_err(|error| wrong(&error.to_string()))?;
-        if !erasure.hashes.is_empty() && key.map(JournalKey::id) != Some(erasure.key_id) {
-            return Err(wrong("set RAPPORT_JOURNAL_KEY to the key under which this erasure was recorded"));
+        if !erasure.hashes.is_empty() && keys.iter().all(|key| key.id() != erasure.key_id) {
+            return Err(wrong(&format!(
+                "this erasure needs the key with the key_id {}: set it as RAPPORT_JOURNAL_KEY, or add it to journal_old_keys",
+                erasure.key_id
+            )));
         }
         for hash in erasure.hashes {
             if latest.get(&hash).is_none_or(|known| known.recorded_at < line.recorded_at) {
