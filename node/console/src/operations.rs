@@ -56,7 +56,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         read(&visit, Right::Audit, "/v1/audit?changes=true&limit=10"),
     )
     .await;
-    let is_empty = first_run::is_empty(&visit).await;
+    let is_empty = first_run::is_empty(&visit);
     let body = html! {
         div #live data-refresh=(REFRESH_S) {
             @if is_empty { (first_run::no_playbook(&visit)) } @else { (part("The cluster", &cluster, health)) }

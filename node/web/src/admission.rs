@@ -159,7 +159,7 @@ pub async fn pass_right(
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
-    let admitted = match require(&caller, route.right) {
+    let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route.right)) {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
         refused => refused,
     };
@@ -174,6 +174,15 @@ pub async fn pass_right(
         Box::pin(core.audit.keep(entry)).await;
     }
     Ok(response)
+}
+
+/// A node that is still loading its playbook would respond as if there were none. It serves only operators, and fallback decisions.
+fn require_loaded(core: &Core, right: Right) -> Result<(), Problem> {
+    use Right::{Access, Audit, Decide, Describe, Health, Hold, Metrics, Operate};
+    match right {
+        Health | Describe | Metrics | Operate | Access | Audit | Hold | Decide => Ok(()),
+        _ => Ok(core.node.check_loaded()?),
+    }
 }
 
 /// Refuses a caller who lacks a right.

@@ -11,11 +11,10 @@ use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
-use actix_web::http::Method;
+use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_api::playbook::PlaybooksAnswer;
 use node_api::report::KpisAnswer;
 use node_api::scan::SegmentPage;
 use node_web::Core;
@@ -75,10 +74,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// Whether no playbook has been activated yet. A node that is still loading its own is not empty.
-pub async fn is_empty(visit: &Visit) -> bool {
-    let has_none = |all: PlaybooksAnswer| all.active.is_none();
-    visit.formatter.playbook().is_none()
-        && (!visit.may(Right::SeePlaybooks) || visit.api.get("/v1/playbooks").await.is_ok_and(has_none))
+pub fn is_empty(visit: &Visit) -> bool {
+    visit.formatter.playbook().is_none() && visit.core.node.check_loaded().is_ok()
 }
 
 /// On an empty node, answers for every page that needs a playbook with the way to one.
@@ -97,12 +94,18 @@ pub async fn guide(
 
 async fn empty_page(visit: Visit) -> Option<HttpResponse> {
     let (place, path) = (layout::place_of(&visit)?, visit.request.path());
+    if place != Place::Operations && visit.core.node.check_loaded().is_err() {
+        let body = html! { (Header::new("Starting")) p { "This node is loading its playbook. Try again in a moment." } };
+        let mut page = visit.page("Starting", place, &body);
+        *page.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+        return Some(page);
+    }
     // The first playbook may be waiting there as a stored version.
     let works = place == Place::Approvals
         || ["/console/settings", "/console/operations", "/console/operations/pause"].contains(&path)
         || path.starts_with("/console/settings/versions")
         || path.starts_with(super::tokens::PATH);
-    if works || !is_empty(&visit).await {
+    if works || !is_empty(&visit) {
         return None;
     }
     let title = format!("{place:?}");

@@ -160,6 +160,14 @@ impl NodeState {
         }
     }
 
+    /// Fails until the node has loaded its playbook, or knows that there is none.
+    pub fn check_loaded(&self) -> Result<(), NotReady> {
+        let has_none =
+            || self.has_started.load(Ordering::Acquire) && self.ownership.view().state.playbook.is_none();
+        let has_one = self.region.read().is_some();
+        if has_one || has_none() { Ok(()) } else { self.check_ready() }
+    }
+
     /// The start is over: a node without a playbook has none.
     pub fn note_started(&self) {
         self.has_started.store(true, Ordering::Release);

@@ -25,7 +25,7 @@ pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpR
     if visit.formatter.playbook().is_some() {
         return Ok(visit.done(PATH, "A playbook is already active, and stays as it is."));
     }
-    if !is_empty(&visit).await {
+    if !is_empty(&visit) {
         form.fail("", "This node is not ready. Operations shows why.");
     }
     let (zone, currency) = (TimeZone::get(form.text("zone")).ok(), form.text("currency").to_uppercase());
