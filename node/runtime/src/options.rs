@@ -4,11 +4,13 @@
 //! above each field is what the sample config file says of it ([`NodeOptions::sample`]).
 
 mod check;
+pub mod endpoints;
 mod file;
 mod keys;
 mod secrets;
 
 use crate::error::NodeError;
+use endpoints::Endpoints;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -139,6 +141,12 @@ pub struct NodeOptions {
     pub allowed_hosts: String,
     /// Directories besides the data directory in which a playbook may name files, separated by commas. Default empty.
     pub allowed_paths: String,
+    /// Addresses that replace the playbook's in this environment, the same on all nodes, such as
+    /// `{channels: {sms: {host: smsc.test, port: 2775}}}`. Also takes `feeds`, `sources`, `hubs` and `billing`. Default empty.
+    pub endpoints: Endpoints,
+    /// Disconnects every channel, feed, source and hub, and billing, unless `endpoints` gives it an address. A copy of production then
+    /// reaches no customer. Default false.
+    pub staging: bool,
     /// The directory of the initial playbook, activated only if no playbook was ever active. Later starts
     /// keep the active playbook and log a warning if the directory differs; `rapport playbook apply` changes
     /// it. Default none: the node is not ready until it has a playbook.
@@ -326,6 +334,8 @@ impl Default for NodeOptions {
             allow_plaintext_peers: false,
             allowed_hosts: String::new(),
             allowed_paths: String::new(),
+            endpoints: Endpoints::default(),
+            staging: false,
             playbook_dir: None,
             channel_secrets_dir: None,
             channel_authorities: None,
@@ -528,6 +538,8 @@ mod tests {
         check("store: redis\n", "r.yaml:1: store: ");
         check("deadline_ms: 1.5\n", "r.yaml:1: deadline_ms: ");
         check("http: [a, b]\n", "r.yaml:1: http: ");
+        check("\nendpoints:\n  channels:\n    sms: {ulr: x}\n", "r.yaml:2: endpoints: unknown field `ulr`");
+        check("endpoints: {billing: {brokers: [a, b]}}", "r.yaml:1: endpoints: billing: brokers: ");
         check("node_id: n1\nnode_id: n2\n", "r.yaml:2: ");
         check("node_id: 'n1\n", "r.yaml:");
         check("- node_id\n", "r.yaml:1: ");

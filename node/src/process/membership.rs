@@ -94,8 +94,8 @@ impl Membership {
             in_flight_max: options.in_flight_max,
             frame_bytes_max: options.body_bytes_max.saturating_mul(2).max(FRAME_BYTES_MIN),
         };
-        let peers =
-            Peers::start(listen, Handshake::new(node.clone()), bounds, tls(options)?, network.clone())?;
+        let handshake = Handshake::new(node.clone()).with_endpoints(options.endpoints_hash());
+        let peers = Peers::start(listen, handshake, bounds, tls(options)?, network.clone())?;
         // From here on, for a node that nobody lets in may wait for nothing but a new certificate.
         if let Some(tls) = peers.tls() {
             if let Some(reason) = tls.objection(clock()) {

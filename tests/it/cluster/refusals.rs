@@ -41,6 +41,7 @@ fn a_newer_node() -> String {
         node: NodeId::new("m9").expect("a name"),
         cluster: None,
         time_zones: None,
+        endpoints: None,
     };
     let hello = encode(&Frame::Hello(hello));
     std::thread::spawn(move || {

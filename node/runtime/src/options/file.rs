@@ -1,4 +1,4 @@
-//! Reads a config file: a YAML map of keys to simple values, each with the line it stands on.
+//! Reads a config file: a YAML map of keys to scalars or maps, each with the line it stands on.
 //!
 //! Leaves out what the keys mean.
 
@@ -39,6 +39,10 @@ pub(super) fn read(text: &str) -> Result<Vec<FileEntry>, FileError> {
     }
 }
 
+pub(super) fn object(entries: Vec<FileEntry>) -> Value {
+    Value::Object(entries.into_iter().map(|entry| (entry.key, entry.value)).collect())
+}
+
 fn entry(key: &MarkedYaml<'_>, value: &MarkedYaml<'_>) -> Result<FileEntry, FileError> {
     let line = line_of(key);
     let YamlData::Value(Scalar::String(name)) = &key.data else {
@@ -50,6 +54,10 @@ fn entry(key: &MarkedYaml<'_>, value: &MarkedYaml<'_>) -> Result<FileEntry, File
         YamlData::Value(Scalar::FloatingPoint(number)) => Value::from(number.into_inner()),
         YamlData::Value(Scalar::Boolean(truth)) => Value::from(*truth),
         YamlData::Value(Scalar::Null) => Value::Null,
+        YamlData::Mapping(map) => {
+            let entries: Result<_, FileError> = map.iter().map(|(key, value)| entry(key, value)).collect();
+            object(entries.map_err(|error| FileError { what: format!("{name}: {}", error.what), ..error })?)
+        }
         _ => return Err(FileError { line, what: format!("{name}: expected one word or number") }),
     };
     Ok(FileEntry { line, key: name.to_string(), value: simple })

@@ -3,7 +3,7 @@
 //! Nothing here names a field, so a new option cannot be forgotten in the file, the environment or the
 //! sample.
 
-use super::NodeOptions;
+use super::{NodeOptions, file};
 use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use std::fmt;
@@ -27,8 +27,11 @@ pub(super) fn set(options: &NodeOptions, key: &str, value: Value) -> Result<Node
     serde_json::from_value(Value::Object(fields)).map_err(|error| format!("{key}: {error}"))
 }
 
-/// As [`set`], from a text that does not say whether it is a word, a number or a flag.
+/// As [`set`], from a text that does not say whether it is a word, a number, a flag or a map.
 pub(super) fn set_text(options: &NodeOptions, key: &str, text: &str) -> Result<NodeOptions, String> {
+    if fields_of(options).get(key).is_some_and(Value::is_object) {
+        return set(options, key, file::object(file::read(text).map_err(|error| error.what)?));
+    }
     set(options, key, Value::from(text)).or_else(|as_word| match text.parse::<u64>() {
         Ok(number) => set(options, key, Value::from(number)),
         Err(_) => text.parse().map_or(Err(as_word), |flag| set(options, key, Value::Bool(flag))),
@@ -52,6 +55,7 @@ pub(super) fn sample() -> String {
             Value::String(word) if word.is_empty() => "''".to_string(),
             Value::String(word) => word.clone(),
             Value::Null => "null".to_string(),
+            Value::Object(_) => "{}".to_string(),
             other => other.to_string(),
         };
         text + &format!("#{key}: {value}\n")

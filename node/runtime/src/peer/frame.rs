@@ -71,6 +71,9 @@ pub struct Hello {
     pub cluster: Option<u64>,
     /// The version of its time zone database, if reported.
     pub time_zones: Option<String>,
+    /// The hash of its options `staging` and `endpoints`, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub endpoints: Option<String>,
 }
 
 /// A call on its way to the owner of its shard.

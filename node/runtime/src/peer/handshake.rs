@@ -1,7 +1,7 @@
 //! The compatibility check that both sides run before a connection carries anything else.
 //!
 //! Tracks whether any peer has spoken our protocol version, so that a node does not try forever to join an incompatible cluster.
-//! Also tracks peers' time zone database versions, since a mismatch can shift local days.
+//! Also tracks peers' time zone database versions, since a mismatch can shift local days, and their endpoints.
 
 use super::frame::{Hello, PROTOCOL};
 use cluster::NodeId;
@@ -19,10 +19,12 @@ pub struct Handshake {
     node: NodeId,
     cluster: Arc<OnceLock<cluster::Handle>>,
     seen: Arc<SeenProtocols>,
-    time_zones: Arc<Mutex<BTreeMap<NodeId, String>>>,
+    endpoints: Option<String>,
+    /// The last one of each peer.
+    hellos: Arc<Mutex<BTreeMap<NodeId, Hello>>>,
 }
 
-/// Nodes whose time zones are remembered at most: more than any cluster has.
+/// Nodes that are remembered at most: more than any cluster has.
 const NODES_MAX: usize = 1_024;
 
 /// The protocols that other nodes have spoken so far.
@@ -36,7 +38,19 @@ struct SeenProtocols {
 impl Handshake {
     /// For a `node` that belongs to no cluster yet.
     pub fn new(node: NodeId) -> Handshake {
-        Handshake { node, cluster: Arc::default(), seen: Arc::default(), time_zones: Arc::default() }
+        Handshake {
+            node,
+            cluster: Arc::default(),
+            seen: Arc::default(),
+            endpoints: None,
+            hellos: Arc::default(),
+        }
+    }
+
+    /// Reports this [`Hello::endpoints`] to peers.
+    #[must_use]
+    pub fn with_endpoints(self, endpoints: Option<String>) -> Handshake {
+        Handshake { endpoints, ..self }
     }
 
     /// Gives the node's view of the cluster, which says whether the node belongs to one. Only the first call
@@ -53,6 +67,7 @@ impl Handshake {
             node: self.node.clone(),
             cluster: self.cluster_id(),
             time_zones: Some(zones_in_use().to_owned()),
+            endpoints: self.endpoints.clone(),
         }
     }
 
@@ -77,7 +92,7 @@ impl Handshake {
                 "node {other} belongs to cluster {theirs:x}, node {this} to {ours:x}: check --join and the data directory"
             )),
             _ => {
-                self.note_time_zones(hello);
+                self.remember(hello);
                 Ok(())
             }
         }
@@ -85,20 +100,25 @@ impl Handshake {
 
     /// The time zone database version that a node last reported.
     pub fn time_zones_of(&self, node: &str) -> Option<String> {
-        let known = self.time_zones.lock();
-        known.iter().find(|(other, _)| other.as_str() == node).map(|(_, version)| version.clone())
+        self.hellos.lock().get(&NodeId::new(node)?)?.time_zones.clone()
     }
 
-    fn note_time_zones(&self, hello: &Hello) {
-        let Some(theirs) = &hello.time_zones else { return };
-        let mut known = self.time_zones.lock();
-        let is_known = known.get(&hello.node);
-        if is_known == Some(theirs) || (is_known.is_none() && known.len() >= NODES_MAX) {
+    /// Whether a node last reported other values of `staging` and `endpoints` than this one has.
+    pub fn has_other_endpoints(&self, node: &NodeId) -> bool {
+        self.hellos.lock().get(node).is_some_and(|hello| hello.endpoints != self.endpoints)
+    }
+
+    fn remember(&self, hello: &Hello) {
+        let mut known = self.hellos.lock();
+        if known.len() >= NODES_MAX && !known.contains_key(&hello.node) {
             return;
         }
-        known.insert(hello.node.clone(), theirs.clone());
+        let before = known.insert(hello.node.clone(), hello.clone()).and_then(|before| before.time_zones);
         let ours = zones_in_use();
-        if theirs != ours {
+        if let Some(theirs) = &hello.time_zones
+            && theirs != ours
+            && before != hello.time_zones
+        {
             warn!(node = %hello.node, theirs, ours, "another node has a different time zone database: local days may differ");
         }
     }

@@ -65,8 +65,13 @@ fn answered() -> CallOutcome {
 }
 
 fn frames() -> Vec<Frame> {
-    let hello =
-        Hello { protocol: PROTOCOL, node: node("n1"), cluster: Some(9), time_zones: Some("2026a".into()) };
+    let hello = Hello {
+        protocol: PROTOCOL,
+        node: node("n1"),
+        cluster: Some(9),
+        time_zones: Some("2026a".into()),
+        endpoints: None,
+    };
     let hint = Some(OwnerHint { node: node("n2"), epoch: 8 });
     let errors = [
         CallError::Turn(TurnError::NotOwner { shard: 3 }),
@@ -328,7 +333,8 @@ async fn an_unexpected_peer_is_refused_with_the_reason() {
     let nobody = TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("its address");
     not_sent(&ask_at(&a, &nobody.to_string(), "b", call("x")).await, "refused");
     let newcomer = handshake("a", 7);
-    let hello = |protocol| Hello { protocol, node: node("b"), cluster: None, time_zones: None };
+    let hello =
+        |protocol| Hello { protocol, node: node("b"), cluster: None, time_zones: None, endpoints: None };
     assert_eq!(newcomer.protocol_mismatch(), None, "it has met nobody");
     assert!(newcomer.check(&hello(99)).expect_err("another version").contains("protocol 99"));
     let why = cluster::state::Refusal::Protocol { theirs: PROTOCOL, ours: 99 };
@@ -342,7 +348,8 @@ async fn an_incompatible_peer_receives_our_protocol_version() {
     let b = peers("b");
     let socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
     let mut stream = super::inbound::framed(super::tls::plain(socket), BOUNDS.frame_bytes_max);
-    let hello = Hello { protocol: PROTOCOL - 1, node: node("a"), cluster: None, time_zones: None };
+    let hello =
+        Hello { protocol: PROTOCOL - 1, node: node("a"), cluster: None, time_zones: None, endpoints: None };
     stream.send(frame::encode(&Frame::Hello(hello))).await.expect("sent");
     let mut next = async || {
         let bytes = timeout(PATIENCE, stream.next()).await.expect("it answers").expect("a frame");
