@@ -67,7 +67,7 @@ pub struct HubAnswer {
     pub callback: String,
     /// The events that it receives.
     pub event_types: Vec<String>,
-    /// Whether `allowed_hosts` of the answering node allows its host. If not, that node sends it nothing.
+    /// Whether `allowed_hosts` and `staging` of the answering node allow its host. If not, that node sends it nothing.
     pub allowed: bool,
     /// When it was registered; null for a hub of an earlier release.
     pub since: Option<Time>,

@@ -8,6 +8,7 @@ use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::allowlist;
 use node_runtime::store::kv::Document;
+use node_web::Core;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use playbook::base::timestamp::Timestamp;
 use playbook::{Destination, Feed};
@@ -101,6 +102,19 @@ impl Hub {
     /// Its callback as lists and the audit show it.
     pub fn address(&self) -> String {
         allowlist::address(&self.feed().reach)
+    }
+
+    /// The hub with the callback that this node calls; `None` if `staging` or `allowed_hosts` forbids any.
+    pub(crate) fn with_endpoint(&self, core: &Core) -> Option<Hub> {
+        let endpoints = &core.options.endpoints.hubs;
+        let callback = match endpoints.get(&self.id).or_else(|| endpoints.get(&self.callback)) {
+            Some(endpoint) => endpoint.url.clone(),
+            None if core.options.staging => return None,
+            None => self.callback.clone(),
+        };
+        // It may have been registered before the option was set.
+        core.require_allowed_host(&callback).ok()?;
+        Some(Hub { callback, ..self.clone() })
     }
 
     /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.

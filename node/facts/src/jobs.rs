@@ -105,11 +105,7 @@ async fn parallel_streams(core: &Core) -> JobResult<BTreeMap<String, (Feed, u32)
 
 async fn hub_streams(core: &Core) -> JobResult<BTreeMap<String, HubStream>> {
     let mut streams = BTreeMap::new();
-    for hub in hubs::all(&*core.store).await? {
-        // It may have been registered before the option was set.
-        if core.require_allowed_host(&hub.callback).is_err() {
-            continue;
-        }
+    for hub in hubs::all(&*core.store).await?.iter().filter_map(|hub| hub.with_endpoint(core)) {
         let feed = hub.feed();
         if hub.gets_notices() || feed.types.is_empty() {
             streams.insert(notices::job_key(&hub), HubStream::Notices(hub.clone()));

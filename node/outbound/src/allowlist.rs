@@ -8,6 +8,10 @@ use playbook::Destination;
 use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
+/// Replaces a host that staging must not reach. The clients refuse it, and it can never resolve (RFC 6761).
+pub const NO_HOST: &str = "no-endpoint.invalid";
+/// The same for a path. Nothing can be opened or created below a device.
+pub const NO_PATH: &str = "/dev/null/no-endpoint";
 /// Entries of the data directory that belong to the store or the cluster.
 const OWN_NAMES: [&str; 5] = ["cluster", "erased", "holder", "lock", "restored"];
 /// The same for files that have companions, such as `store.db-wal`.
@@ -43,6 +47,8 @@ pub enum Refusal {
     Path,
     /// It is not in `allowed_hosts`.
     Host,
+    /// It is [`NO_HOST`] or [`NO_PATH`].
+    NoEndpoint,
 }
 
 impl Allowlist {
@@ -90,6 +96,9 @@ impl Allowlist {
     /// Checks a place. For a file, reads the file system.
     pub fn check(&self, place: &Place) -> Result<(), Refusal> {
         let (is_allowed, refusal) = match place {
+            Place::Host(host, _) if host == NO_HOST => (false, Refusal::NoEndpoint),
+            // A parallel feed adds an extension.
+            Place::File(path) if path.to_string_lossy().starts_with(NO_PATH) => (false, Refusal::NoEndpoint),
             Place::File(path) if self.is_own(path) => (false, Refusal::OwnFile),
             Place::File(path) => {
                 let mut roots = self.paths.iter().chain([&self.data_dir]);
@@ -106,9 +115,12 @@ impl Allowlist {
         if is_allowed { Ok(()) } else { Err(refusal) }
     }
 
-    /// Whether a playbook's path leads to one of the node's own files. Reads the file system.
-    pub fn is_own_file(&self, path: &str) -> bool {
-        self.check(&self.file(path)) == Err(Refusal::OwnFile)
+    /// Where a path of the active playbook leads, unless no playbook may use it. Reads the file system.
+    pub fn usable_path(&self, path: &str) -> Result<PathBuf, String> {
+        match self.check(&self.file(path)) {
+            Ok(()) | Err(Refusal::Path) => Ok(self.data_dir.join(path)),
+            Err(refusal) => Err(format!("{path} {refusal}")),
+        }
     }
 
     fn file(&self, path: &str) -> Place {
@@ -154,8 +166,23 @@ impl Refusal {
                 "choose a path inside it, or add the directory to the node option allowed_paths",
             ),
             Refusal::Host => ("is not an allowed host", "add it to the node option allowed_hosts"),
+            Refusal::NoEndpoint => {
+                ("is disconnected in staging", "give it an address in the node option endpoints")
+            }
         }
     }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, fix) = self.explain();
+        write!(f, "{what}; {fix}")
+    }
+}
+
+/// Refuses [`NO_HOST`], with the fix, before a resolver or a proxy sees it.
+pub(crate) fn require_endpoint(host: &str) -> std::io::Result<()> {
+    if host == NO_HOST { Err(std::io::Error::other(format!("it {}", Refusal::NoEndpoint))) } else { Ok(()) }
 }
 
 /// A destination as logs and lists show it: a URL without the user, password and query, which may be secrets.

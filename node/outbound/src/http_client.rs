@@ -162,6 +162,7 @@ impl HttpClient {
     }
 
     async fn connect(&self, endpoint: &Endpoint, deadline: Instant) -> io::Result<Connection> {
+        crate::allowlist::require_endpoint(&endpoint.host)?;
         let connection = match self.proxies.for_endpoint(endpoint) {
             Some(proxy) => self.tunnel(proxy, endpoint, deadline).await?,
             None => Connection::open(endpoint, deadline).await?,

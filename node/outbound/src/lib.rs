@@ -25,8 +25,6 @@ use std::path::PathBuf;
 /// How messages leave.
 #[derive(Clone, Debug)]
 pub struct GatewayOptions {
-    /// Relative paths of files begin here.
-    pub data_dir: PathBuf,
     /// Where the node may write and call.
     pub allowlist: allowlist::Allowlist,
     /// Secrets lie here, a file a channel.

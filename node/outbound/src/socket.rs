@@ -25,6 +25,7 @@ impl Connector {
     /// # Errors
     /// Those of name resolution and of the network.
     pub async fn connect(&self, host: &str, port: u16, deadline: Instant) -> io::Result<Socket> {
+        crate::allowlist::require_endpoint(host)?;
         let endpoint = Endpoint { is_tls: false, host: host.to_owned(), port };
         Ok(Connection::open(&endpoint, deadline).await?.stream)
     }

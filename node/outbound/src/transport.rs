@@ -4,7 +4,6 @@
 //! No call blocks its thread. Leaves out when an attempt is made and what its result means.
 
 use crate::GatewayOptions;
-use crate::allowlist::Refusal;
 use crate::http_client::{HttpClient, HttpError, HttpResponse, RequestBuilder, RequestLimits};
 use crate::kafka::{Kafka, Topic};
 use crate::message_headers::DeliveryAttempt;
@@ -84,13 +83,10 @@ impl Transport {
         write: fn(&Path, &[u8]) -> DispatchResult,
     ) -> DispatchResult {
         let (settings, path) = (Arc::clone(&self.settings), path.to_owned());
-        // A playbook of an earlier release may name such a file.
-        let written = spawn_blocking(move || match settings.options.allowlist.is_own_file(&path) {
-            true => {
-                let (what, fix) = Refusal::OwnFile.explain();
-                DispatchResult::NotSent { why: format!("{path} {what}; {fix}"), not_before: None }
-            }
-            false => write(&settings.options.data_dir.join(path), &bytes),
+        // A playbook of an earlier release may name one of the node's own files.
+        let written = spawn_blocking(move || match settings.options.allowlist.usable_path(&path) {
+            Ok(path) => write(&path, &bytes),
+            Err(why) => DispatchResult::NotSent { why, not_before: None },
         });
         let written = written.await;
         written.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })

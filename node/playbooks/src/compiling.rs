@@ -1,6 +1,7 @@
 //! Compiles a playbook, and refuses one that this build can't follow: messages to Kafka need a feature of the
 //! build.
 
+use super::endpoints::Overrides;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles};
 use compiler::compile::CompiledPlaybook;
 use node_outbound::{kafka, parquet};
@@ -15,12 +16,14 @@ pub(super) async fn compile_files(
     compiler: Compiler,
     files: Arc<PlaybookFiles>,
     dictionary: Arc<Dictionary>,
+    overrides: &Overrides,
 ) -> Result<AcceptedPlaybook, PlaybookError> {
     let compiled =
         run_blocking(move || compiler(&files, &dictionary)).await?.map_err(PlaybookError::Invalid)?;
     let CompiledPlaybook { playbook, canonical, warnings } = compiled;
+    let playbook = overrides.apply(playbook);
     check_build(&playbook)?;
-    Ok(AcceptedPlaybook { playbook: Arc::new(playbook), canonical, warnings })
+    Ok(AcceptedPlaybook { playbook, canonical, warnings })
 }
 
 /// Refuses a playbook whose messages this build can't send, or whose sources it can't read.
@@ -102,8 +105,11 @@ billing: {kind: kafka, brokers: \"127.0.0.1:9092\", topic: plans}
 feeds: [{id: dwh, kind: kafka, brokers: \"127.0.0.1:9092\", topic: facts}, {id: kept, kind: file, path: kept.ndjson}]
 ";
         let files = vec![("all.yaml".to_owned(), text.to_owned())];
-        match (kafka::BUILT, compile_files(compiler::compile::compile, Arc::new(files), Arc::default()).await)
-        {
+        match (
+            kafka::BUILT,
+            compile_files(compiler::compile::compile, Arc::new(files), Arc::default(), &Overrides::default())
+                .await,
+        ) {
             (true, Ok(accepted)) => {
                 let expected = ["sms", BILLING, "feed dwh"].map(Name::from);
                 assert_eq!(kafka_channels(&accepted.playbook), expected);

@@ -34,9 +34,8 @@ impl DestinationPolicy {
         let mut refused = Vec::new();
         for (user, destination) in destinations(playbook) {
             for place in self.allowlist.places(destination) {
-                refused.extend(
-                    self.allowlist.check(&place).err().map(|why| (user.clone(), destination, place, why)),
-                );
+                let refusal = self.allowlist.check(&place).err().filter(|why| *why != Refusal::NoEndpoint);
+                refused.extend(refusal.map(|why| (user.clone(), destination, place, why)));
             }
         }
         refused

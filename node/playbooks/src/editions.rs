@@ -104,9 +104,9 @@ impl Playbooks {
             let source = Source::from_canonical(&canonical).map_err(|error| error.to_string())?;
             let joined =
                 add_offerings(source, &edition, &dictionary).map_err(|found| list_diagnostics(&found))?;
-            Ok(Arc::new(Playbook { id, ..joined }))
+            Ok(Box::new(Playbook { id, ..joined }))
         };
-        run_blocking(join).await?.map_err(PlaybookError::Unreadable)
+        Ok(self.overrides.apply(*run_blocking(join).await?.map_err(PlaybookError::Unreadable)?))
     }
 }
 

@@ -11,6 +11,7 @@
 pub mod directory;
 mod compiling;
 mod destinations;
+pub mod endpoints;
 mod text_limit;
 mod activation;
 mod schedule;
@@ -49,6 +50,7 @@ use compiler::compile::{self, from_canonical};
 use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
 use editions::{edition_in, written_id};
+use endpoints::Overrides;
 use former_journeys::FormerJourneys;
 use learning::active::Active;
 pub use lineage::draft_use;
@@ -67,10 +69,14 @@ use storage::{Activation, PlaybookRow, Store, StoreError, StoredDictionary};
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     init: |setup| {
+        endpoints::check::validate(setup.options)?;
+        let overrides =
+            Overrides { endpoints: setup.options.endpoints.clone(), is_staging: setup.options.staging };
         let policy = Some(Arc::new(DestinationPolicy::of(setup.options)));
         let inputs_days = setup.options.decision_inputs_days;
         setup.states.insert(Playbooks {
             policy,
+            overrides,
             inputs_days,
             ..Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock))
         });
@@ -193,6 +199,8 @@ pub struct Playbooks {
     catalogue: Catalogue,
     /// `None`: any destination is allowed.
     policy: Option<Arc<DestinationPolicy>>,
+    /// Applied to every playbook that leaves this type.
+    overrides: Overrides,
     /// The option `decision_inputs_days`.
     inputs_days: u32,
     /// One change at a time.
@@ -208,6 +216,7 @@ impl Playbooks {
         Playbooks {
             catalogue: Catalogue::new(Arc::clone(&store), Arc::clone(&clock)),
             policy: None,
+            overrides: Overrides::default(),
             inputs_days: u32::MAX,
             store,
             clock,
@@ -269,7 +278,9 @@ impl Playbooks {
         dictionary: Dictionary,
     ) -> Result<AcceptedPlaybook, PlaybookError> {
         let dictionary = Arc::new(dictionary);
-        let compiled = compile_files(compile::compile, Arc::clone(&files), Arc::clone(&dictionary)).await;
+        let compiled =
+            compile_files(compile::compile, Arc::clone(&files), Arc::clone(&dictionary), &self.overrides)
+                .await;
         let Err(PlaybookError::Invalid(mistakes)) = compiled else { return compiled };
         let read = Arc::clone(&files);
         let id = run_blocking(move || compile::id_of(&read)).await?;
@@ -278,7 +289,7 @@ impl Playbooks {
             None => None,
         };
         match stored {
-            Some(_) => compile_files(compile::compile_stored, files, dictionary).await,
+            Some(_) => compile_files(compile::compile_stored, files, dictionary, &self.overrides).await,
             None => Err(PlaybookError::Invalid(mistakes)),
         }
     }
@@ -318,8 +329,8 @@ impl Playbooks {
         let row = self.row(id).await?;
         let (_, dictionary) = self.dictionary().await?;
         let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
-        let playbook =
-            Arc::new(playbook.map_err(|mistakes| PlaybookError::Unreadable(list_diagnostics(&mistakes)))?);
+        let playbook = playbook.map_err(|mistakes| PlaybookError::Unreadable(list_diagnostics(&mistakes)))?;
+        let playbook = self.overrides.apply(playbook);
         self.keep(Arc::clone(&playbook));
         Ok(playbook)
     }

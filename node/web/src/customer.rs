@@ -77,8 +77,7 @@ pub async fn erase_from_files(
     ids: &[CustomerId],
 ) -> Result<(), Problem> {
     let file = |destination: &Destination| match destination {
-        Destination::File { path } if core.outbound.options().allowlist.is_own_file(path) => None,
-        Destination::File { path } => Some(core.options.data_dir.join(&**path)),
+        Destination::File { path } => core.outbound.options().allowlist.usable_path(path).ok(),
         _ => None,
     };
     let (files, ids): (Vec<PathBuf>, _) = (destinations.into_iter().filter_map(file).collect(), ids.to_vec());

@@ -154,7 +154,6 @@ impl Core {
             retry_after_ms: options.retry_after_s.saturating_mul(1000),
         };
         let outbound = GatewayOptions {
-            data_dir: options.data_dir.clone(),
             allowlist: allowlist(&options),
             secrets_dir: options.channel_secrets_dir.clone(),
             authorities_file: options.channel_authorities.clone(),
@@ -194,8 +193,7 @@ impl Core {
     pub fn require_allowed_host(&self, url: &str) -> Result<(), Problem> {
         let place = Place::of_url(url);
         self.outbound.options().allowlist.check(&place).map_err(|refusal| {
-            let (what, fix) = refusal.explain();
-            Problem::new(StatusCode::FORBIDDEN, "host_not_allowed", format!("{place} {what}; {fix}"))
+            Problem::new(StatusCode::FORBIDDEN, "host_not_allowed", format!("{place} {refusal}"))
         })
     }
 

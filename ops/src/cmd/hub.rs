@@ -47,7 +47,8 @@ fn render(hubs: &[HubAnswer]) -> String {
     }
     let mut table = Table::new(&["hub", "api", "callback", "since", ""]);
     for hub in hubs {
-        let state = if hub.allowed { "" } else { "paused: not in allowed_hosts" }.to_owned();
+        let state = if hub.allowed { "" } else { "paused: not in allowed_hosts, or no endpoint in staging" }
+            .to_owned();
         table.push(&[&hub.id, &hub.api, &hub.callback, &hub.since, &state]);
     }
     table.to_string()

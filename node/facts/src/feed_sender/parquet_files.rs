@@ -9,7 +9,6 @@ use crate::metrics;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::GatewayOptions;
-use node_outbound::allowlist::Refusal;
 use node_outbound::parquet::{self, Column, ColumnKind, RowGroup};
 use node_web::journal::SubjectKey;
 use parking_lot::Mutex;
@@ -201,12 +200,8 @@ fn write_file(
     (node, name): (&str, &str),
     rows: RowGroup,
 ) -> io::Result<()> {
-    if options.allowlist.is_own_file(path) {
-        let (what, fix) = Refusal::OwnFile.explain();
-        return Err(io::Error::other(format!("it {what}; {fix}")));
-    }
+    let root = options.allowlist.usable_path(path).map_err(io::Error::other)?;
     let _alone = WRITING.lock();
-    let root = options.data_dir.join(path);
     let (temporary, target) = (root.join(format!(".{node}.tmp")), root.join(name));
     let day = target.parent().unwrap_or(&root);
     fs::create_dir_all(day)?;

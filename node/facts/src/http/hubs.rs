@@ -34,9 +34,10 @@ pub async fn remove(
 }
 
 fn answer(core: &Core, hub: Hub) -> HubAnswer {
+    let called = hub.with_endpoint(core);
     HubAnswer {
-        callback: hub.address(),
-        allowed: core.require_allowed_host(&hub.callback).is_ok(),
+        callback: called.as_ref().unwrap_or(&hub).address(),
+        allowed: called.is_some(),
         since: hub.since.map(Time),
         id: hub.id,
         api: hub.api,

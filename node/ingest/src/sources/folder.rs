@@ -10,6 +10,7 @@ use super::health::SourceHealth;
 use crate::metrics;
 use actix_web::web;
 use file::{Failure, FileOutcome};
+use node_outbound::allowlist::{NO_PATH, Refusal};
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
@@ -108,6 +109,9 @@ async fn read_files(
     source: &FolderSource,
     files: &mut BTreeMap<OsString, Seen>,
 ) -> Result<(), String> {
+    if &*source.path == NO_PATH {
+        return Err(format!("it {}", Refusal::NoEndpoint));
+    }
     let folder = core.options.data_dir.join(&*source.path);
     let (path, of_thread) = (folder.clone(), source.clone());
     let listed =

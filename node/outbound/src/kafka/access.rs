@@ -7,12 +7,13 @@ use std::path::Path;
 /// A client's settings for these brokers. `authorities` sign their certificates; `None`: those of the system.
 ///
 /// # Errors
-/// They want a user, and its password is missing or no text.
+/// Staging has disconnected them; or they want a user, and its password is missing or no text.
 pub fn client_config(
     brokers: &BrokerAccess,
     authorities: Option<&Path>,
     password: Option<&[u8]>,
 ) -> Result<ClientConfig, String> {
+    crate::allowlist::require_endpoint(&brokers.addresses).map_err(|error| error.to_string())?;
     let protocol = match (brokers.tls, &brokers.user) {
         (false, None) => "plaintext",
         (true, None) => "ssl",

@@ -69,9 +69,8 @@ pub async fn apply(
     stamp: Stamp,
     needs_line_end: bool,
 ) -> Result<FileOutcome, Failure> {
-    if core.outbound.options().allowlist.is_own_file(&format!("{}/{}", source.path, name_of(path))) {
-        return Err(Failure::Refused("it is one of the node's own files".to_owned()));
-    }
+    let allowlist = &core.outbound.options().allowlist;
+    allowlist.usable_path(&format!("{}/{}", source.path, name_of(path))).map_err(Failure::Refused)?;
     let playbook = core.node.require_playbook().map_err(later)?.playbook;
     let (mapping, subject) = reading(source, &playbook).map_err(Failure::Refused)?;
     let of_thread = path.to_owned();
