@@ -117,6 +117,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         consumers,
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|why| why.to_string()),
+        configuration_warnings: crate::configuration::warnings(&core),
         token_warnings: core.access.exposure_warnings(),
         time_zones: zones_in_use().to_owned(),
         access: core.access.auth_mode().word().into(),

@@ -7,6 +7,7 @@ pub mod process;
 pub mod harness;
 mod test_clock;
 mod admin;
+mod configuration;
 mod reference;
 mod routes;
 

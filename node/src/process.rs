@@ -271,6 +271,7 @@ fn node_state(
 
 /// Starts the jobs that belong to no feature.
 fn start_own_jobs(core: &Arc<Core>) {
+    crate::configuration::start_job(core);
     core.on_every_node(Job::periodic("metrics_upkeep", UPKEEP_EVERY), async |core, _| {
         core.state::<PrometheusHandle>().run_upkeep();
         Ok(())

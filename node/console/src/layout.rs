@@ -81,7 +81,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
     let is_embedded = visit.request.path().starts_with("/console/frame/");
     let is_signing_in = visit.request.path().starts_with("/console/sign-in");
     let banner = html! {
-        @if let Some(text) = &visit.core.options.console_banner { aside.banner aria-label="About this installation" { (text) } }
+        @if let Some(text) = visit.core.options.console_banner.as_deref().or(visit.core.options.staging.then_some("Staging")) { aside.banner aria-label="About this installation" { (text) } }
     };
     if is_embedded || is_signing_in || matches!(visit.caller, Caller::Nobody) {
         return document(title, false, &banner, body);

@@ -96,6 +96,7 @@ fn health(cluster: &ClusterAnswer) -> Markup {
     let gateways = cluster.gateways.iter().filter(|one| !one.up);
     problems.extend(gateways.map(|one| format!("The gateway of {} does not respond", one.channel)));
     problems.extend(cluster.token_warnings.iter().cloned());
+    problems.extend(cluster.configuration_warnings.iter().map(|warning| sentence(warning)));
     problems.extend(cluster.access_warning.as_deref().map(sentence));
     if problems.is_empty() {
         return ui::notice(Tone::Good, "All nodes and gateways are healthy.");

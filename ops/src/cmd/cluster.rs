@@ -222,7 +222,7 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
     paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(gateway_down)).join("\n"));
     paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_text)).join("\n"));
     paragraphs.extend(consumers_table(&cluster.consumers));
-    paragraphs.extend(cluster.token_warnings.iter().cloned());
+    paragraphs.extend(cluster.token_warnings.iter().chain(&cluster.configuration_warnings).cloned());
     if let Some(CertificateAnswer { expires_at, warning: Some(why) }) = &cluster.certificate {
         paragraphs.push(format!("{why} ({})", expires_at.0));
     }

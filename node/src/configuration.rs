@@ -1,0 +1,50 @@
+//! Warnings about options that do not match the active playbook or the other nodes, for `GET /v1/cluster` and the log.
+
+use cluster::membership::Phase;
+use node_runtime::jobs::Job;
+use node_web::Core;
+use playbook::feeds::is_listed;
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::Duration;
+
+const CHECK_EVERY: Duration = Duration::from_secs(10);
+const NO_JOURNAL: &str = "this cluster has no journal, so a restore would undo opt-outs and erasures; add its feed: \
+    docs/how-to/back-up-and-restore.md#keep-a-journal";
+const NO_KEY: &str = "this node refuses erasures, because the journal has no key; set journal_key_file";
+
+/// Logs each warning when it appears.
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let logged = RefCell::new(Vec::<String>::new());
+    core.on_every_node(Job::periodic("configuration_check", CHECK_EVERY), async move |core, _| {
+        let before = logged.replace(warnings(core));
+        logged.borrow().iter().filter(|one| !before.contains(one)).for_each(|one| tracing::warn!("{one}"));
+        Ok(())
+    });
+}
+
+pub(crate) fn warnings(core: &Core) -> Vec<String> {
+    let mut warnings = Vec::from_iter(disagreement(core));
+    let Some(active) = core.node.playbook() else { return warnings };
+    let [has_consents, has_erasures] =
+        ["consent", "erasure"].map(|kind| is_listed(&active.playbook.feeds, kind));
+    let needs_journal = !core.node.ownership().decides_alone() && !core.options.staging;
+    warnings.extend((needs_journal && !(has_consents && has_erasures)).then(|| NO_JOURNAL.to_owned()));
+    warnings.extend((has_erasures && core.options.journal_key.is_none()).then(|| NO_KEY.to_owned()));
+    warnings.extend(node_playbooks::endpoints::warnings(&core.options, &active.playbook));
+    warnings
+}
+
+fn disagreement(core: &Core) -> Option<String> {
+    let (peers, members) = (core.router.peers()?, core.node.ownership().status().members);
+    let others = members
+        .iter()
+        .filter(|one| one.member.phase != Phase::Left && peers.handshake().has_other_endpoints(&one.node));
+    let (ours, others) =
+        (&core.options.node_id, Vec::from_iter(others.map(|one| one.node.as_str())).join(", "));
+    (!others.is_empty()).then(|| {
+        format!(
+            "the options staging and endpoints differ between {ours} and {others}; give all nodes the same"
+        )
+    })
+}
