@@ -20,12 +20,13 @@ pub use node_runtime::environment::Environment;
 pub use node_runtime::error::NodeError;
 pub use node_runtime::options::{AccessMode, LogFormat, NodeOptions, StoreKind};
 pub use node_runtime::store::offline::{
-    Recovery, Schema, Sure, compact_store, export_store, import_store, inspect_store, migrate_store,
-    recover_cluster, run_store_contract,
+    Recovery, Sure, compact_store, export_store, import_store, inspect_store, migrate_store, recover_cluster,
+    run_store_contract,
 };
 pub use node_web::journal::JournalKey;
 pub use process::background::Background;
 pub use process::{Node, run};
+pub use storage::ScyllaOptions;
 pub use storage::transfer::Copied;
 pub use test_clock::TestClock;
 

@@ -98,6 +98,8 @@ pub struct ScyllaOptions {
     pub tls: Option<ScyllaTls>,
     /// Whether requests and responses are compressed, with LZ4. Default false.
     pub is_compressed: bool,
+    /// Whether a migration that creates the keyspace enables ScyllaDB's tablets. Default false.
+    pub creates_tablets: bool,
     /// The request timeout, milliseconds. Default 2,000: a slower server is effectively down, and a caller with a 5-second
     /// deadline still gets the error.
     pub request_timeout_ms: u64,
@@ -143,6 +145,7 @@ impl Default for ScyllaOptions {
             datacenter: None,
             tls: None,
             is_compressed: false,
+            creates_tablets: false,
             request_timeout_ms: 2000,
             connect_timeout_ms: 5000,
             keepalive_ms: 3000,

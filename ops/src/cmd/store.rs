@@ -54,6 +54,9 @@ pub enum StoreCommand {
         /// Replication factor of a new keyspace; at most the number of servers
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=15))]
         replicas: u32,
+        /// Create the keyspace with tablets (ScyllaDB 2025.4 or later). An existing keyspace keeps its setting
+        #[arg(long)]
+        tablets: bool,
         /// Print one JSON document
         #[arg(long)]
         json: bool,
@@ -116,8 +119,10 @@ pub fn run(command: &StoreCommand) -> Result<(), Failure> {
         StoreCommand::Check(args) => check::run(args),
         StoreCommand::Replay(args) => replay::run(args),
         StoreCommand::Compact { data_dir, json } => compact(data_dir, *json),
-        StoreCommand::Migrate { keyspace, replicas, json } => {
-            migrate(&keyspace_options(keyspace)?, *replicas, *json)
+        StoreCommand::Migrate { keyspace, replicas, tablets, json } => {
+            let mut options = keyspace_options(keyspace)?.scylla_options();
+            options.creates_tablets = *tablets;
+            migrate(&options, *replicas, *json)
         }
         StoreCommand::Export(args) => {
             let options = keyspace_options(&args.keyspace)?;
@@ -148,8 +153,8 @@ fn compact(data_dir: &Path, json: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-fn migrate(options: &NodeOptions, replicas: u32, json: bool) -> Result<(), Failure> {
-    say(&format_args!("migrating keyspace {} at {}", options.keyspace, options.scylla));
+fn migrate(options: &node::ScyllaOptions, replicas: u32, json: bool) -> Result<(), Failure> {
+    say(&format_args!("migrating keyspace {} at {}", options.keyspace, options.hosts.join(",")));
     let schema = node::migrate_store(options, replicas).map_err(Failure::Failed)?;
     if json {
         print_json(&json!({

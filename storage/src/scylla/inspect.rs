@@ -1,6 +1,4 @@
 //! `rapport store check`: reads each server's version and settings, and runs the store contract in a scratch keyspace.
-//!
-//! The queries for ScyllaDB follow its manual, and are untested.
 
 use super::link::Link;
 use super::table_settings::{self, Product};
@@ -65,12 +63,12 @@ pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Resul
                 .into(),
         );
     }
-    warnings.extend(keyspace_warnings(&link, product).await?);
+    warnings.extend(keyspace_warnings(&link).await?);
     Ok(Inspection { servers, warnings })
 }
 
-/// Runs the rules that every store has to keep in a new keyspace, replicated like that of the options, and drops it. `report` gets each
-/// rule's name, and why it failed if it did.
+/// Runs the rules that every store has to keep in a new keyspace, with the replication and tablet setting of the real one, and drops
+/// it. `report` gets each rule's name, and why it failed if it did.
 ///
 /// Errors: the keyspace could not be created, emptied or dropped.
 pub async fn run_contract(
@@ -80,7 +78,8 @@ pub async fn run_contract(
     let real = Link::connect(options).await?;
     let replicas = replicas(&real).unwrap_or_else(|| real.servers().into_values().min().unwrap_or(1).min(3));
     let keyspace = format!("rapport_check_{:x}", RandomState::new().hash_one(()));
-    let scratch = ScyllaOptions { keyspace, ..options.clone() };
+    let creates_tablets = migrate::has_tablets(&real).await?;
+    let scratch = ScyllaOptions { keyspace, creates_tablets, ..options.clone() };
     let result = Box::pin(run_rules(&scratch, replicas as u32, report)).await;
     let dropped = real.plain(&format!("DROP KEYSPACE IF EXISTS {}", scratch.keyspace)).await;
     result?;
@@ -150,7 +149,7 @@ async fn read_server(
     Ok(Server { product, version, settings: settings.collect(), ahead_ms })
 }
 
-async fn keyspace_warnings(link: &Link, product: Product) -> Result<Vec<String>, StoreError> {
+async fn keyspace_warnings(link: &Link) -> Result<Vec<String>, StoreError> {
     let (keyspace, mut warnings) = (&link.keyspace, Vec::new());
     let filter = format!("WHERE keyspace_name = '{keyspace}'");
     warnings.extend(migrate::check(link).await.err().map(|error| error.to_string()));
@@ -169,23 +168,18 @@ async fn keyspace_warnings(link: &Link, product: Product) -> Result<Vec<String>,
     for (table, setting) in table_settings::missing(link).await? {
         warnings.push(format!("table {table} lacks {setting}: run `rapport store migrate`"));
     }
-    let (query, warning) = match product {
-        Product::Cassandra => (
-            format!(
-                "SELECT table_name FROM system_schema.tables {filter} AND read_repair = 'NONE' ALLOW FILTERING"
-            ),
-            "has a table with read_repair = 'NONE', so a read may go back in time: set it to 'BLOCKING'",
-        ),
-        Product::ScyllaDb => (
-            format!(
-                "SELECT keyspace_name FROM system_schema.scylla_keyspaces {filter} AND initial_tablets >= 0 ALLOW FILTERING"
-            ),
-            "uses tablets, with which Rapport is untested: let `rapport store migrate` create the keyspace",
-        ),
-    };
-    // Older releases have neither column.
+    // Only Cassandra has the column.
+    let query = format!(
+        "SELECT table_name FROM system_schema.tables {filter} AND read_repair = 'NONE' ALLOW FILTERING"
+    );
     if link.select::<(String,)>(&query, None).await.is_ok_and(|found| !found.is_empty()) {
-        warnings.push(format!("keyspace {keyspace} {warning}"));
+        warnings.push(format!(
+            "keyspace {keyspace} has a table with read_repair = 'NONE', so a read may go back in time: set it to 'BLOCKING'"
+        ));
+    }
+    if migrate::has_tablets(link).await? {
+        warnings
+            .push(format!("keyspace {keyspace} uses tablets, which are only partly tested: run --contract"));
     }
     Ok(warnings)
 }

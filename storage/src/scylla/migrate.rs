@@ -60,7 +60,7 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
         copies::check_existing(&link.keyspace, &link.copies(), &link.servers())?;
     } else {
         copies::check_new(&link.servers(), replicas as usize)?;
-        let text = create_keyspace(&link.keyspace, replicas, knows_tablets(&link).await?);
+        let text = create_keyspace(options, replicas, knows_tablets(&link).await?)?;
         run(&link, &text).await?;
     }
     run(&link, VERSIONS).await?;
@@ -183,12 +183,32 @@ fn is_missing(text: &str) -> bool {
 
 /// The statement that makes the keyspace. ScyllaDB before 2025.4 takes no lightweight transactions where tables are spread by tablets, and
 /// says so only when one is executed; Cassandra refuses the word.
-fn create_keyspace(keyspace: &str, replicas: u32, knows_tablets: bool) -> String {
-    let without_tablets = if knows_tablets { " AND tablets = {'enabled': false}" } else { "" };
-    format!(
+fn create_keyspace(
+    options: &ScyllaOptions,
+    replicas: u32,
+    knows_tablets: bool,
+) -> Result<String, StoreError> {
+    let ScyllaOptions { keyspace, creates_tablets, .. } = options;
+    if *creates_tablets && !knows_tablets {
+        return Err(StoreError::Unavailable("these servers have no tablets: leave out --tablets".into()));
+    }
+    let tablets = if knows_tablets {
+        format!(" AND tablets = {{'enabled': {creates_tablets}}}")
+    } else {
+        String::new()
+    };
+    Ok(format!(
         "CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', \
-         'replication_factor': {replicas}}}{without_tablets}"
-    )
+         'replication_factor': {replicas}}}{tablets}"
+    ))
+}
+
+/// Whether the keyspace exists and uses tablets.
+pub(super) async fn has_tablets(link: &Link) -> Result<bool, StoreError> {
+    let query = "SELECT keyspace_name, initial_tablets FROM system_schema.scylla_keyspaces";
+    let is_ours = |(name, tablets): &(String, Option<i32>)| *name == link.keyspace && tablets.is_some();
+    Ok(knows_tablets(link).await?
+        && link.select::<(String, Option<i32>)>(query, None).await?.iter().any(is_ours))
 }
 
 /// Whether the server has the column in which ScyllaDB notes the tablets of keyspaces.
@@ -265,9 +285,19 @@ mod tests {
     }
 
     #[test]
-    fn a_keyspace_is_made_without_tablets_where_the_server_knows_them() {
-        let check = |knows_tablets: bool| create_keyspace("k", 3, knows_tablets);
-        assert!(check(true).ends_with("'replication_factor': 3} AND tablets = {'enabled': false}"));
-        assert!(check(false).ends_with("'replication_factor': 3}"));
+    fn a_keyspace_has_tablets_only_on_request() {
+        let check = |creates_tablets, knows_tablets| {
+            create_keyspace(&ScyllaOptions { creates_tablets, ..ScyllaOptions::default() }, 3, knows_tablets)
+        };
+        assert!(
+            check(false, true)
+                .unwrap()
+                .ends_with("'replication_factor': 3} AND tablets = {'enabled': false}")
+        );
+        assert!(
+            check(true, true).unwrap().ends_with("'replication_factor': 3} AND tablets = {'enabled': true}")
+        );
+        assert!(check(false, false).unwrap().ends_with("'replication_factor': 3}"));
+        assert!(check(true, false).unwrap_err().to_string().contains("leave out --tablets"));
     }
 }

@@ -111,7 +111,7 @@ fn advice(text: &str) -> Option<&'static str> {
         )
     } else if has(&["tablets are enforced"]) {
         Some(
-            "create the keyspace yourself, with tablets, and migrate again: ScyllaDB 2025.4 and later \
+            "migrate again with --tablets: ScyllaDB 2025.4 and later \
              support lightweight transactions there; before, set tablets_mode_for_new_keyspaces to enabled",
         )
     } else if has(&["Not enough nodes are alive"]) {

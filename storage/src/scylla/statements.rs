@@ -231,7 +231,7 @@ async fn global_write(link: &Link, text: &str) -> Result<PreparedStatement, Stor
 }
 
 async fn scan(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
-    // A scan must not evict the rows that turns read. Only ScyllaDB has the clause; untested.
+    // A scan must not evict the rows that turns read. Only ScyllaDB has the clause.
     let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
     let mut statement = read(link, &format!("{text}{bypass}")).await?;
     statement.set_page_size(super::scan::ROWS_PER_RESPONSE);

@@ -1,6 +1,4 @@
 //! Table settings that Rapport relies on. Every migration compares and corrects them, so they need no schema version.
-//!
-//! The statements for ScyllaDB follow its manual, and are untested.
 
 use super::link::Link;
 use super::outcome;

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::key_value::{Change, HOLDS_KEY, update};
-use storage::scylla::{Claim, Claimant, Inspection, Signs, inspect, migrate, run_contract};
+use storage::scylla::{Claim, Claimant, Inspection, Migrated, Signs, inspect, migrate, run_contract};
 use storage::transfer::{Copied, Customers, copy};
 use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError};
 use tokio::time::{Instant, sleep};
@@ -26,25 +26,12 @@ const CONNECT_FOR: Duration = Duration::from_secs(8);
 /// For how long it repeats a request that timed out.
 const RETRY_FOR: Duration = Duration::from_secs(20);
 
-/// What a migration of the schema did.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Schema {
-    /// The version found, 0 when there was none.
-    pub from: u32,
-    /// The version now.
-    pub to: u32,
-    /// The schema files applied, in order.
-    pub applied: Vec<&'static str>,
-}
-
 /// Brings the keyspace of the options to this program's schema.
 ///
 /// # Errors
 /// Why not, and what to do: no server answers, the role may not, or the keyspace is newer than this program.
-pub fn migrate_store(options: &NodeOptions, replicas: u32) -> Result<Schema, String> {
-    let migrated = block_on(migrate(&options.scylla_options(), replicas))?;
-    let migrated = migrated.map_err(|error| error.to_string())?;
-    Ok(Schema { from: migrated.from, to: migrated.to, applied: migrated.applied })
+pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, String> {
+    block_on(migrate(options, replicas))?.map_err(|error| error.to_string())
 }
 
 /// Reads the versions and settings of the servers and the keyspace of the options.
