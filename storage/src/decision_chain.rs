@@ -48,6 +48,19 @@ impl ChainLink {
         body.into()
     }
 
+    /// Whether the log has the chain up to this link, whose row is at `at_ms`.
+    pub async fn is_stored(
+        self,
+        log: &dyn DecisionLog,
+        customer: &CustomerKey,
+        at_ms: i64,
+    ) -> Result<bool, StoreError> {
+        let page = Page { from_ms: self.chain_ms, to_ms: at_ms + 1, after: None, rows_max: usize::MAX };
+        let rows = log.stored_decisions(customer, page).await?;
+        let links: Vec<ChainLink> = rows.iter().filter_map(|row| Some(ChainLink::of(row)?.0)).collect();
+        Ok((0..=self.index).all(|index| links.contains(&ChainLink { index, ..self })))
+    }
+
     /// The link and the frame of a stored row; `None` for one that stands alone.
     pub(crate) fn of(row: &DecisionRow) -> Option<(ChainLink, Frame<'_>)> {
         let (&[MARKER, layout @ (UNDIVIDED | WITH_INPUTS)], mut rest) = row.body.split_first_chunk::<2>()?
@@ -79,6 +92,11 @@ impl Frame<'_> {
 }
 
 impl DecisionRow {
+    /// False if a decision that this one builds on is missing: a backup lacked it, or it expired under a shorter retention.
+    pub fn is_available(&self) -> bool {
+        !self.body.is_empty()
+    }
+
     /// A stored body up to its inputs, and those. A store that keeps them apart concatenates the two when it reads.
     pub fn split_inputs(&self) -> (&[u8], &[u8]) {
         let inputs = ChainLink::of(self).and_then(|(_, frame)| frame.inputs);
@@ -99,7 +117,7 @@ pub(crate) async fn read_page(
 
 /// Gives each of some stored rows the frames that it builds on.
 ///
-/// A row whose chain has lost its first row is left out: it expired under a shorter retention than today's.
+/// A row whose chain has lost an earlier one stays, so that paging goes on, but is not [available](DecisionRow::is_available).
 pub(crate) async fn complete(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
@@ -128,28 +146,15 @@ pub(crate) async fn complete(
         let last = found.last().filter(|_| found.len() >= ROWS_AT_ONCE);
         page = last.map(|last| Page { after: Some((last.at_ms, last.decision_id.clone())), ..asked });
     }
-    rows.into_iter().filter_map(|row| join(row, &frames, expired).transpose()).collect()
+    Ok(rows.into_iter().map(|row| join(row, &frames, expired)).collect())
 }
 
-fn join(
-    row: DecisionRow,
-    frames: &BTreeMap<ChainLink, DecisionRow>,
-    expired: RowsBefore,
-) -> Result<Option<DecisionRow>, StoreError> {
-    let Some((link, _)) = ChainLink::of(&row) else { return Ok(Some(row)) };
-    let mut chain = Vec::new();
-    for index in 0..=link.index {
-        match frames.get(&ChainLink { index, ..link }).and_then(ChainLink::of) {
-            Some((_, frame)) => chain.push(frame),
-            None if index == 0 => return Ok(None),
-            None => {
-                let id = &row.decision_id;
-                return Err(StoreError::Corrupt(format!(
-                    "decision {id} builds on an earlier one that is missing"
-                )));
-            }
-        }
-    }
+fn join(row: DecisionRow, frames: &BTreeMap<ChainLink, DecisionRow>, expired: RowsBefore) -> DecisionRow {
+    let Some((link, _)) = ChainLink::of(&row) else { return row };
+    let frame = |index| Some(ChainLink::of(frames.get(&ChainLink { index, ..link })?)?.1);
+    let Some(chain) = (0..=link.index).map(frame).collect::<Option<Vec<_>>>() else {
+        return DecisionRow { body: Arc::default(), ..row };
+    };
     let is_expired = row.at_ms < expired.inputs_ms || chain.iter().any(Frame::lacks_inputs);
     let mut body = Vec::new();
     for Frame { result, inputs } in chain {
@@ -158,5 +163,5 @@ fn join(
             inputs.map(|inputs| if is_expired { EXPIRED_INPUTS } else { inputs }).unwrap_or_default(),
         );
     }
-    Ok(Some(DecisionRow { body: body.into(), ..row }))
+    DecisionRow { body: body.into(), ..row }
 }

@@ -112,6 +112,7 @@ pub const DATA: Remedies = &[
 /// Decisions, responses, messages, journeys.
 pub const DECISION: Remedies = &[
     ("id_taken", "Send a new id: the one that `detail` names was already used with different contents."),
+    ("decision_unavailable", "Do not retry: data that this decision needs was lost, usually in a restore."),
     ("unknown_decision", "Send a decision of this customer that is younger than `decision_rows_days`."),
     (
         "fallback_decision",

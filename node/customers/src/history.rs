@@ -95,7 +95,10 @@ pub(super) async fn explain_logged(
         let answer = mask.explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
         return Ok(ExplanationAnswer { decision: with_titles(core, answer.decision), ..answer });
     }
-    let priors = load_priors(core, &playbook, &logged).await?;
+    let priors = load_priors(core, &playbook, &logged).await.map_err(|error| match error {
+        storage::StoreError::Corrupt(detail) => Problem::missing("decision_unavailable", detail),
+        error => Problem::from(error),
+    })?;
     // Explaining every offer of a large catalogue takes a while: not on the thread that serves others.
     let explained = web::block(move || {
         let explanation = logged.explain(&customer, &playbook, &priors)?;
@@ -113,7 +116,7 @@ async fn load_priors(
     core: &Core,
     playbook: &Playbook,
     logged: &LoggedDecision,
-) -> Result<Arc<PriorTable>, Problem> {
+) -> Result<Arc<PriorTable>, storage::StoreError> {
     let priors = match logged.evidence.as_deref() {
         None => PriorTable::written(playbook),
         Some(id) => PriorTable::learned(playbook, &evidence_table(&*core.store, id).await?),

@@ -36,11 +36,14 @@ pub async fn expand_decision(core: &Core, mut logged: LoggedDecision) -> Result<
     Ok(logged)
 }
 
-/// The same for rows of the log.
+/// The same for rows of the log. Skips those whose contents are in a playbook that a restore has lost.
 pub async fn read_decisions(core: &Core, rows: &[DecisionRow]) -> Result<Vec<LoggedDecision>, Problem> {
     let mut decisions = Vec::with_capacity(rows.len());
     for row in rows {
-        decisions.push(expand_decision(core, LoggedDecision::decode(&row.body)?).await?);
+        match expand_decision(core, LoggedDecision::decode(&row.body)?).await {
+            Err(problem) if problem.code() == "unknown_playbook" => {}
+            expanded => decisions.push(expanded?),
+        }
     }
     Ok(decisions)
 }

@@ -64,7 +64,7 @@ impl CustomerRows {
         Ok(merge_pages(pages, page.rows_max))
     }
 
-    /// A page of decisions.
+    /// A page of decisions, without the unavailable ones.
     pub async fn decisions(
         &self,
         store: &dyn Store,
@@ -74,7 +74,9 @@ impl CustomerRows {
         for id in &self.ids {
             pages.push(store.decisions(&key(id), page.clone()).await?);
         }
-        Ok(merge_pages(pages, page.rows_max))
+        let mut merged = merge_pages(pages, page.rows_max);
+        merged.rows.retain(DecisionRow::is_available);
+        Ok(merged)
     }
 
     /// The rows under one id alone.
@@ -115,6 +117,10 @@ impl CustomerRows {
     ) -> Result<Option<(CustomerId, LoggedDecision)>, Problem> {
         for id in &self.ids {
             if let Some(row) = store.decision(&key(id), decision_id).await? {
+                if !row.is_available() {
+                    let detail = format!("decision {decision_id} builds on an earlier one that is missing");
+                    return Err(Problem::missing("decision_unavailable", detail));
+                }
                 return Ok(Some((id.clone(), LoggedDecision::decode(&row.body)?)));
             }
         }

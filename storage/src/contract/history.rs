@@ -240,6 +240,16 @@ pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: S
         Ok(vec![b"zyx".to_vec()])
     );
     assert_eq!(store.decision(&customer(1), "z").await, Ok(None));
+
+    // The chain lacks its fifth row, and another chain its first.
+    for (revision, id, serial, index) in [(5, "v", 0, 5), (6, "u", 1, 1)] {
+        let mut turn = save(&customer(1), 1, revision);
+        let body = ChainLink { chain_ms: 10, serial, index }.body(40, b"x", 1);
+        turn.decisions = vec![DecisionRow { decision_id: id.into(), at_ms: 40, body }];
+        assert_eq!(store.save(turn).await, Ok(()));
+    }
+    let page = store.decisions(&customer(1), Page { rows_max: 3, ..ALL }).await;
+    assert_eq!(page.map(bodies), Ok(vec![Vec::new(), Vec::new(), b"zyxw".to_vec()]));
 }
 
 pub(super) async fn the_inputs_of_a_decision_expire_before_its_result(store: SharedStore) {
