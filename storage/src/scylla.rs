@@ -9,7 +9,7 @@
 //!
 //! Reading order: encoding (`write_timestamp`, `cell`, `lifetime`), connections (`datacenter`, `copies`, `link`, `statements`,
 //! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`,
-//! `ownership`, `recovery`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
+//! `ownership`, `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
 mod write_timestamp;
 mod cell;
@@ -32,6 +32,7 @@ mod key_value;
 mod row_store;
 mod ownership;
 mod recovery;
+mod reconcile;
 pub(crate) mod migrate;
 mod migrate_records;
 mod table_settings;
@@ -50,10 +51,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use write_timestamp::WriteClock;
 
+pub use datacenter::Promotion;
 pub use inspect::{Inspection, inspect, run_contract};
 pub use migrate::{Migrated, migrate};
 pub use ownership::{Claim, Claimant};
 pub use recovery::{Signs, Stranded};
+pub use scan::ScannedCustomer;
 
 /// The delay between connection attempts.
 const CONNECT_EVERY: Duration = Duration::from_secs(1);
@@ -79,12 +82,19 @@ impl Scylla {
     /// Errors: [`Unavailable`](StoreError::Unavailable) when no server answers, refuses the role, its tables are not those of
     /// this program, or the keyspace is kept in another data centre; the text says what to do.
     pub async fn connect(options: ScyllaOptions) -> Result<Scylla, StoreError> {
+        let store = Box::pin(Scylla::connect_in_any_datacenter(options)).await?;
+        store.stay_in_one_datacenter().await?;
+        Ok(store)
+    }
+
+    /// Also connects to a standby data centre, whose replicas may be behind. Not for serving.
+    pub async fn connect_in_any_datacenter(options: ScyllaOptions) -> Result<Scylla, StoreError> {
         let link = Link::connect(&options).await?;
         migrate::check(&link).await?;
         let prepared = Box::pin(Statements::prepare(&link)).await;
         let statements = prepared.map_err(|error| migrate::other_tables(&link, &error))?;
         let clock = ServerClock::says(server_clock_ms(&link, &statements).await?);
-        let store = Scylla {
+        Ok(Scylla {
             link,
             statements,
             write_clock: WriteClock::new(),
@@ -95,9 +105,7 @@ impl Scylla {
             listener: ChangeListener::default(),
             clock,
             options,
-        };
-        store.stay_in_one_datacenter().await?;
-        Ok(store)
+        })
     }
 
     /// Connects, retrying for up to `patience` while no server or no quorum is available. Calls `waits` with each such error.

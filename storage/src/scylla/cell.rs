@@ -70,6 +70,21 @@ pub(super) fn assemble(
     Ok((StoredCustomer { fence: timestamp.fence(), revision, snapshot }, timestamp))
 }
 
+/// The customer before the first change that a replica has missed. `None` if the ring has wrapped since the snapshot, because that
+/// overwrote changes of any age.
+pub(super) fn roll_back(state: &[u8], changes: &[Option<&[u8]>]) -> Option<(StoredCustomer, WriteTimestamp)> {
+    let whole = Cell::read(state).ok()?;
+    for slot in changes.iter().flatten() {
+        let cell = Cell::read(slot).ok()?;
+        if cell.timestamp > whole.timestamp
+            && cell.revision / SNAPSHOT_EVERY != whole.revision / SNAPSHOT_EVERY
+        {
+            return None;
+        }
+    }
+    (0..changes.len()).rev().find_map(|kept| assemble(state, &changes[..kept]).ok())
+}
+
 struct Cell<'a> {
     timestamp: WriteTimestamp,
     revision: u64,
@@ -166,6 +181,19 @@ mod tests {
         let (stored, _) = read(state, slots).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!((stored.fence, stored.revision), (Fence(epoch), revision));
         assert_eq!(*stored.snapshot, *snapshot(revision));
+    }
+
+    #[test]
+    fn a_missed_change_is_rolled_back_unless_the_ring_has_wrapped() {
+        let revision = |state: &[u8], slots: &[Option<Vec<u8>>]| {
+            let slots: Vec<_> = slots.iter().map(Option::as_deref).collect();
+            assert!(assemble(state, &slots).is_err());
+            roll_back(state, &slots).map(|(stored, _)| stored.revision)
+        };
+        let (state, mut slots) = saved(1, 25);
+        slots[4] = None;
+        assert_eq!(revision(&state, &slots), Some(20));
+        assert_eq!(revision(&state, &saved(1, 34).1), None);
     }
 
     #[test]

@@ -25,17 +25,21 @@ pub(super) fn check_existing(keyspace: &str, copies: &Counts, servers: &Counts) 
     let count_of = |datacenter: &String| servers.get(datacenter).copied().unwrap_or(0);
     let short = copies.iter().find(|(datacenter, copies)| !has_quorum(**copies, count_of(datacenter)));
     let Some((datacenter, kept)) = short else { return Ok(()) };
-    let fitting: Vec<String> = copies
+    let fitting: Counts = copies
         .iter()
         .filter(|(datacenter, _)| count_of(datacenter) > 0)
-        .map(|(datacenter, copies)| format!("'{datacenter}': {}", count_of(datacenter).min(*copies)))
+        .map(|(datacenter, copies)| (datacenter.clone(), count_of(datacenter).min(*copies)))
         .collect();
     Err(StoreError::Unavailable(format!(
-        "keyspace {keyspace} keeps {kept} copies, and {} can't: start the other servers, or type this in cqlsh and migrate again: \
-         ALTER KEYSPACE {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', {}}};",
+        "keyspace {keyspace} keeps {kept} copies, and {} can't: start the other servers, or type this in cqlsh and migrate again: {};",
         servers_of(datacenter, count_of(datacenter)),
-        fitting.join(", ")
+        alter_replication(keyspace, &fitting)
     )))
+}
+
+pub(super) fn alter_replication(keyspace: &str, copies: &Counts) -> String {
+    let factors = Vec::from_iter(copies.iter().map(|(name, count)| format!("'{name}': {count}"))).join(", ");
+    format!("ALTER KEYSPACE {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', {factors}}}")
 }
 
 fn has_quorum(copies: usize, servers: usize) -> bool {

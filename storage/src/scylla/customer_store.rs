@@ -7,7 +7,7 @@
 use super::cell;
 use super::statements::{RowStatements, SLOTS};
 use super::write_timestamp::{WriteAttempt, WriteTimestamp};
-use super::{Scylla, outcome};
+use super::{ScannedCustomer, Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
 use crate::{
@@ -440,6 +440,21 @@ impl Scylla {
         self.send(attempt, writes).await
     }
 
+    /// Replaces a scanned customer's state while no node runs, under `epoch` or else the one after the customer's.
+    pub async fn rewrite(
+        &self,
+        found: &ScannedCustomer,
+        snapshot: &[u8],
+        epoch: u64,
+    ) -> Result<(), StoreError> {
+        let timestamp = WriteTimestamp(epoch.max(found.stored.fence.0 + 1) << 30);
+        let (mut writes, state) =
+            (Writes::default(), cell::whole(timestamp, found.stored.revision, snapshot));
+        self.put(&mut writes, &self.statements.put_state, &found.id, timestamp, state);
+        self.put_dead(&mut writes, &found.id, found.timestamp, timestamp);
+        self.link.write_all(&writes.statements, &writes.values).await
+    }
+
     async fn erase_all(
         &self,
         customer: &CustomerKey,
@@ -493,14 +508,14 @@ impl Scylla {
 pub(super) fn customer_of(
     cells: &[Option<CqlValue>],
 ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
-    let mut cells = cells.iter().map(|cell| match cell {
-        Some(CqlValue::Blob(bytes)) => Some(&bytes[..]),
-        _ => None,
-    });
-    match cells.next().flatten() {
-        Some(state) => cell::assemble(state, &cells.collect::<Vec<_>>()).map(Some),
-        None => Ok(None),
+    match &blobs(cells)[..] {
+        [Some(state), changes @ ..] => cell::assemble(state, changes).map(Some),
+        _ => Ok(None),
     }
+}
+
+pub(super) fn blobs(cells: &[Option<CqlValue>]) -> Vec<Option<&[u8]>> {
+    cells.iter().map(|cell| Some(cell.as_ref()?.as_blob()?.as_slice())).collect()
 }
 
 /// What timestamps are remembered by: two customers with one hash have different ones.

@@ -1,12 +1,14 @@
 //! Pins a keyspace to one data centre.
 //!
 //! A local quorum may miss writes acknowledged in another data centre, so a node there would build on stale state. The first
-//! store to connect records its data centre with a global LWT, and stores that differ are refused. To move a keyspace, see the
-//! runbook.
+//! store to connect records its data centre with a global LWT, and stores that differ are refused. A [`Promotion`] moves the
+//! keyspace.
 
 use super::{Scylla, outcome};
 use crate::StoreError;
+use futures_util::future::join_all;
 use scylla::cluster::ClusterState;
+use scylla::statement::{Consistency, SerialConsistency};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,6 +17,19 @@ use tokio::time::timeout;
 
 /// How long looking up a server's name may take: the driver has just done it.
 const LOOK_UP_PATIENCE: Duration = Duration::from_secs(5);
+
+/// A server that does not answer for so long counts as lost.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The plan for moving a keyspace to another data centre.
+#[derive(Clone, Debug)]
+pub struct Promotion {
+    /// The active data centre.
+    pub from: String,
+    pub to: String,
+    /// Whether none of the servers in `from` answers.
+    pub is_lost: bool,
+}
 
 /// The data centre to stay in: the named one; else the only one; else that of the first server of the options. `None`: the servers name
 /// none.
@@ -68,6 +83,50 @@ fn choose(
 }
 
 impl Scylla {
+    /// Plans to make the data centre of this connection the active one; `None` if it is. Changes nothing.
+    pub async fn plan_promotion(&self) -> Result<Option<Promotion>, StoreError> {
+        let (link, to) = (&self.link, self.link.datacenter.clone().unwrap_or_default());
+        let from = self.noted(&self.statements.datacenter).await?.ok_or_else(|| {
+            StoreError::Unavailable(format!(
+                "data centre {to} has no data of this keyspace: run `nodetool rebuild` there"
+            ))
+        })?;
+        if from == to {
+            return Ok(None);
+        }
+        let mut servers = link.nodes();
+        servers.retain(|server| server.datacenter.as_ref() == Some(&from));
+        let probes = servers.iter().map(|server| {
+            timeout(PROBE_TIMEOUT, link.select::<(String,)>("SELECT key FROM system.local", Some(server)))
+        });
+        let is_lost = !join_all(probes).await.iter().any(|answer| matches!(answer, Ok(Ok(_))));
+        Ok(Some(Promotion { from, to, is_lost }))
+    }
+
+    /// Stops replicating to a data centre, so that no repair brings its unreplicated writes into the recovered keyspace.
+    pub async fn drop_datacenter(&self, lost: &str) -> Result<(), StoreError> {
+        let mut copies = self.link.copies();
+        if copies.remove(lost).is_some() {
+            let statement = super::copies::alter_replication(&self.link.keyspace, &copies);
+            self.link.plain(&statement).await.map_err(|error| outcome::of_write(&error))?;
+        }
+        Ok(())
+    }
+
+    /// Records the new data centre. If the old one is alive it has to confirm that, or a node could still start there.
+    pub async fn promote(&self, plan: &Promotion) -> Result<(), StoreError> {
+        let mut update =
+            self.link.prepare("UPDATE ks.datacenter SET name = ? WHERE one = 'all' IF name = ?").await?;
+        if !plan.is_lost {
+            update.set_serial_consistency(Some(SerialConsistency::Serial));
+            update.set_consistency(Consistency::EachQuorum);
+        }
+        match self.link.compare_and_set(&update, (&plan.to, &plan.from)).await? {
+            true => Ok(()),
+            false => Err(StoreError::Unavailable("the keyspace was moved meanwhile: plan again".into())),
+        }
+    }
+
     /// Makes sure that all stores of the keyspace are in one data centre.
     pub(super) async fn stay_in_one_datacenter(&self) -> Result<(), StoreError> {
         let Some(ours) = self.link.datacenter.as_deref() else { return Ok(()) };
@@ -81,7 +140,7 @@ impl Scylla {
         match self.noted(everywhere).await? {
             Some(theirs) if theirs != ours => Err(StoreError::Unavailable(format!(
                 "keyspace {} is kept in data centre {theirs}, this node would use {ours} and miss what was just saved there: set \
-                 scylla_datacenter to {theirs}, for every node; the runbook says how to move all of them",
+                 scylla_datacenter to {theirs}, for every node, or move the keyspace with `rapport store promote`",
                 self.link.keyspace
             ))),
             _ => Ok(()),

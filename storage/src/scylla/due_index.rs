@@ -53,6 +53,13 @@ impl DeferredRemovals {
 type Write<'a> = (&'a PreparedStatement, Vec<CqlValue>);
 
 impl Scylla {
+    /// Whether a timer will fire: its row is stored, and its hour is listed.
+    pub async fn has_due(&self, row: &DueRow) -> Result<bool, StoreError> {
+        let hour = bucket_of(row.at_ms);
+        let found = self.link.read(&self.statements.due_row, Vec::from_iter(key_values(row))).await?;
+        Ok(found.rows_num() > 0 && !self.listed(row.shard, hour..=hour).await?.is_empty())
+    }
+
     /// One request for each row: it also lists the row's hour, and carries the shard's deferred removals.
     async fn note(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
         let Some(shard) = rows.first().map(|row| row.shard) else { return Ok(()) };

@@ -46,7 +46,7 @@ impl Scylla {
     }
 }
 
-fn body_id(table: &str) -> String {
+pub(super) fn body_id(table: &str) -> String {
     format!("evidence-{table}")
 }
 

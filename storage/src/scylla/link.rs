@@ -192,11 +192,29 @@ impl Link {
         Ok(rows)
     }
 
+    /// Reads a whole small table at quorum, page by page.
+    pub async fn read_all<R: for<'a> DeserializeRow<'a, 'a>>(
+        &self,
+        text: &str,
+    ) -> Result<Vec<R>, StoreError> {
+        let mut statement = self.prepare_read(text).await?;
+        statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
+        let (mut all, mut paging) = (Vec::new(), PagingState::start());
+        loop {
+            let (answer, more) = self.read_page(&statement, (), paging).await?;
+            for row in answer.rows::<R>().map_err(|error| outcome::of_shape(&error))? {
+                all.push(row.map_err(|error| outcome::of_shape(&error))?);
+            }
+            let PagingStateResponse::HasMorePages { state } = more else { return Ok(all) };
+            paging = state;
+        }
+    }
+
     /// Reads one response of a paged result.
     pub async fn read_page(
         &self,
         statement: &PreparedStatement,
-        values: (i64, i64, i32),
+        values: impl SerializeRow + Copy,
         paging: PagingState,
     ) -> Result<(QueryRowsResult, PagingStateResponse), StoreError> {
         let _permit = self.permit().await?;

@@ -15,6 +15,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How the holder of a keyspace begins when it is a cluster, not one data directory.
 const CLUSTER: &str = "cluster of ";
 
+/// The holder of a keyspace whose recovery has begun and not ended.
+pub(super) const RECOVERY: &str = "rapport store recover";
+
 /// The beat of a cluster's claim once the cluster is there: it does not beat any further.
 const FOUNDED: i64 = 1;
 
@@ -77,7 +80,10 @@ impl Scylla {
     /// [`MaybeApplied`](StoreError::MaybeApplied) when the server did not say: claim again.
     pub async fn claim(&self, claimant: &Claimant) -> Result<Claim, StoreError> {
         let held = self.held(claimant).await?;
-        if held.is_a_clusters() {
+        if held.holder.as_deref() == Some(RECOVERY) {
+            let why = format!("the keyspace's recovery has not finished: wait, or run `{RECOVERY}` again");
+            return Err(StoreError::Unavailable(why));
+        } else if held.is_a_clusters() {
             refuse_for_cluster(&held, claimant)?;
         } else if claimant.holder.starts_with(CLUSTER) && self.has_held(&claimant.holder).await? {
             // The new cluster would get the abandoned one's id and accept its members' messages.

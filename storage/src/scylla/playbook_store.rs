@@ -13,6 +13,10 @@ const PIECE_BYTES: usize = 256 << 10;
 /// The row of the table `dictionary`.
 const DICTIONARY: &str = "all";
 
+pub(super) fn dictionary_id(version: u64, body: &[u8]) -> String {
+    format!("dictionary-{version}-{:032x}", xxhash_rust::xxh3::xxh3_128(body))
+}
+
 impl Scylla {
     pub(super) async fn put_body(&self, id: &str, body: &[u8]) -> Result<i32, StoreError> {
         let mut count = 0;
@@ -90,7 +94,7 @@ impl Scylla {
         rows.map(activation).collect()
     }
 
-    async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
+    pub(super) async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
         let answer = self.link.read(&self.statements.dictionary, (DICTIONARY,)).await?;
         answer.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::of_shape(&error))
     }
@@ -98,7 +102,7 @@ impl Scylla {
     async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {
         let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
         admit_next(stored, version)?;
-        let body_id = format!("dictionary-{version}-{:032x}", xxhash_rust::xxh3::xxh3_128(body));
+        let body_id = dictionary_id(version, body);
         let pieces = self.put_body(&body_id, body).await?;
         let next = version as i64;
         let applied = match stored {

@@ -1,10 +1,10 @@
-//! Disaster recovery after most voters have lost their disks. The keyspace holds all that a new cluster needs to take over.
+//! Disaster recovery after a restore, or after most voters have lost their disks. The keyspace holds all that a new cluster needs to take over.
 //!
 //! Members record heartbeats and the highest committed epoch. Abandoning a cluster checks that no member is alive, then releases
 //! the keyspace above any epoch that can have been used, so the new owners' timestamps beat all stored and in-flight writes. For
 //! bootstrapping, see `ownership`.
 
-use super::ownership::OwnershipRow;
+use super::ownership::{OwnershipRow, RECOVERY};
 use super::write_timestamp::EPOCH_END;
 use super::{Scylla, outcome};
 use crate::StoreError;
@@ -33,7 +33,7 @@ impl Signs {
     }
 }
 
-/// The state of a keyspace whose cluster is to be abandoned.
+/// The state of a keyspace whose owner is to be abandoned.
 #[derive(Clone, Debug)]
 pub struct Stranded {
     /// The node that founded the cluster.
@@ -42,6 +42,7 @@ pub struct Stranded {
     pub epoch: u64,
     /// Above every epoch under which a shard can have had an owner.
     pub next_epoch: u64,
+    pub shard_count: u32,
     held: OwnershipRow,
 }
 
@@ -72,41 +73,58 @@ impl Scylla {
         self.link.write(&self.statements.put_marked_piece, (EPOCHS, 0, text.as_bytes(), timestamp)).await
     }
 
-    /// A member that lives: waits for its next sign of life, some seconds where there is none.
+    /// A node that lives: waits for its next sign of life, some seconds where there is none.
     ///
     /// Errors: the server did not answer.
     pub async fn member_that_lives(&self) -> Result<Option<String>, StoreError> {
-        let before = self.signs().await?;
+        let (before, held) = (self.signs().await?, self.holder().await?);
+        if held.as_ref().and_then(|held| held.holder.as_deref()).is_none_or(|holder| holder == RECOVERY) {
+            return Ok(None);
+        }
         for _ in 0..SILENCE_S {
             sleep(Duration::from_secs(1)).await;
             if let Some(node) = self.signs().await?.newer_than(&before) {
                 return Ok(Some(node.to_owned()));
             }
+            // A standalone node renews its claim instead.
+            if let Some(now) = self.holder().await?.filter(|now| Some(now) != held.as_ref()) {
+                return Ok(now.node);
+            }
         }
         Ok(None)
+    }
+
+    /// Fails if a node serves the keyspace. Takes some seconds.
+    pub async fn require_stopped(&self) -> Result<(), StoreError> {
+        match self.member_that_lives().await? {
+            Some(node) => {
+                Err(refused(&format!("node {node} of this cluster is running: stop all of its nodes first")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Looks at the keyspace of a cluster that may have to be given up. Changes nothing.
     ///
     /// Errors: [`Unavailable`](StoreError::Unavailable), with what to do instead.
     pub async fn stranded(&self) -> Result<Stranded, StoreError> {
-        let refused = |why: &str| StoreError::Unavailable(why.to_owned());
-        let held = self.holder().await?.filter(OwnershipRow::is_a_clusters);
-        let held =
-            held.ok_or_else(|| refused("the keyspace belongs to no cluster: any node may be started on it"))?;
-        let noted = self.read_value(EPOCHS).await?.and_then(|text| text.parse().ok());
-        let epoch: u64 = noted.ok_or_else(|| {
-            refused(
-                "no member of the cluster has recorded its epochs: start its founder again, or use \
-                another keyspace",
-            )
-        })?;
-        let next_epoch = epoch.max(held.epoch as u64) + EPOCHS_UNRECORDED_MAX;
-        if next_epoch + EPOCHS_UNRECORDED_MAX >= EPOCH_END {
-            return Err(refused("the epochs of this keyspace are used up"));
+        if self.cluster().await?.is_none() {
+            return Err(refused("the keyspace belongs to no cluster: any node may be started on it"));
         }
-        let founder = held.node.clone().unwrap_or_default();
-        Ok(Stranded { founder, epoch, next_epoch, held })
+        if self.read_value(EPOCHS).await?.is_none() {
+            return Err(refused("the cluster has not recorded its epochs: run `rapport store recover`"));
+        }
+        self.last_owner().await
+    }
+
+    /// The same for any owner.
+    pub async fn last_owner(&self) -> Result<Stranded, StoreError> {
+        let held = self.holder().await?;
+        let held = held.ok_or_else(|| refused("the table ownership is empty: restore all tables first"))?;
+        let recorded = self.read_value(EPOCHS).await?.and_then(|text| text.parse::<u64>().ok());
+        let epoch = recorded.unwrap_or(0).max(held.epoch as u64);
+        let (founder, shard_count) = (held.node.clone().unwrap_or_default(), held.shard_count as u32);
+        Ok(Stranded { founder, epoch, next_epoch: epoch_above(epoch)?, shard_count, held })
     }
 
     /// Gives the cluster up: the keyspace is nobody's, and the next claim of it is above all epochs of before. Waits some seconds for a
@@ -115,19 +133,38 @@ impl Scylla {
     /// Errors: [`Unavailable`](StoreError::Unavailable) when a member lives, naming it, or when somebody was faster;
     /// [`MaybeApplied`](StoreError::MaybeApplied) when the server did not say: look again.
     pub async fn give_up(&self, stranded: &Stranded, at_ms: i64) -> Result<(), StoreError> {
-        if let Some(node) = self.member_that_lives().await? {
-            return Err(StoreError::Unavailable(format!(
-                "node {node} of this cluster is running: stop all of its nodes first"
-            )));
-        }
-        let (epoch, held) = (stranded.next_epoch as i64, &stranded.held);
-        let values = (epoch, None::<&str>, "nobody", held.epoch, held.beat);
+        self.require_stopped().await?;
+        self.replace_holder(&stranded.held, None, stranded.next_epoch, at_ms).await
+    }
+
+    /// Takes the keyspace from its stopped owner. No node can start until [`end_recovery`](Self::end_recovery), even after a crash.
+    pub async fn begin_recovery(&self, owner: &Stranded, at_ms: i64) -> Result<(), StoreError> {
+        self.replace_holder(&owner.held, Some(RECOVERY), owner.next_epoch, at_ms).await
+    }
+
+    /// Releases the keyspace above the recorded epochs and the highest one found in its data.
+    pub async fn end_recovery(
+        &self,
+        owner: &Stranded,
+        found_epoch: u64,
+        at_ms: i64,
+    ) -> Result<(), StoreError> {
+        let held = OwnershipRow { epoch: owner.next_epoch as i64, beat: 0, ..owner.held.clone() };
+        self.replace_holder(&held, None, epoch_above(found_epoch.max(owner.epoch))?, at_ms).await
+    }
+
+    async fn replace_holder(
+        &self,
+        held: &OwnershipRow,
+        holder: Option<&str>,
+        epoch: u64,
+        at_ms: i64,
+    ) -> Result<(), StoreError> {
+        let values = (epoch as i64, holder, "nobody", held.epoch, held.beat);
         if !self.link.compare_and_set(&self.statements.claim, values).await? {
-            return Err(StoreError::Unavailable(
-                "another node has just claimed the keyspace: check again".into(),
-            ));
+            return Err(refused("another node has just claimed the keyspace: check again"));
         }
-        self.link.write(&self.statements.put_history, (epoch, "nobody", "", at_ms)).await
+        self.link.write(&self.statements.put_history, (epoch as i64, "nobody", "", at_ms)).await
     }
 
     async fn read_value(&self, name: &str) -> Result<Option<String>, StoreError> {
@@ -135,4 +172,14 @@ impl Scylla {
         let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(body,)| String::from_utf8_lossy(&body).into_owned()))
     }
+}
+
+/// An epoch above all that can have followed this one without being recorded.
+fn epoch_above(epoch: u64) -> Result<u64, StoreError> {
+    let next = Some(epoch + EPOCHS_UNRECORDED_MAX).filter(|next| next + EPOCHS_UNRECORDED_MAX < EPOCH_END);
+    next.ok_or_else(|| refused("the epochs of this keyspace are used up"))
+}
+
+fn refused(why: &str) -> StoreError {
+    StoreError::Unavailable(why.to_owned())
 }

@@ -2,9 +2,10 @@
 //!
 //! Two ids with the same token would be seen as one, which is very unlikely with 64 bits.
 
-use super::customer_store::customer_of;
-use super::{Scylla, outcome};
-use crate::{CustomerPage, ScanCursor, StoreError, TokenRange};
+use super::customer_store::{blobs, customer_of};
+use super::write_timestamp::WriteTimestamp;
+use super::{Scylla, cell, outcome};
+use crate::{CustomerPage, ScanCursor, StoreError, StoredCustomer, TokenRange};
 use scylla::response::{PagingState, PagingStateResponse};
 use scylla::value::{CqlValue, Row};
 use std::sync::Arc;
@@ -15,16 +16,66 @@ pub(super) const ROWS_PER_RESPONSE: i32 = 200;
 /// A page ends early once it holds so many bytes.
 const PAGE_BYTES_MAX: usize = 16 << 20;
 
+/// A customer of a restored keyspace.
+pub struct ScannedCustomer {
+    pub id: Arc<str>,
+    pub stored: StoredCustomer,
+    /// One of its changes is missing, and `stored` is the state before that. Nodes can't read it until it is rewritten.
+    pub is_rolled_back: bool,
+    pub(super) timestamp: WriteTimestamp,
+}
+
+/// Takes a customer's id and cells.
+type Visitor<'a> = &'a mut (dyn FnMut(&str, &[Option<CqlValue>]) -> Result<(), StoreError> + Send);
+
 impl Scylla {
+    /// A page that goes on after damaged customers, for which it returns the id as the error.
+    pub async fn scan_restored(
+        &self,
+        tokens: TokenRange,
+    ) -> Result<(Vec<Result<ScannedCustomer, Arc<str>>>, Option<ScanCursor>), StoreError> {
+        let mut customers = Vec::new();
+        let visit: Visitor<'_> = &mut |id, cells| {
+            if let [Some(state), changes @ ..] = &blobs(cells)[..] {
+                let whole = cell::assemble(state, changes).ok();
+                let (id, is_rolled_back) = (Arc::<str>::from(id), whole.is_none());
+                customers.push(match whole.or_else(|| cell::roll_back(state, changes)) {
+                    Some((stored, timestamp)) => {
+                        Ok(ScannedCustomer { id, stored, is_rolled_back, timestamp })
+                    }
+                    None => Err(id),
+                });
+            }
+            Ok(())
+        };
+        let next = self.visit_page(tokens, ROWS_PER_RESPONSE as usize, visit).await?;
+        Ok((customers, next))
+    }
+
     pub(super) async fn scan_page(
         &self,
         tokens: TokenRange,
         rows_max: usize,
     ) -> Result<CustomerPage, StoreError> {
+        let mut customers = Vec::new();
+        let visit: Visitor<'_> = &mut |id, cells| {
+            customers.extend(customer_of(cells)?.map(|(stored, _)| (Arc::<str>::from(id), stored)));
+            Ok(())
+        };
+        let next = self.visit_page(tokens, rows_max, visit).await?;
+        Ok(CustomerPage { customers, next })
+    }
+
+    async fn visit_page(
+        &self,
+        tokens: TokenRange,
+        rows_max: usize,
+        visit: Visitor<'_>,
+    ) -> Result<Option<ScanCursor>, StoreError> {
         let limit = i32::try_from(rows_max.max(1)).unwrap_or(i32::MAX);
         // No row has the smallest token, and servers read it as the wrap-around of the ring.
         let values = ((*tokens.start()).max(i64::MIN + 1), *tokens.end(), limit);
-        let (mut customers, mut count, mut bytes, mut last) = (Vec::new(), 0, 0, String::new());
+        let (mut count, mut bytes, mut last) = (0, 0, String::new());
         let mut paging = PagingState::start();
         let has_more = loop {
             let (answer, more) = self.link.read_page(&self.statements.scan, values, paging).await?;
@@ -36,7 +87,7 @@ impl Scylla {
                 };
                 count += 1;
                 last.clone_from(id);
-                customers.extend(customer_of(cells)?.map(|(stored, _)| (Arc::from(id.as_str()), stored)));
+                visit(id, cells)?;
             }
             match more {
                 _ if count == limit => break true,
@@ -46,7 +97,7 @@ impl Scylla {
             }
         };
         let next = has_more.then(|| self.token(&last)).transpose()?;
-        Ok(CustomerPage { customers, next: next.map(|token| ScanCursor(token.to_string())) })
+        Ok(next.map(|token| ScanCursor(token.to_string())))
     }
 
     fn token(&self, id: &str) -> Result<i64, StoreError> {

@@ -93,6 +93,7 @@ statements! {
         "DELETE FROM ks.due USING TIMESTAMP ? WHERE shard = ? AND hour = ? AND at = ? AND customer = ? AND \
          key = ?";
     due: read "SELECT at, customer, key FROM ks.due WHERE shard = ? AND hour = ? AND at < ? LIMIT ?";
+    due_row: read "SELECT at FROM ks.due WHERE shard = ? AND hour = ? AND at = ? AND customer = ? AND key = ?";
     put_first_total: write "INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS USING TTL ?";
     put_total: write "UPDATE ks.totals USING TTL ? SET granted = ? WHERE name = ? IF granted = ?";
     total: serial_read "SELECT granted FROM ks.totals WHERE name = ?";
