@@ -139,12 +139,12 @@ impl Node {
         if let Some(member) = &member {
             member.wait_until_admitted(&node_store, &wait).await?;
         }
+        node_recovery::backup::prepare(&core).await?;
         // Before anybody is served: nothing that is held leaves in between.
         core.state::<HoldRegistry>().look(&core.node).await.map_err(|error| match error {
             HoldError::Store(error) => NodeError::Store(error),
             error => NodeError::Unreadable(error.to_string()),
         })?;
-        node_recovery::backup::prepare(&core).await?;
         if !resume_playbook(&core, member.as_ref(), &wait).await? {
             warn!("no playbook is active: this node is not ready until one is posted to /v1/playbooks");
         }

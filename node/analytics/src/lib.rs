@@ -3,6 +3,7 @@
 pub mod counting;
 pub mod results;
 pub mod learner;
+mod reconcile;
 mod http;
 mod metrics;
 
@@ -18,5 +19,6 @@ pub const FEATURE: Feature = Feature {
         learner::model_retention::start_job(core);
     },
     describe_metrics: metrics::describe,
+    reconcile: Some(|store, _| Box::pin(reconcile::reconcile(&**store))),
     ..Feature::NONE
 };

@@ -41,6 +41,7 @@ pub mod editions;
 pub mod catalogue;
 pub mod http;
 mod jobs;
+mod reconcile;
 
 use crate::catalogue::Catalogue;
 use crate::destinations::DestinationPolicy;
@@ -84,6 +85,7 @@ pub const FEATURE: Feature = Feature {
     },
     start_jobs: jobs::start,
     scans: &[spelling_links::SCAN],
+    reconcile: Some(|store, clock| Box::pin(reconcile::reconcile(store, clock))),
     ..Feature::NONE
 };
 

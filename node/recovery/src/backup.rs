@@ -1,6 +1,6 @@
 //! A backup of an embedded store is a data directory with a marker file. A node that finds the marker holds all sending.
 
-use node_delivery::gateway::holds::{HoldError, HoldRegistry};
+use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::error::NodeError;
 use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
@@ -59,11 +59,7 @@ pub async fn prepare(core: &Core) -> Result<(), NodeError> {
     let is_restored = marker.exists();
     if is_restored || core.options.start_paused {
         let reason = if is_restored { "restored from a backup" } else { "started with start_paused" };
-        let held = core.state::<HoldRegistry>().hold_for_recovery(reason, (core.clock)(), &core.node).await;
-        held.map_err(|error| match error {
-            HoldError::Store(error) => NodeError::Store(error),
-            error => NodeError::Unreadable(error.to_string()),
-        })?;
+        core.state::<HoldRegistry>().hold_for_recovery(reason, (core.clock)()).await?;
         warn!(reason, "all sending is held: run `rapport store replay`, then `rapport message release all`");
     }
     if is_restored {

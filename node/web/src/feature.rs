@@ -16,10 +16,13 @@ use playbook::base::customer_id::CustomerId;
 use serde_json::Value as Json;
 use std::any::{Any, type_name};
 use std::sync::Arc;
-use storage::Store;
+use storage::{Store, StoreError};
 
 /// Erases or exports what a feature stores about a customer, who is given by all of its ids, each once, its own last.
 pub type CustomerHook<T> = for<'a> fn(&'a Core, &'a [CustomerId]) -> LocalBoxFuture<'a, Result<T, Problem>>;
+
+/// Works on a store that no node serves.
+pub type StoreHook = for<'a> fn(&'a Arc<dyn Store>, &'a Clock) -> LocalBoxFuture<'a, Result<(), StoreError>>;
 
 /// A feature's routes, state, jobs, metrics and hooks. Start from [`Feature::NONE`].
 pub struct Feature {
@@ -50,6 +53,8 @@ pub struct Feature {
     pub export: Option<(&'static str, CustomerHook<Json>)>,
     /// Is given an id that has ended and its former customer, and moves the rows that stay the customer's. The id's other rows are erased.
     pub hand_over: Option<CustomerHook<()>>,
+    /// Makes its records and rows agree after they were restored from different times. Must be safe to repeat.
+    pub reconcile: Option<StoreHook>,
 }
 
 impl Feature {
@@ -69,6 +74,7 @@ impl Feature {
         erase: None,
         export: None,
         hand_over: None,
+        reconcile: None,
     };
 }
 

@@ -97,7 +97,7 @@ impl StoredEntry {
     }
 
     /// The entry's next timer.
-    fn next_due(&self, id: &CustomerId) -> Option<Timestamp> {
+    pub fn next_due(&self, id: &CustomerId) -> Option<Timestamp> {
         match self {
             StoredEntry::Customer(customer) => customer.next_due(),
             StoredEntry::Alias(alias) => alias.next_due(id),

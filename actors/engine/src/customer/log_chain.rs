@@ -16,12 +16,12 @@ pub const CHAIN_SPAN_MS: i64 = 14 * DAY_MS;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogChain {
     /// How many frames it has.
-    pub(crate) frames: u8,
+    pub frames: u8,
     /// The times of its first and last decision.
-    pub(crate) first_ms: i64,
-    pub(crate) last_ms: i64,
+    pub first_ms: i64,
+    pub last_ms: i64,
     /// Distinguishes chains that begin in the same millisecond.
-    pub(crate) serial: u64,
+    pub serial: u64,
     /// The hash of each part of the last frame, 8 bytes each.
     pub(crate) parts: ByteBuf,
     /// For each item of the last frame: the hash of its offer, terms and words, and its propensity, 8 bytes each.
@@ -31,8 +31,13 @@ pub struct LogChain {
 }
 
 impl Customer {
+    /// The chain that a decision at `now_ms` may continue.
+    pub fn open_log_chain(&self, now_ms: i64) -> Option<&LogChain> {
+        Some(&*self.log_chain).filter(|chain| chain.frames > 0 && now_ms <= chain.first_ms + CHAIN_SPAN_MS)
+    }
+
     /// Makes the next decision begin a chain.
-    pub(crate) fn end_log_chain(&mut self) {
+    pub fn end_log_chain(&mut self) {
         self.log_chain = Section::default();
     }
 }

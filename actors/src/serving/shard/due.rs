@@ -9,27 +9,18 @@ use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, not_applied, with_store_timeout};
 use crate::serving::span::TraceSpan;
 use crate::serving::timers::queue::Row;
-use engine::customer::Customer;
-use engine::customer::alias::ALIAS_VERSION;
+use engine::command::entry::StoredEntry;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
-use playbook::base::unreadable::Unreadable;
 use storage::DueRow;
 use tokio::time::Instant;
 
 /// The key of every row: one customer has one.
 const KEY: &str = "wake";
 
-/// The row that a customer's state asks for; `None`: it waits for nothing, or the entry is an alias.
-///
-/// # Errors
-/// [`Unreadable`] when the state is damaged or of a newer version.
-pub fn due_row(customer: &CustomerId, snapshot: &[u8], shard: u32) -> Result<Option<DueRow>, Unreadable> {
-    if snapshot.first() == Some(&ALIAS_VERSION) {
-        return Ok(None);
-    }
-    let due = Customer::decode(customer, snapshot)?.next_due();
-    Ok(due.map(|at| row(shard, customer, at)))
+/// The row that an entry's state asks for; `None`: it waits for nothing.
+pub fn due_row(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Option<DueRow> {
+    entry.next_due(id).map(|at| row(shard, id, at))
 }
 
 fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> DueRow {

@@ -32,6 +32,8 @@ const OUTCOMES: &str = "outcomes/buckets";
 const LARGE_ROWS_AT_ONCE: usize = 8;
 /// Rows rewritten at once.
 const UPDATES_AT_ONCE: usize = 32;
+/// More rounds than fit into a backup: three days at the shortest pause.
+const ROUNDS_SKIPPED: i64 = 1_000_000;
 
 /// The latest round.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -214,6 +216,15 @@ impl Merger {
     fn report_expiry(&self, now: Timestamp) -> i64 {
         now.ms() + i64::from(self.reports_days) * DAY_MS
     }
+}
+
+/// After a restore: moves the plan and the progress to one round, above the version of every restored row.
+pub(crate) async fn skip_rounds(store: &dyn Store) -> Result<(), StoreError> {
+    let (Some(plan), mut revision) = Document::<Plan>::new(store, PLAN).read().await? else { return Ok(()) };
+    let progress = Progress::read(store).await?.unwrap_or_default();
+    let round = plan.round.max(progress.round) + ROUNDS_SKIPPED;
+    Progress { round, ..progress }.write(store).await?;
+    Document::new(store, PLAN).replace(&mut revision, &Plan { round, deltas: Vec::new() }).await.map(drop)
 }
 
 /// How a round writes rows.

@@ -174,15 +174,12 @@ impl HoldRegistry {
     }
 
     /// Holds everything, also where as many holds are set as can be. It takes the place of an operator's hold on everything.
-    pub async fn hold_for_recovery(
-        &self,
-        reason: &str,
-        at: Timestamp,
-        node: &NodeState,
-    ) -> Result<(), HoldError> {
-        let mut edit = |holds: &mut Holds| {
-            if let Some(known) = of_recovery(holds) {
-                return Ok(known.clone());
+    /// Nodes apply it when they next [`look`](Self::look).
+    pub async fn hold_for_recovery(&self, reason: &str, at: Timestamp) -> Result<(), StoreError> {
+        let edit = |stored: &mut StoredHolds| {
+            let holds = &mut stored.holds;
+            if of_recovery(holds).is_some() {
+                return;
             }
             let before = holds.release(HoldScope::All.word());
             let reason = before.map_or_else(
@@ -199,10 +196,10 @@ impl HoldRegistry {
                 of_experiment: false,
                 of_recovery: true,
             };
-            holds.add(hold.clone());
-            Ok(hold)
+            holds.add(hold);
+            stored.version += 1;
         };
-        self.change(&mut edit, node).await.map(drop)
+        self.document().update(edit).await
     }
 
     /// Lets what a hold stopped go on.

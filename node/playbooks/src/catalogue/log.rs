@@ -31,7 +31,7 @@ const ENTRIES_PER_CHANGE: u64 = 16;
 
 /// Stored entries: those of a change, or all of an edition.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Batch {
+pub(crate) struct Batch {
     /// The edition that it makes.
     pub number: u64,
     name: String,
@@ -46,7 +46,7 @@ struct Snapshot {
 }
 
 /// The catalogue in a store.
-pub(super) struct Log {
+pub(crate) struct Log {
     pub store: Arc<dyn Store>,
     pub clock: Clock,
 }
@@ -150,6 +150,27 @@ impl Log {
         for old in &snapshots[..base] {
             self.delete(&old.batch).await?;
             self.remove(SNAPSHOTS.to_owned(), old.batch.number).await?;
+        }
+        Ok(())
+    }
+
+    /// After a restore: if the head is older or newer than the rows, names the last edition that those have.
+    pub async fn reconcile(&self) -> Result<(), StoreError> {
+        let (head, mut revision) = self.head().await?;
+        let snapshots: Vec<Snapshot> = self.get(RowRange::all(SNAPSHOTS)).await?;
+        let mut ends: Vec<Batch> = snapshots.into_iter().map(|one| one.batch).collect();
+        for part in 0..=head.number / LOG_ROWS + 1 {
+            ends.extend(self.changes(part * LOG_ROWS, (part + 1) * LOG_ROWS).await?);
+        }
+        ends.extend([Batch::default(), head.clone()]);
+        ends.sort_by_key(|end| end.number);
+        for end in ends.into_iter().rev() {
+            match self.read_to(&mut Arc::default(), end.number, &end).await {
+                Ok(true) if end == head => break,
+                Ok(true) => return self.head_record().replace(&mut revision, &end).await.map(drop),
+                Ok(false) | Err(StoreError::Corrupt(_)) => {}
+                Err(error) => return Err(error),
+            }
         }
         Ok(())
     }

@@ -6,6 +6,8 @@ use crate::store::ACCESS_KEY;
 use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_EVERY};
 use actors::serving::shard::due_row;
 use cluster::ShardCount;
+use engine::command::entry::StoredEntry;
+use engine::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +26,7 @@ const IMPORT: &str = "rapport store import";
 /// For how long a command tries to connect: an operator waits, and may have named a wrong server.
 const CONNECT_FOR: Duration = Duration::from_secs(8);
 /// For how long it repeats a request that timed out.
-const RETRY_FOR: Duration = Duration::from_secs(20);
+pub const RETRY_FOR: Duration = Duration::from_secs(20);
 
 /// Brings the keyspace of the options to this program's schema.
 ///
@@ -282,7 +284,9 @@ impl Customers for CustomerKeys {
     fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError> {
         let Some(id) = CustomerId::new(id) else { return Ok(None) };
         let shard = self.shard_count.shard_of(id.hash64());
-        due_row(&id, snapshot, shard.0).map_err(|error| StoreError::Corrupt(error.to_string()))
+        let snapshot =
+            Snapshot::check_entry(snapshot.into()).map_err(|error| StoreError::Corrupt(error.to_string()))?;
+        Ok(due_row(&id, &StoredEntry::open(&id, &snapshot), shard.0))
     }
 }
 
@@ -313,8 +317,8 @@ fn claimant(command: &str, shard_count: u32) -> Claimant {
     }
 }
 
-/// Runs to the end on this thread.
-fn block_on<T>(work: impl Future<Output = T>) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+/// Runs to the end on this thread. Spawned tasks use all cores.
+pub fn block_on<T>(work: impl Future<Output = T>) -> Result<T, String> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     Ok(runtime.map_err(|error| format!("the async runtime could not start: {error}"))?.block_on(work))
 }
