@@ -1,8 +1,11 @@
-//! Recovery from a backup: making one of an embedded store, starting from one without sending, and replaying the journal.
+//! Recovery from a backup: making one of an embedded store, starting from one without sending, reconciling a restored
+//! keyspace, and replaying the journal.
 //!
 //! Leaves out writing the journal ([`node_web::journal`]), and reading its files, which `rapport store replay` does.
 
 pub mod backup;
+pub mod keyspace;
+mod customers;
 mod replay;
 
 use node_web::feature::Feature;

@@ -1,6 +1,7 @@
 //! `rapport store`: a node's files, keyspaces in ScyllaDB, and recovery from a backup.
 
 mod check;
+mod recover;
 mod replay;
 
 use super::node::{node_failure, options_without_flags};
@@ -30,6 +31,14 @@ pub enum StoreCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Make a keyspace that was restored from snapshots ready to serve, with sending paused
+    #[command(
+        after_help = "Stop all nodes first. Safe to repeat. `rapport store check --data` shows the damage."
+    )]
+    Recover(recover::RecoverArgs),
+    /// Move a keyspace to its standby data centre. If the active one is lost, also recover it and pause sending
+    #[command(after_help = "Stop all nodes first, and name servers of the standby with --scylla.")]
+    Promote(recover::PromoteArgs),
     /// After a restore, apply the journal: consents, blocklist entries, erasures, token revocations and issued vouchers
     #[command(
         after_help = "Needs an admin's token, and for erasures the nodes' RAPPORT_JOURNAL_KEY. Safe to repeat."
@@ -63,7 +72,7 @@ pub enum StoreCommand {
     },
     /// Read the versions and settings of the ScyllaDB or Cassandra servers, and warn of what is unsafe
     #[command(
-        after_help = "Exits with 1 if no server answers or a rule of the contract fails. Warnings alone exit with 0."
+        after_help = "Exits with 1 if no server answers, a rule of the contract fails or --data finds damage. Warnings alone exit with 0."
     )]
     Check(check::CheckArgs),
     /// Copy a stopped node's data directory into a new keyspace in ScyllaDB: from a pilot to a cluster
@@ -117,6 +126,8 @@ pub fn run(command: &StoreCommand) -> Result<(), Failure> {
             Ok(())
         }
         StoreCommand::Check(args) => check::run(args),
+        StoreCommand::Recover(args) => recover::recover(args),
+        StoreCommand::Promote(args) => recover::promote(args),
         StoreCommand::Replay(args) => replay::run(args),
         StoreCommand::Compact { data_dir, json } => compact(data_dir, *json),
         StoreCommand::Migrate { keyspace, replicas, tablets, json } => {
@@ -176,7 +187,7 @@ fn migrate(options: &node::ScyllaOptions, replicas: u32, json: bool) -> Result<(
 fn say_progress(customers: u64) {
     const SAY_EVERY: u64 = 25_600;
     if customers > 0 && customers.is_multiple_of(SAY_EVERY) {
-        say(&format_args!("{customers} customers copied"));
+        say(&format_args!("{customers} customers so far"));
     }
 }
 

@@ -128,7 +128,7 @@ impl Scylla {
     }
 
     /// Makes sure that all stores of the keyspace are in one data centre.
-    pub(super) async fn stay_in_one_datacenter(&self) -> Result<(), StoreError> {
+    pub async fn stay_in_one_datacenter(&self) -> Result<(), StoreError> {
         let Some(ours) = self.link.datacenter.as_deref() else { return Ok(()) };
         let (near, everywhere) = (&self.statements.datacenter, &self.statements.datacenter_everywhere);
         // What is noted stays: once it is seen here, the other data centres need not answer.

@@ -1,6 +1,7 @@
 //! `rapport store check`: whether a ScyllaDB or Cassandra cluster is fit to keep customers.
 
-use super::{KeyspaceArgs, keyspace_options};
+use super::recover::{damage, print_findings};
+use super::{KeyspaceArgs, keyspace_options, say_progress};
 use crate::error::Failure;
 use crate::output::{print, print_json, say};
 use clap::Args;
@@ -15,6 +16,9 @@ pub struct CheckArgs {
     /// Also run the store contract in a scratch keyspace, which is dropped afterwards. Takes minutes, and a role that may create keyspaces
     #[arg(long)]
     contract: bool,
+    /// Also read all customers of a restored keyspace, and report the damage and the time of the newest write
+    #[arg(long)]
+    data: bool,
     /// Print one JSON document
     #[arg(long)]
     json: bool,
@@ -32,6 +36,9 @@ pub(super) fn run(args: &CheckArgs) -> Result<(), Failure> {
             print(&"no warnings");
         }
     }
+    let data = args.data.then(|| node::Keyspace::connect(&options, say_progress)?.check());
+    let data = data.transpose().map_err(Failure::Failed)?;
+    data.iter().filter(|_| !args.json).for_each(print_findings);
     let (mut passed, mut failed) = (0, BTreeMap::new());
     if args.contract {
         say(&"running the store contract in a scratch keyspace rapport_check_*");
@@ -44,10 +51,16 @@ pub(super) fn run(args: &CheckArgs) -> Result<(), Failure> {
     }
     if args.json {
         let contract = args.contract.then(|| json!({"passed": passed, "failed": failed}));
-        print_json(&json!({"servers": found.servers, "warnings": found.warnings, "contract": contract}));
+        print_json(
+            &json!({"servers": found.servers, "warnings": found.warnings, "contract": contract, "data": data}),
+        );
     } else if args.contract {
         failed.iter().for_each(|(rule, why)| print(&format_args!("failed: {rule}: {why}")));
         print(&format_args!("contract: {passed} rules passed, {} failed", failed.len()));
+    }
+    if data.is_some_and(|found| !damage(&found).is_empty()) {
+        say(&"the data is damaged: stop all nodes and run `rapport store recover`");
+        return Err(Failure::AlreadyPrinted);
     }
     if failed.is_empty() { Ok(()) } else { Err(Failure::AlreadyPrinted) }
 }

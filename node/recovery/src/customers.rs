@@ -1,0 +1,133 @@
+//! Compares each customer of a restored keyspace with the other tables, and repairs the differences if asked to.
+
+use crate::keyspace::Findings;
+use actors::serving::shard::due_row;
+use cluster::ShardCount;
+use engine::command::entry::StoredEntry;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use parking_lot::Mutex;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Dictionary, TagValue, Timestamp};
+use std::sync::Arc;
+use storage::decision_chain::ChainLink;
+use storage::scylla::ScannedCustomer;
+use storage::{CustomerKey, DueIndex, Fence, Scylla, StoreError, token_range};
+use tokio::task::JoinSet;
+
+/// Token ranges read at once, each with one or two requests in flight.
+const RANGES: usize = 128;
+/// Unreadable customers that are listed by id.
+const IDS_LISTED_MAX: usize = 1_000;
+
+/// One pass over all customers.
+pub(crate) struct CustomerPass {
+    pub store: Arc<Scylla>,
+    pub dictionary: Option<Dictionary>,
+    pub shard_count: ShardCount,
+    pub recorded_epoch: u64,
+    /// The epoch under which repairs are written; `None`: nothing is written.
+    pub repair_epoch: Option<u64>,
+    pub now: Timestamp,
+    /// Gets the number of customers read so far.
+    pub progress: fn(u64),
+    pub findings: Mutex<Findings>,
+}
+
+impl CustomerPass {
+    pub async fn run(self) -> Result<Findings, StoreError> {
+        let pass = Arc::new(self);
+        let tasks: JoinSet<_> = (0..RANGES).map(|part| Arc::clone(&pass).read_range(part)).collect();
+        tasks.join_all().await.into_iter().collect::<Result<(), StoreError>>()?;
+        Ok(std::mem::take(&mut *pass.findings.lock()))
+    }
+
+    async fn read_range(self: Arc<Self>, part: usize) -> Result<(), StoreError> {
+        let (mut start, end) = token_range(part, RANGES).into_inner();
+        loop {
+            let (page, next) = self.store.scan_restored(start..=end).await?;
+            for found in page {
+                match found {
+                    Ok(found) => Box::pin(self.visit(&found)).await?,
+                    Err(id) => self.count_unreadable(&id),
+                }
+            }
+            match next.and_then(|cursor| cursor.token()) {
+                Some(last) if last < end => start = last + 1,
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    async fn visit(&self, found: &ScannedCustomer) -> Result<(), StoreError> {
+        let snapshot = Snapshot::check_entry(Arc::clone(&found.stored.snapshot)).ok();
+        let Some((id, snapshot)) = CustomerId::new(&found.id).zip(snapshot) else {
+            self.count_unreadable(&found.id);
+            return Ok(());
+        };
+        let (timer, chain, has_unknown_tags, repaired) = {
+            let entry = StoredEntry::open(&id, &snapshot);
+            let timer = due_row(&id, &entry, self.shard_count.shard_of(id.hash64()).0);
+            match entry {
+                StoredEntry::Alias(_) => (timer, None, false, snapshot.bytes().to_vec()),
+                StoredEntry::Customer(mut customer) => {
+                    let chain = customer.open_log_chain(self.now.ms()).map(|chain| {
+                        let (chain_ms, serial) = (chain.first_ms, chain.serial);
+                        (ChainLink { chain_ms, serial, index: chain.frames - 1 }, chain.last_ms)
+                    });
+                    customer.end_log_chain();
+                    (timer, chain, self.unset_unknown_tags(&mut customer), customer.encode())
+                }
+            }
+        };
+        let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
+        let is_chain_broken = match chain.filter(|_| !found.is_rolled_back) {
+            Some((last, at_ms)) => !last.is_stored(&*self.store, &key, at_ms).await?,
+            None => false,
+        };
+        let missing_timers = match timer {
+            Some(row) if !self.store.has_due(&row).await? => vec![row],
+            _ => Vec::new(),
+        };
+        if let Some(epoch) = self.repair_epoch {
+            self.store.put_due(Fence(epoch), missing_timers.clone()).await?;
+            if is_chain_broken || has_unknown_tags || found.is_rolled_back {
+                self.store.rewrite(found, &repaired, epoch).await?;
+            }
+        }
+        let mut findings = self.findings.lock();
+        findings.customers += 1;
+        findings.missing_changes += u64::from(found.is_rolled_back);
+        findings.broken_chains += u64::from(is_chain_broken);
+        findings.missing_timers += missing_timers.len() as u64;
+        findings.unknown_tags += u64::from(has_unknown_tags);
+        findings.epochs_too_high += u64::from(found.stored.fence.0 > self.recorded_epoch);
+        findings.highest_epoch = findings.highest_epoch.max(found.stored.fence.0);
+        (self.progress)(findings.customers);
+        Ok(())
+    }
+
+    /// Unsets values whose numbers the dictionary lacks: the next playbook would give those another meaning. Returns whether it did.
+    fn unset_unknown_tags(&self, customer: &mut Customer) -> bool {
+        let Some(dictionary) = &self.dictionary else { return false };
+        let unknown = customer.tags.iter().filter(|tag| match tag.value {
+            TagValue::Enum(value) => dictionary.enum_text(tag.number, value).is_none(),
+            _ => dictionary.kind(tag.number).is_none(),
+        });
+        let derived = customer.derivations.tags().filter(|number| dictionary.kind(*number).is_none());
+        let numbers: Vec<_> = unknown.map(|tag| tag.number).chain(derived).collect();
+        for number in &numbers {
+            customer.tags.remove(*number, Timestamp::MAX);
+            customer.derivations.forget(*number);
+        }
+        !numbers.is_empty()
+    }
+
+    fn count_unreadable(&self, id: &str) {
+        let mut findings = self.findings.lock();
+        findings.unreadable += 1;
+        if findings.unreadable_ids.len() < IDS_LISTED_MAX {
+            findings.unreadable_ids.push(id.to_owned());
+        }
+    }
+}
