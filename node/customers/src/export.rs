@@ -95,7 +95,7 @@ struct ExportStream {
 enum NextPart {
     Head(String),
     Contacts(Page),
-    Decisions(Page),
+    Decisions { page: Page, has_rows: bool },
     Plans,
     Facts { before: Option<FactPlace>, is_first: bool },
     Nothing,
@@ -112,19 +112,24 @@ impl ExportStream {
             NextPart::Contacts(page) => {
                 let found = self.rows.contacts(&*self.core.store, &page).await?;
                 let rows = found.rows.iter().map(|row| json(&contact_answer(&self.core, row)?));
-                let text = join_rows(&page, &rows.collect::<Result<Vec<_>, Problem>>()?);
+                let text = join_rows(page.after.is_some(), &rows.collect::<Result<Vec<_>, Problem>>()?);
                 match next_page(&found, &page) {
                     Some(page) => (text, NextPart::Contacts(page)),
-                    None => (text + "],\"decisions\":[", NextPart::Decisions(first_page())),
+                    None => (
+                        text + "],\"decisions\":[",
+                        NextPart::Decisions { page: first_page(), has_rows: false },
+                    ),
                 }
             }
-            NextPart::Decisions(page) => {
+            NextPart::Decisions { page, has_rows } => {
                 let found = self.rows.decisions(&*self.core.store, &page).await?;
                 let logged = read_decisions(&self.core, &found.rows).await?;
                 let rows = logged.iter().map(|one| json(&exported_decision(&self.customer, &self.mask, one)));
-                let text = join_rows(&page, &rows.collect::<Result<Vec<_>, Problem>>()?);
+                let text = join_rows(has_rows, &rows.collect::<Result<Vec<_>, Problem>>()?);
                 match next_page(&found, &page) {
-                    Some(page) => (text, NextPart::Decisions(page)),
+                    Some(page) => {
+                        (text, NextPart::Decisions { page, has_rows: has_rows || !logged.is_empty() })
+                    }
                     None => (text + "],\"plans\":[", NextPart::Plans),
                 }
             }
@@ -173,8 +178,8 @@ fn next_page<R>(found: &RowPage<R>, page: &Page) -> Option<Page> {
 }
 
 /// Rows of a list that goes on where an earlier page ended.
-fn join_rows(page: &Page, rows: &[String]) -> String {
-    let goes_on = if page.after.is_some() && !rows.is_empty() { "," } else { "" };
+fn join_rows(has_rows: bool, rows: &[String]) -> String {
+    let goes_on = if has_rows && !rows.is_empty() { "," } else { "" };
     format!("{goes_on}{}", rows.join(","))
 }
 
