@@ -1,4 +1,4 @@
-# What Cassandra and its nodetool reach into of a JDK 17, as options of java: sourced by serve and nodetool.
+# What Cassandra and its nodetool reach into of a JDK 17, as options of java: sourced by the scripts beside it.
 opens=()
 for package in java.io java.lang java.lang.module java.lang.reflect java.math java.net java.nio java.util \
   java.util.concurrent java.util.concurrent.atomic jdk.internal.loader jdk.internal.math jdk.internal.misc \

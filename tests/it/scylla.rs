@@ -7,6 +7,8 @@ mod own_server;
 mod copies;
 mod check;
 mod replicas;
+mod restored;
+mod drills;
 
 use crate::durability::kills_lose_nothing;
 use crate::harness::binary::{command, rapport};

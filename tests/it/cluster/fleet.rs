@@ -37,8 +37,16 @@ impl Fleet {
 
     /// The same with more settings for every node.
     pub fn with(names: &[&'static str], settings: &[(&'static str, &str)]) -> Fleet {
+        Fleet::on_keyspace(keyspace(), names, settings)
+    }
+
+    /// The same over a given server and keyspace.
+    pub fn on_keyspace(
+        (server, keyspace): (String, String),
+        names: &[&'static str],
+        settings: &[(&'static str, &str)],
+    ) -> Fleet {
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-        let (server, keyspace) = keyspace();
         let cuts = Arc::default();
         let mut fleet = Fleet {
             server,

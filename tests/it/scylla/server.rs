@@ -49,6 +49,25 @@ impl OwnServer {
         assert_eq!(address, self.address);
     }
 
+    /// Needs the setting `RAPPORT_TEST_CQL_JMX_PORT`.
+    pub fn nodetool(&self, words: &[&str]) {
+        let (_, port) =
+            self.settings.iter().find(|(name, _)| name.ends_with("JMX_PORT")).expect("a JMX port");
+        run_tool("nodetool", &[&[port.as_str()], words].concat());
+    }
+
+    /// Streams a directory KEYSPACE/TABLE to this server.
+    pub fn sstableloader(&self, table: &Path) {
+        run_tool("sstableloader", &[&self.address, table.to_str().expect("UTF-8")]);
+    }
+
+    /// The name and directory of each table of a keyspace.
+    pub fn tables(&self, keyspace: &str) -> Vec<(String, PathBuf)> {
+        let entries = std::fs::read_dir(self.work.join("data/tables").join(keyspace)).expect("a keyspace");
+        let name = |directory: &str| directory.split('-').next().unwrap_or_default().to_owned();
+        entries.flatten().map(|entry| (name(&entry.file_name().to_string_lossy()), entry.path())).collect()
+    }
+
     fn serve(&self, more: &[(&str, &str)]) -> String {
         // What it acknowledged it has to have after a kill.
         let served = Command::new(workspace().join("tests/cassandra/serve"))
@@ -151,6 +170,18 @@ impl Cql {
         let rows = answer.unwrap_or_else(|error| panic!("{text}: {error}")).into_rows_result();
         rows.expect("rows").first_row::<(i64,)>().expect("a number").0
     }
+}
+
+fn run_tool(tool: &str, words: &[&str]) {
+    let script = workspace().join("tests/cassandra").join(tool);
+    let output = Command::new("timeout")
+        .arg("600")
+        .arg(script)
+        .arg(libraries())
+        .args(words)
+        .output()
+        .expect("it runs");
+    assert!(output.status.success(), "{tool} {words:?}: {output:?}");
 }
 
 fn libraries() -> PathBuf {

@@ -46,6 +46,22 @@ async fn name_in(catalogue: &Catalogue, number: u64) -> Option<u64> {
 }
 
 #[tokio::test]
+async fn a_restored_head_that_is_older_or_newer_than_the_rows_names_their_last_edition() {
+    for restored in [r#"{"number":1,"name":"old","rows":1}"#, r#"{"number":9,"name":"new","rows":1}"#] {
+        let store = store();
+        rename(&node(&store, 0), ResourceKind::Offering, 1..=5).await;
+        node(&store, 0).log.reconcile().await.unwrap();
+        assert_eq!(node(&store, 0).latest().await.unwrap().number(), 5, "an intact head stays");
+        let head = store.value(log::HEAD_KEY).await.unwrap();
+        assert!(store.compare_and_set(log::HEAD_KEY, head.as_deref(), restored).await.unwrap());
+        node(&store, 0).log.reconcile().await.unwrap();
+        rename(&node(&store, 0), ResourceKind::Offering, 50..=51).await;
+        assert_eq!(name_in(&node(&store, 0), 4).await, Some(4));
+        assert_eq!(name_in(&node(&store, 0), 5).await, Some(50));
+    }
+}
+
+#[tokio::test]
 async fn nodes_that_change_at_once_lose_no_change() {
     let store = store();
     let (first, second) = (node(&store, 0), node(&store, 0));

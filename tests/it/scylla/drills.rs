@@ -1,0 +1,170 @@
+//! Disaster drills on real Cassandra servers. They follow docs/how-to/back-up-and-restore.md, and print its RPO and RTO.
+
+mod operator;
+
+use super::restored::{decide, explain, journey_event, store_command};
+use super::server::OwnServer;
+use crate::harness::node::free_port;
+use crate::harness::{Said, until};
+use operator::{KEYSPACE, Operator, customers};
+use serde_json::{Value as Json, json};
+use std::path::PathBuf;
+use std::{fs, thread};
+
+/// The tables that others refer to. A consistent backup would snapshot them last.
+const REFERENCED: [&str; 10] = [
+    "decisions",
+    "due",
+    "due_hours",
+    "bodies",
+    "ownership",
+    "ownership_history",
+    "plain_rows",
+    "facts",
+    "fact_hours",
+    "fact_claims",
+];
+const LOADERS_AT_ONCE: usize = 6;
+
+#[test]
+#[ignore = "needs cassandra, --long"]
+fn snapshots_in_the_worst_order_are_restored_onto_a_new_server() {
+    let found = restore(|table| REFERENCED.contains(&table));
+    for damage in ["broken_chains", "missing_timers", "unknown_tags", "epochs_too_high"] {
+        assert!(found[damage].as_u64() > Some(0), "the drill caused no {damage}: {found}");
+    }
+    assert!(found["missing_playbooks"][0].is_string(), "{found}");
+}
+
+#[test]
+#[ignore = "needs cassandra, --long"]
+fn snapshots_in_the_opposite_order_are_restored_onto_a_new_server() {
+    let found = restore(|table| !REFERENCED.contains(&table));
+    assert_eq!((&found["broken_chains"], &found["unknown_tags"]), (&json!(0), &json!(0)));
+}
+
+#[test]
+#[ignore = "needs cassandra, --long"]
+fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
+    let east = start_server("east", &[("RAPPORT_TEST_CQL_DATACENTER", "east")]);
+    let west = start_server(
+        "west",
+        &[
+            ("RAPPORT_TEST_CQL_DATACENTER", "west"),
+            ("RAPPORT_TEST_CQL_ADDRESS", "127.0.0.2"),
+            ("RAPPORT_TEST_CQL_PORT", east.address.rsplit(':').next().unwrap()),
+            ("RAPPORT_TEST_CQL_SEED", "127.0.0.1"),
+            ("RAPPORT_TEST_CQL_TOKEN", "1000"),
+        ],
+    );
+    for (one, other) in [(&east, &west), (&west, &east)] {
+        until("the servers to meet", || {
+            store(one, &["check"]).json()["servers"][&other.address].as_str().map(drop)
+        });
+    }
+    store(&east, &["migrate", "--replicas", "1"]).done();
+
+    // By plan, from west to east.
+    let home = super::home(&west.address, KEYSPACE).with_settings(&[("RAPPORT_SHARD_COUNT", "64")]);
+    let node = home.start();
+    let decision = decide(node.client(), "ann");
+    let to_east = ["promote", "--datacenter", "east", "--yes", "--repaired"];
+    assert_refused(&store(&east, &to_east), "is running");
+    assert!(node.terminate().success());
+    assert_refused(&store(&east, &to_east[..4]), "nodetool repair");
+    east.nodetool(&["repair", "-full", KEYSPACE]);
+    assert_eq!(store(&east, &to_east).done().json()["paused"], false);
+    assert!(home.start_in_vain().1.contains("kept in data centre east"));
+    let operator = Operator::new();
+    let fleet = operator.open(&east);
+    assert_eq!(fleet.node(0).client().get("/v1/holds").ok()["holds"], json!([]));
+    assert_eq!(explain(fleet.node(0).client(), "ann", &decision)["replay_matches"], true);
+
+    // Back to west, after the loss of east.
+    let load = operator.start_load(&fleet);
+    load.wait_for_rounds(400);
+    let outage = load.end_with(&east, fleet);
+    let to_west = ["promote", "--datacenter", "west", "--yes"];
+    let plan = store(&west, &to_west[..3]).done().json();
+    assert!(
+        plan["applied"] == false && plan["plan"].to_string().contains("stop replicating to east"),
+        "{plan}"
+    );
+    let promoted = store(&west, &to_west).done().json();
+    outage.log(&format!("promoted: {promoted}"));
+    operator.resume(&west, &outage);
+    assert_refused(&store(&west, &to_west), "active already");
+}
+
+/// Snapshots the early tables before a failover and a publication, and the others after them. Returns what the recovery found.
+fn restore(is_early: fn(&str) -> bool) -> Json {
+    let (old, operator) = (start_server("old", &[]), Operator::new());
+    store(&old, &["migrate", "--replicas", "1"]).done();
+    let mut fleet = operator.open(&old);
+    let (load, backup) = (operator.start_load(&fleet), tempfile::tempdir().unwrap());
+    fs::create_dir(backup.path().join(KEYSPACE)).unwrap();
+    let snapshot = |(table, directory): &(String, PathBuf)| {
+        old.nodetool(&["snapshot", "-t", "drill", "-cf", table, KEYSPACE]);
+        let copy = backup.path().join(KEYSPACE).join(table);
+        fs::create_dir(&copy).unwrap();
+        for file in fs::read_dir(directory.join("snapshots/drill")).unwrap().flatten() {
+            fs::copy(file.path(), copy.join(file.file_name())).unwrap();
+        }
+        copy
+    };
+    let (early, late): (Vec<_>, Vec<_>) =
+        old.tables(KEYSPACE).into_iter().partition(|(table, _)| is_early(table));
+    load.wait_for_rounds(200);
+    let since = operator::now().to_string();
+    let mut tables: Vec<PathBuf> = early.iter().map(snapshot).collect();
+
+    fleet.take(2).kill();
+    let client = fleet.node(0).client();
+    for id in customers() {
+        until("the failover", || {
+            (client.json("POST", "/v1/events", &journey_event(&id)).status == 200).then_some(())
+        });
+    }
+    operator.publish(client, "second");
+    for id in customers().take(20) {
+        until("the new tag", || {
+            client.tag(&id, &json!({"second": 1}));
+            (client.value(&id, "second") == 1).then_some(())
+        });
+    }
+    tables.extend(late.iter().map(snapshot));
+    println!("the backup took from {since} to {}", operator::now());
+    load.wait_for_rounds(200);
+    let outage = load.end_with(&old, fleet);
+
+    let new = &start_server("new", &[("RAPPORT_TEST_CQL_TOKEN", "1000")]);
+    store(new, &["migrate", "--replicas", "1"]).done();
+    outage.log("the new server has the schema");
+    for batch in tables.chunks(LOADERS_AT_ONCE) {
+        thread::scope(|scope| {
+            for table in batch {
+                scope.spawn(move || new.sstableloader(table));
+            }
+        });
+    }
+    outage.log("the snapshots are loaded");
+    let found = store(new, &["recover", "--since", &since, "--yes"]).done().json()["data"].take();
+    outage.log(&format!("recovered: {found}"));
+    store(new, &["check", "--data"]).done();
+    operator.resume(new, &outage);
+    found
+}
+
+fn start_server(name: &str, settings: &[(&'static str, &str)]) -> OwnServer {
+    let jmx_port = free_port().to_string();
+    let common = [("RAPPORT_TEST_CQL_HEAP", "800m"), ("RAPPORT_TEST_CQL_JMX_PORT", &jmx_port)];
+    OwnServer::start(&format!("own-{name}"), &[&common, settings].concat())
+}
+
+fn store(server: &OwnServer, words: &[&str]) -> Said {
+    store_command(&server.address, KEYSPACE, words)
+}
+
+fn assert_refused(said: &Said, reason: &str) {
+    assert!(said.exit_code == 1 && said.stderr.contains(reason), "{said:?}");
+}
