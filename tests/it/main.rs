@@ -42,6 +42,7 @@ mod explain;
 mod decision_bytes;
 mod holds;
 mod jobs;
+mod traces;
 mod journeys;
 mod kafka;
 mod overrides;

@@ -40,7 +40,9 @@ pub fn rapport(words: &[&str]) -> Said {
 /// `rapport`, without inherited `RAPPORT_` variables.
 pub fn command() -> Command {
     let mut command = Command::new(path());
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("RAPPORT_")) {
+    for (name, _) in
+        std::env::vars().filter(|(name, _)| name.starts_with("RAPPORT_") || name.starts_with("OTEL_"))
+    {
         command.env_remove(name);
     }
     command
