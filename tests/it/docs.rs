@@ -1,6 +1,7 @@
 //! Every Markdown file names only what exists: pages, headings, images and source files.
 
 mod commands;
+mod agent;
 
 use std::collections::BTreeSet;
 use std::fs;

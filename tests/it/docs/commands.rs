@@ -73,7 +73,7 @@ fn run_page(page: &str) {
 }
 
 /// Any failure ends the script, an HTTP error included.
-fn shell(dir: &Path, script: &str) -> Command {
+pub fn shell(dir: &Path, script: &str) -> Command {
     let prelude =
         r#"rapport() { "$PROGRAM" "$@"; }; curl() { command curl --fail --noproxy '*' --max-time 60 "$@"; }"#;
     let mut command = Command::new("bash");
