@@ -48,6 +48,7 @@ pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
         metrics::set_member_gauges(node.ownership(), &core.options.data_dir);
     }
     Gateway::update_metrics(&core);
+    node_analytics::metrics::update_model_age(&core);
     core.jobs.update_metrics();
     node_web::metrics::set_access_open(core.access.auth_mode() == AuthMode::Open);
     let recorder = core.state::<PrometheusHandle>();

@@ -5,7 +5,7 @@ pub mod results;
 pub mod learner;
 mod reconcile;
 mod http;
-mod metrics;
+pub mod metrics;
 
 use node_web::feature::Feature;
 

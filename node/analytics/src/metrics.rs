@@ -3,22 +3,21 @@
 use learning::PriorTable;
 use learning::tiers::TierFault;
 use metrics::{counter, gauge};
+use node_web::Core;
 use playbook::ModelChoice;
 
 storage::declare_metrics! {
-    counter COUNTED_TURNS = "node_counted_turns_total",
-        "turns of the fact log that this node aggregated for reports and outcome counts";
+    counter COUNTED_TURNS = "node_counted_turns_total", "turns aggregated for reports and outcome counts";
     counter EXPIRED_INPUTS = "node_learning_expired_inputs_total",
-        "reads of training examples that were skipped because their inputs had expired";
+        "reads of training examples whose inputs had expired";
     gauge DRIFTED_RATES = "node_drifted_rates",
-        "rates of offers, channels, segments and arms that deviate from their baseline; 0 on nodes that do \
-         not count results";
+        "report rates that deviate from their baseline; reported by one node";
     gauge LEARNED_MODEL = "node_learned_model_decides",
-        "1 while the learned interaction model scores offers, 0 while priors and affinities do";
-    gauge LEARNING_TIER = "node_learning_rung_decides",
-        "1 for the active model tier: bayes, interactions, touchpoint or trees; and central or incremental";
+        "1 while the learned model scores offers, instead of priors";
+    gauge MODEL_AGE = "node_model_age_seconds" in Seconds, "time since training; 0 without a model or learning";
+    gauge LEARNING_TIER = "node_learning_rung_decides", "1 for each active model tier";
     gauge LEARNING_FAULT = "node_learning_rung_fault",
-        "1 while the preferred model tier is missing, broken, slow or drifting, and a lower tier is used";
+        "1 while the preferred tier is missing, broken, slow or drifting";
 }
 
 /// Counts turns that this node has added up.
@@ -28,6 +27,14 @@ pub(crate) fn count_turns(count: usize) {
 
 pub(crate) fn count_expired_inputs() {
     counter!(EXPIRED_INPUTS).increment(1);
+}
+
+/// Called at each scrape, so that the age also grows while the jobs hang.
+pub fn update_model_age(core: &Core) {
+    let learning = core.node.playbook().filter(|active| active.playbook.learning.strength().is_some());
+    let table = learning.and_then(|active| active.interactions);
+    let age_ms = table.map_or(0, |table| (core.clock)().since_ms(table.body.learned_at).max(0));
+    gauge!(MODEL_AGE).set(age_ms as f64 / 1_000.0);
 }
 
 /// Whether the learned model decides on this node.

@@ -23,6 +23,7 @@ mod reach;
 mod drafts;
 mod explain;
 mod routes;
+mod metrics;
 
 use node_web::feature::Feature;
 use node_web::personal_rows::Upgrade;
@@ -37,6 +38,7 @@ pub const FEATURE: Feature = Feature {
     start_jobs: rounds::start_job,
     scans: &[pass::KIND, reach::KIND],
     dependents: Some(|core| Box::pin(dependencies::open_runs(core))),
+    describe_metrics: metrics::describe,
     erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),
     export: Some(("campaign_rejects", |core, ids| Box::pin(rejects::export(core, ids)))),
     ..Feature::NONE

@@ -1,5 +1,6 @@
 //! Starts each run's rounds on time, and takes the results of their scans. One node does that for a run, and waits in between.
 
+use super::metrics::RunMonitor;
 use super::pass::KIND;
 use super::registry::{LIST, RunError, RunRegistry, is_over};
 use super::rejects;
@@ -94,6 +95,7 @@ pub fn run_of(scan: &Scan) -> &str {
 }
 
 async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
+    let mut monitor = RunMonitor::new(name, (core.clock)());
     loop {
         let _read_below = job.record_may_have_changed();
         let run = registry(core).get(name).await?;
@@ -117,6 +119,7 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
         }
         job.idle().await;
         while !job.record_may_have_changed() && !run_is_due(core, &run) {
+            monitor.update(core, &run).await;
             job.idle().await;
         }
     }

@@ -3,12 +3,11 @@
 use metrics::{counter, gauge};
 
 storage::declare_metrics! {
-    counter FALLBACKS = "node_fallbacks_total",
-        "decision requests with `fallback: true` that timed out and received a fallback response";
+    counter FALLBACKS = "node_fallbacks_total", "decision requests that received a fallback";
     counter UNDECODABLE = "node_replies_undecodable_total",
-        "customers' replies that could not be decoded, and may have been opt-outs";
+        "undecodable replies, which may have been opt-outs";
     gauge OVERDUE = "node_erasure_requests_overdue",
-        "erasure requests that have been open for longer than erasure_due_days; one node counts them";
+        "requests open beyond erasure_due_days; reported by one node";
 }
 
 /// A question was answered without the customer's turn.

@@ -172,6 +172,7 @@ impl Gateway {
     /// Sets the gauges of the gateways.
     pub fn update_metrics(core: &Core) {
         let holds = core.node.holds();
+        metrics::set_hold_ages(&holds, (core.clock)());
         for (channel, gateway) in Gateway::statuses(core) {
             let is_paused =
                 holds.iter().any(|hold| bounce_surge::is_for_bounces(hold) && hold.subject == channel);

@@ -1,25 +1,22 @@
 //! Metrics of messages, gateways and voucher pools.
 
 use metrics::{counter, gauge};
+use playbook::Timestamp;
+use playbook::base::hold::Holds;
 
 storage::declare_metrics! {
-    counter MESSAGES = "node_messages_total",
-        "attempts to send a message, by outcome: sent, refused, not_sent, doubtful, held, held_back, \
-         too_late, opted_out, relayed, superseded, no_message_id, dropped or unheard";
-    gauge GATEWAY_UP = "node_gateway_up",
-        "1 while the gateway of a channel accepts messages, 0 while it is down; by the playbook's channels, \
-         and billing";
-    gauge GATEWAY_WAITING = "node_gateway_waiting_messages",
-        "messages queued on this node for the gateway, up to 100,000";
+    counter MESSAGES = "node_messages_total", "delivery attempts";
+    gauge GATEWAY_UP = "node_gateway_up", "0 while a channel's gateway, or billing, is down";
+    gauge GATEWAY_WAITING = "node_gateway_waiting_messages", "queued messages, counted up to 100,000";
     gauge GATEWAY_WAIT = "node_gateway_longest_wait_seconds" in Seconds,
         "age of the oldest queued message, at most the node's uptime";
-    gauge BOUNCE_PAUSE = "node_gateway_paused_by_bounces",
-        "1 while a channel is paused after a surge of hard bounces";
+    gauge BOUNCE_PAUSE = "node_gateway_paused_by_bounces", "1 while paused after a bounce surge";
+    gauge HOLD_AGE = "node_hold_age_seconds" in Seconds, "age of the oldest sending pause, or 0";
     gauge BLOCKLIST_STALE = "node_blocklist_stale",
-        "1 while a blocklist is older than its max_age and stops marketing; by the playbook's lists";
+        "1 while a blocklist exceeds its max_age, stopping marketing";
     counter FAILED_LOOKUPS = "node_address_lookups_failed_total",
-        "lookups of addresses that the store answered with an error; their marketing is deferred";
-    gauge VOUCHERS_LEFT = "node_vouchers_left", "codes left in a voucher pool; by the playbook's pools";
+        "failed address lookups, which defer marketing";
+    gauge VOUCHERS_LEFT = "node_vouchers_left", "voucher codes left";
 }
 
 /// An attempt to send a message has ended.
@@ -36,6 +33,14 @@ pub(crate) fn set_gateway_gauges(channel: &str, is_up: bool, waiting: usize, lon
 
 pub(crate) fn set_bounce_pause(channel: &str, is_paused: bool) {
     gauge!(BOUNCE_PAUSE, "channel" => channel.to_owned()).set(f64::from(u8::from(is_paused)));
+}
+
+/// Leaves out the holds of stopped experiments, which pause no sending.
+pub(crate) fn set_hold_ages(holds: &Holds, now: Timestamp) {
+    for scope in ["all", "marketing", "channel", "campaign", "offer", "journey", "run"] {
+        let ages_ms = holds.iter().filter(|hold| hold.word() == scope).map(|hold| now.since_ms(hold.at));
+        gauge!(HOLD_AGE, "scope" => scope).set(ages_ms.fold(0, i64::max) as f64 / 1_000.0);
+    }
 }
 
 /// What a pool of vouchers has left.

@@ -3,11 +3,9 @@
 use metrics::{counter, gauge};
 
 storage::declare_metrics! {
-    counter FEED_FACTS = "node_feed_facts_total",
-        "facts that a feed's receiver has acknowledged; by the playbook's feeds";
+    counter FEED_FACTS = "node_feed_facts_total", "facts acknowledged by the receiver";
     gauge FEED_BEHIND = "node_feed_behind_seconds" in Seconds,
-        "feed lag: age of the oldest fact that the receiver has not acknowledged; 0 on nodes that do not \
-         send the feed";
+        "age of the oldest unacknowledged fact, on sending nodes";
 }
 
 /// The receiver of a feed has taken facts.

@@ -4,33 +4,25 @@ use metrics::{Counter, counter, gauge};
 use std::sync::LazyLock;
 
 storage::declare_metrics! {
-    counter EVENTS = "node_events_total", "events received, by outcome: accepted, duplicate or rejected";
+    counter EVENTS = "node_events_total", "events received: accepted, duplicate or rejected";
     counter SEGMENT_CALLS = "node_segment_calls_total",
-        "calls of Segment's SDKs, by outcome: applied, passed_over (the playbook has no name for them) or \
-         rejected (in whole or in part)";
+        "Segment calls: applied, passed_over (not in the playbook) or rejected (even partly)";
     counter SOURCE_RECORDS = "node_source_records_total",
-        "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused, \
-         skipped or lost (deleted by Kafka before they were read)";
-    counter SOURCE_RESETS = "node_source_resets_total",
-        "partitions that restarted before the offset that the source's consumer group had reached: the \
-         group was rewound, or its offsets were lost";
+        "records: accepted, duplicate, dead_letter, refused, skipped or lost (deleted unread)";
+    counter SOURCE_RESETS = "node_source_resets_total", "partitions whose offsets were rewound or lost";
     counter SOURCE_RECREATED = "node_source_recreated_total",
-        "partitions whose topic was deleted and created again; records that had not been read are lost";
-    gauge SOURCE_UP = "node_source_up",
-        "1 while the source is read, 0 while it or some of its partitions are stalled";
-    counter SOURCE_CREATED = "node_source_customers_created_total",
-        "customers that were created by events of a source";
-    gauge SOURCE_PARTITIONS = "node_source_partitions", "partitions of the source that this node reads";
-    gauge SOURCE_LAG = "node_source_lag_records", "records of these partitions that were not applied yet";
+        "partitions whose topic was recreated, losing unread records";
+    gauge SOURCE_UP = "node_source_up", "0 while the source or a partition is stalled";
+    counter SOURCE_CREATED = "node_source_customers_created_total", "customers created by a source's events";
+    gauge SOURCE_PARTITIONS = "node_source_partitions", "partitions that this node reads";
+    gauge SOURCE_LAG = "node_source_lag_records", "unapplied records of this node's partitions";
     counter SOURCE_FILES = "node_source_files_total",
-        "files of a folder source, by outcome: applied, duplicate (its content was applied before) or \
-         refused (counted at each attempt)";
+        "files: applied, duplicate or refused (at each attempt)";
     gauge SOURCE_LAST_FILE = "node_source_last_file_timestamp_seconds",
-        "when a folder source last applied a file, or was first read; reported by the node that reads it";
+        "when a folder's reader last applied a file, or first read it";
     gauge SOURCE_ALERT_AFTER = "node_source_alert_after_seconds",
-        "alert_after of a folder source; 0 once the playbook no longer has it";
-    counter RELAYED_ROWS = "node_import_relayed_rows_total",
-        "rows of imports that other nodes forwarded to this one, the owner of their customers";
+        "a folder source's alert_after; 0 once removed";
+    counter RELAYED_ROWS = "node_import_relayed_rows_total", "import rows received from other nodes";
 }
 
 /// The events of a request have their outcomes.

@@ -10,37 +10,28 @@ use std::sync::LazyLock;
 use storage::Forgotten;
 
 storage::declare_metrics! {
-    counter REFUSED = "node_calls_refused_total",
-        "calls refused because the node had too many in flight (in_flight_max)";
-    counter FORWARDED = "node_calls_forwarded_total", "calls forwarded to the node that owns the customer";
+    counter REFUSED = "node_calls_refused_total", "calls rejected because of in_flight_max";
+    counter FORWARDED = "node_calls_forwarded_total", "calls forwarded to the customer's owner";
     counter TRIED_AGAIN = "node_calls_tried_again_total",
-        "calls that the node retried because a shard was moving or its owner was unavailable";
-    counter PURGED_ROWS = "node_rows_forgotten_total",
-        "expired rows purged, by kind: contact, decision or plan";
+        "calls retried for a moving shard or unavailable owner";
+    counter PURGED_ROWS = "node_rows_forgotten_total", "expired rows purged: contact, decision, plan or fact";
     counter PURGE_ROUNDS = "node_forgetting_rounds_total", "completed purge passes over all rows";
-    gauge DOUBTFUL_FACTS = "node_doubtful_facts",
-        "turns whose outcome must be resolved from the customer's state; fact readers wait for them";
-    gauge TRACES = "node_store_traces_left",
-        "1 while unused space of the embedded store may hold bytes of erased customers";
+    gauge DOUBTFUL_FACTS = "node_doubtful_facts", "in-doubt turns, for which fact readers wait";
+    gauge TRACES = "node_store_traces_left", "1 while the embedded store may hold bytes of erased customers";
     gauge CUSTOMERS = "node_resident_customers", "customers in memory";
-    gauge BYTES = "node_resident_bytes" in Bytes, "size of the customers in memory, as they are stored";
-    gauge CALLS = "node_calls_in_hand", "calls admitted and not yet answered";
-    gauge READY = "node_ready", "1 while the node serves customers, else 0";
-    gauge MEMBERS = "node_cluster_members", "nodes that belong to the cluster, running or not";
-    gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes,
-        "free space on the disk of a cluster node's data directory, which holds its Raft log";
+    gauge BYTES = "node_resident_bytes" in Bytes, "encoded size of the customers in memory";
+    gauge CALLS = "node_calls_in_hand", "calls in flight";
+    gauge READY = "node_ready", "1 while the node serves customers";
+    gauge MEMBERS = "node_cluster_members", "members, running or not";
+    gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes, "free disk space for a member's Raft log";
     gauge CERTIFICATE = "node_certificate_days_left",
-        "days until this node's certificate for other nodes expires (peer_tls_certificate); below 0 once it \
-         has expired";
-    counter JOB_FAILURES = "node_job_failures_total", "failures of a background job, by kind: error or panic";
-    gauge JOB_FAILING = "node_job_failing",
-        "instances of a background job that have failed and not yet recovered";
-    gauge JOB_LAG = "node_job_lag_seconds" in Seconds,
-        "how long a background job has worked without catching up";
+        "days until peer_tls_certificate expires; negative afterwards";
+    counter JOB_FAILURES = "node_job_failures_total", "job failures: error or panic";
+    gauge JOB_FAILING = "node_job_failing", "job instances that failed and have not recovered";
+    gauge JOB_LAG = "node_job_lag_seconds" in Seconds, "time since a job last caught up";
     gauge CONSUMER_LAG = "node_consumer_lag_seconds" in Seconds,
-        "age of the oldest fact that a job on this node may not have processed; 0 for a job that consumes \
-         none here";
-    gauge BUILD = "node_build_info", "always 1; the label gives the running version";
+        "age of the oldest fact that a job may not have processed";
+    gauge BUILD = "node_build_info", "always 1";
 }
 
 pub(crate) fn set_build_info() {

@@ -7,6 +7,7 @@ mod dependencies;
 mod origins;
 mod deliveries;
 mod editing;
+mod alerts;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};

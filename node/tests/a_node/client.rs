@@ -54,6 +54,12 @@ impl Client {
         self.send("GET", path, &[], b"")
     }
 
+    /// The value of a series, which is named with its labels. All nodes in a process share their metrics.
+    pub fn metric(&self, series: &str) -> Option<f64> {
+        let text = String::from_utf8(self.get("/metrics").body).unwrap();
+        text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok())
+    }
+
     pub fn lines(&self, path: &str, lines: &str) -> Reply {
         self.send("POST", path, &[("content-type", "application/x-ndjson")], lines.as_bytes())
     }

@@ -184,3 +184,24 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
     assert_eq!(requests(), before, "an idle node neither counts nor learns");
     cluster.stop().unwrap();
 }
+
+#[test]
+fn a_model_ages_while_the_learner_is_stopped() {
+    const DAY_S: f64 = 86_400.0;
+    let site = Site::new("");
+    let (cluster, clients) = site.start(1);
+    (0..10).for_each(|number| drop(visit(&clients[0], number)));
+    cluster.catch_up().unwrap();
+    site.clock.advance(Duration::from_secs(3_601));
+    cluster.catch_up().unwrap();
+    cluster.cancel_job("learner");
+    site.clock.advance(Duration::from_secs_f64(9.0 * DAY_S));
+    let age_days = |client: &Client| (client.metric("node_model_age_seconds").unwrap() / DAY_S).round();
+    wait_until("the model is stale", || age_days(&clients[0]) == 9.0);
+    cluster.stop().unwrap();
+    let (cluster, clients) = site.start(1);
+    cluster.catch_up().unwrap();
+    assert!(clients[0].get("/v1/learning").json()["model"]["table"].is_string());
+    wait_until("a new model is trained", || age_days(&clients[0]) == 0.0);
+    cluster.stop().unwrap();
+}

@@ -5,18 +5,15 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 storage::declare_metrics! {
-    counter REQUESTS = "node_http_requests_total", "HTTP requests answered, by route and class of status";
+    counter REQUESTS = "node_http_requests_total", "HTTP responses, by status class";
     histogram SECONDS = "node_http_request_seconds" in Seconds,
-        "request latency, from the request headers to the response headers";
-    gauge ACCESS_OPEN = "node_access_open",
-        "1 while authentication is disabled for anyone who reaches the HTTP port, else 0";
+        "latency from request headers to response headers";
+    gauge ACCESS_OPEN = "node_access_open", "1 while authentication is disabled";
     counter ACCESS_REFUSED = "node_access_refused_total",
-        "requests refused by access control, by reason: no_token, bad_token, forbidden, rate_limited or \
-         foreign_origin";
-    counter AUDIT_LOST = "node_audit_lost_total",
-        "audit entries that were written only to the node's log because the queue to the store was full";
+        "rejected requests: no_token, bad_token, forbidden, rate_limited or foreign_origin";
+    counter AUDIT_LOST = "node_audit_lost_total", "audit entries only logged, because their queue was full";
     gauge HTTP_CERTIFICATE = "node_http_certificate_days_left",
-        "days until the HTTP certificate expires (http_tls_certificate); below 0 once it has expired";
+        "days until http_tls_certificate expires; negative afterwards";
 }
 
 pub(crate) struct RouteMetrics {
