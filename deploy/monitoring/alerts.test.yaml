@@ -175,3 +175,21 @@ tests:
           - {labels: '{alertname="RapportCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportHttpCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportErasureUnfinished",severity="ticket"}', value: 1}
+
+  - name: a run is either stalled or failing, and a short interruption is neither
+    interval: 1m
+    input_series:
+      - {series: 'node_campaign_stalled_seconds{job="rapport",run="stuck"}', values: '0+60x60'}
+      - {series: 'node_campaign_failing{job="rapport",run="stuck"}', values: '0x60'}
+      - {series: 'node_campaign_stalled_seconds{job="rapport",run="broken"}', values: '0+60x60'}
+      - {series: 'node_campaign_failing{job="rapport",run="broken"}', values: '1x60'}
+      - {series: 'node_campaign_stalled_seconds{job="rapport",run="recovered"}', values: '0+60x8 0x52'}
+      - {series: 'node_campaign_failing{job="rapport",run="recovered"}', values: '1x8 0x52'}
+    promql_expr_test:
+      - expr: count by (alertname, run) (ALERTS{alertname=~"RapportCampaign.*",alertstate="firing"})
+        eval_time: 8m
+      - expr: count by (alertname, run) (ALERTS{alertname=~"RapportCampaign.*",alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="RapportCampaignStalled",run="stuck"}', value: 1}
+          - {labels: '{alertname="RapportCampaignFailing",run="broken"}', value: 1}

@@ -277,3 +277,68 @@ groups:
           description: >-
             Its file is too large to rewrite online. Stop the node and run `rapport store compact`.
           runbook_url: docs/how-to/erase-a-customer.md#data-that-can-remain
+
+      - alert: RapportSendingPaused
+        expr: max by (namespace, scope) (node_hold_age_seconds{job="rapport",scope=~"all|marketing|channel"}) > 2 * 3600
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Sending has been paused for {{ $value | humanizeDuration }} (scope: {{ $labels.scope }})"
+          description: >-
+            Queued messages expire after 24 hours. `rapport cluster status` shows who set the hold, and why. Repeat an interrupted consent
+            import instead of releasing its hold.
+          runbook_url: docs/how-to/pause-sending.md#a-pause-lasts-too-long
+
+      - alert: RapportSendingPartlyPaused
+        expr: max by (namespace, scope) (node_hold_age_seconds{job="rapport",scope!~"all|marketing|channel"}) > 8 * 3600
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "One {{ $labels.scope }} has been paused for {{ $value | humanizeDuration }}"
+          description: >-
+            Its queued messages expire after 24 hours. `rapport cluster status` shows who set the hold, and why.
+          runbook_url: docs/how-to/pause-sending.md#a-pause-lasts-too-long
+
+      - alert: RapportCampaignStalled
+        expr: |
+          max by (namespace, run) (node_campaign_stalled_seconds{job="rapport"}) > 1800
+            unless max by (namespace, run) (node_campaign_failing{job="rapport"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Campaign run {{ $labels.run }} has made no progress for {{ $value | humanizeDuration }}"
+          description: >-
+            It is neither paused nor outside its sending hours. Check its gateway, the store and holds with `rapport cluster status`.
+          runbook_url: docs/how-to/background-jobs.md#a-campaign-run-is-stuck
+
+      - alert: RapportCampaignFailing
+        expr: max by (namespace, run) (node_campaign_failing{job="rapport"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Campaign run {{ $labels.run }} keeps failing"
+          description: >-
+            `rapport campaign show` gives the error. The run continues automatically once the cause is fixed.
+          runbook_url: docs/how-to/background-jobs.md#a-campaign-run-is-stuck
+
+      - alert: RapportModelStale
+        expr: max by (namespace) (node_model_age_seconds{job="rapport"}) > 8 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The learned model was last trained {{ $value | humanizeDuration }} ago"
+          description: >-
+            Decisions continue, but the model ignores recent responses. Check the jobs `results`, `learner` and `models` with `rapport job
+            list`.
+          runbook_url: docs/how-to/background-jobs.md#the-model-is-stale
+
+      - alert: RapportUpgradeNotFinalized
+        expr: max by (namespace) (cluster_version_supported{job="rapport"}) > max by (namespace) (cluster_version{job="rapport"})
+        for: 1d
+        labels: {severity: ticket}
+        annotations:
+          summary: "An upgrade has not been finalised for a day"
+          description: >-
+            New formats stay disabled until then. `rapport cluster version` shows the nodes. Upgrade the rest and run `rapport cluster
+            finalize`, or roll back.
+          runbook_url: docs/how-to/upgrade.md#finalise

@@ -41,10 +41,21 @@ fn every_alert_says_what_it_means_and_leads_to_a_page_that_is_there() {
 }
 
 #[test]
+fn every_alert_has_a_test() {
+    let tests = text("monitoring/alerts.test.yaml") + &text("monitoring/slow-alerts.test.yaml");
+    for alert in words_under(ALERTS, "alert").concat() {
+        assert!(tests.contains(&format!("alertname=\"{alert}\"")), "{alert}");
+    }
+}
+
+#[test]
 #[ignore = "needs promtool"]
 fn alerts_fire_when_they_should_and_the_dashboard_asks_what_prometheus_understands() {
     run_tool("promtool", &["check", "rules", ALERTS]);
-    run_tool("promtool", &["test", "rules", "monitoring/alerts.test.yaml"]);
+    run_tool(
+        "promtool",
+        &["test", "rules", "monitoring/alerts.test.yaml", "monitoring/slow-alerts.test.yaml"],
+    );
 
     let dashboard: Value = serde_json::from_str(&text(DASHBOARD)).unwrap();
     let panels = dashboard["panels"].as_array().expect("panels");
