@@ -44,16 +44,18 @@ pub enum CapWindow {
     Life,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CalendarUnit {
-    /// Midnight to midnight.
-    Day,
-    /// Monday to Monday.
-    Week,
-    /// First to first.
-    Month,
-    /// January, April, July, October.
-    Quarter,
+crate::word_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum CalendarUnit {
+        /// Midnight to midnight.
+        Day = "day",
+        /// Monday to Monday.
+        Week = "week",
+        /// First to first.
+        Month = "month",
+        /// January, April, July, October.
+        Quarter = "quarter",
+    }
 }
 
 /// Which contacts a cap counts.

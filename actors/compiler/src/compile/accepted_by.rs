@@ -1,6 +1,6 @@
 //! `accepted_by` of an offer: the events that accept it.
 
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use super::offers::OfferDependencies;
 use super::orders;
 use crate::source::{Offer as WrittenOffer, Text, extras as written};
@@ -33,16 +33,13 @@ pub fn accepted_by(
     let reversed_by = match &written.reversed_by {
         Some(text) if text.value == written.event.value => {
             let fix = "remove it: an event with a negative sum is a reversal";
-            look_up.error(text.at, format!("{about}: reversed_by names the same event as accepted_by"), fix);
-            None
+            look_up.fail(text.at, format!("{about}: reversed_by names the same event as accepted_by"), fix)
         }
         Some(text) => Some(counted(text, written, around.events, &about, look_up)?.0),
         None => None,
     };
-    let at_least = match &written.at_least {
-        Some(text) => Some(look_up.number(text, format_args!("{about}, at_least"))?),
-        None => None,
-    };
+    let at_least =
+        optional(&written.at_least, |text| look_up.number(text, format_args!("{about}, at_least")))?;
     let on_reversal =
         written.on_reversal.as_ref().and_then(|it| orders::named(it, around.orders, &about, look_up));
     Some(Box::new(AcceptedBy { event, reversed_by, when, sum, at_least, within_ms, on_reversal }))
@@ -73,10 +70,7 @@ fn counted(
     look_up: &mut LookUp<'_>,
 ) -> Option<(Name, Option<Rule>, Option<Formula>)> {
     let (name, kind) = event_type(named, events, about, look_up)?;
-    let when = match &written.when {
-        Some(text) => Some(look_up.rule_with_data(text, &kind.data, about)?),
-        None => None,
-    };
+    let when = optional(&written.when, |text| look_up.rule_with_data(text, &kind.data, about))?;
     let sum = match &written.sum {
         Some(text) => {
             let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));

@@ -20,13 +20,15 @@ pub fn address_source(channel: &Channel, about: &str, look_up: &mut LookUp<'_>) 
     let to = channel.to.as_ref()?;
     let Some(id) = to.value.strip_prefix("t.") else {
         let fix = "write t.TAG, {alias: phone} or {alias: email}";
-        look_up.error(to.at, format!("{about}: to is {:?}", to.value), fix);
-        return None;
+        return look_up.fail(to.at, format!("{about}: to is {:?}", to.value), fix);
     };
     let tag = look_up.tag(&Text { value: id.to_owned(), at: to.at }, about)?;
     if !matches!(tag.kind, TagKind::Text | TagKind::Int) {
-        look_up.error(to.at, format!("{about}: tag {id} can't hold an address"), "name a tag of type string");
-        return None;
+        return look_up.fail(
+            to.at,
+            format!("{about}: tag {id} can't hold an address"),
+            "name a tag of type string",
+        );
     }
     Some(AddressSource::Tag(tag.number))
 }

@@ -42,8 +42,7 @@ pub fn audiences(source: &Source, look_up: &mut LookUp<'_>) -> Audiences {
         let compiled = if is_circle {
             let circle: Vec<&str> = way.into_iter().skip_while(|other| *other != id).chain([id]).collect();
             let what = format!("audiences refer to each other in a cycle: {}", circle.join(" -> "));
-            look_up.error(written.id.at, what, "write one of their rules without in_audience()");
-            None
+            look_up.fail(written.id.at, what, "write one of their rules without in_audience()")
         } else {
             audience(written, look_up)
         };
@@ -85,8 +84,7 @@ fn audience(written: &Written, look_up: &mut LookUp<'_>) -> Option<Audience> {
             .map(Audience::List),
         (_, has_both) => {
             let what = if has_both { "has both match and list" } else { "lacks match or list" };
-            look_up.error(id.at, format!("{about} {what}"), "give either match: RULE or list: true");
-            None
+            look_up.fail(id.at, format!("{about} {what}"), "give either match: RULE or list: true")
         }
     }
 }

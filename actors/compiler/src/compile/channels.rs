@@ -52,27 +52,19 @@ const PARQUET_EVERY_MS_MAX: i64 = 10 * MINUTE_MS;
 /// Each feed reads the log for itself.
 const FEEDS_MAX: usize = 32;
 
-#[derive(Clone, Copy, PartialEq)]
-enum Kind {
-    Inbound,
-    Webhook,
-    File,
-    Kafka,
-    Http,
-    Smpp,
-    Smtp,
+playbook::word_enum! {
+    #[derive(Clone, Copy, PartialEq)]
+    enum Kind {
+        Inbound = "inbound",
+        Webhook = "webhook",
+        File = "file",
+        Kafka = "kafka",
+        Http = "http",
+        Smpp = "smpp",
+        Smtp = "smtp",
+    }
 }
 
-/// Billing has the kinds `1..4`.
-const KINDS: [(&str, Kind); 7] = [
-    ("inbound", Kind::Inbound),
-    ("webhook", Kind::Webhook),
-    ("file", Kind::File),
-    ("kafka", Kind::Kafka),
-    ("http", Kind::Http),
-    ("smpp", Kind::Smpp),
-    ("smtp", Kind::Smtp),
-];
 const GUARANTEES: [(&str, Guarantee); 2] =
     [("at_least_once", Guarantee::AtLeastOnce), ("at_most_once", Guarantee::AtMostOnce)];
 /// A Parquet feed has a path, as a file has.
@@ -95,7 +87,7 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
             let fix = "give it another name: this one is reserved for billing";
             look_up.error(written.kind.at, format!("{about} has a reserved name"), fix);
         }
-        let Some(kind) = look_up.word(&written.kind, &about, &KINDS) else { continue };
+        let Some(kind) = look_up.word(&written.kind, &about, &Kind::WORDS) else { continue };
         if written.http.is_some() && kind != Kind::Http {
             let what = format!("{about} has keys that belong to kind http");
             look_up.error(written.kind.at, what, "write kind: http, or remove them");
@@ -152,7 +144,7 @@ fn sms_alphabet(
 /// The adapter that sends billing events.
 pub fn billing(source: &Source, look_up: &mut LookUp<'_>) -> Option<Adapter> {
     let written = source.billing.as_ref()?;
-    let kind = look_up.word(&written.kind, BILLING, &KINDS[1..4])?;
+    let kind = look_up.word(&written.kind, BILLING, &Kind::WORDS[1..4])?;
     // Billing events never expire, and no provider limit applies to them.
     for (key, text) in [("give_up_after", &written.give_up_after), ("provider", &written.provider)] {
         if let Some(text) = text {
@@ -258,13 +250,11 @@ fn reach(kind: Kind, written: &Written, about: &str, look_up: &mut LookUp<'_>) -
 
 fn url(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
     let Some(url) = &written.url else {
-        look_up.error(written.kind.at, format!("{about} lacks url"), "add url");
-        return None;
+        return look_up.fail(written.kind.at, format!("{about} lacks url"), "add url");
     };
     if !url.value.starts_with("https://") && !url.value.starts_with("http://") {
         let fix = "begin with http:// or https://";
-        look_up.error(url.at, format!("{about}: {} is not a URL", url.value), fix);
-        return None;
+        return look_up.fail(url.at, format!("{about}: {} is not a URL", url.value), fix);
     }
     Some(url.value.as_str().into())
 }
@@ -272,10 +262,7 @@ fn url(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name>
 fn path(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
     match &written.path {
         Some(path) if !path.value.is_empty() => Some(path.value.as_str().into()),
-        _ => {
-            look_up.error(written.kind.at, format!("{about} lacks path"), "add path");
-            None
-        }
+        _ => look_up.fail(written.kind.at, format!("{about} lacks path"), "add path"),
     }
 }
 
@@ -287,15 +274,13 @@ pub fn brokers(
     look_up: &mut LookUp<'_>,
 ) -> Option<Name> {
     let Some(brokers) = written else {
-        look_up.error(at, format!("{about} lacks brokers"), "add brokers: \"host:port\"");
-        return None;
+        return look_up.fail(at, format!("{about} lacks brokers"), "add brokers: \"host:port\"");
     };
     for broker in brokers.value.split(',').map(str::trim) {
         let port = broker.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port);
         if port.and_then(|port| port.parse::<u16>().ok()).is_none_or(|port| port == 0) {
             let fix = "write host:port, with commas between several";
-            look_up.error(brokers.at, format!("{about}: {broker:?} is not a broker address"), fix);
-            return None;
+            return look_up.fail(brokers.at, format!("{about}: {broker:?} is not a broker address"), fix);
         }
     }
     Some(brokers.value.as_str().into())
@@ -309,16 +294,14 @@ pub fn topic(
     look_up: &mut LookUp<'_>,
 ) -> Option<Name> {
     let Some(topic) = written else {
-        look_up.error(at, format!("{about} lacks topic"), "add topic");
-        return None;
+        return look_up.fail(at, format!("{about} lacks topic"), "add topic");
     };
     let letter = |char: char| char.is_ascii_alphanumeric() || matches!(char, '.' | '_' | '-');
     let name = topic.value.as_str();
     if !(1..=TOPIC_CHARS_MAX).contains(&name.len()) || matches!(name, "." | "..") || !name.chars().all(letter)
     {
         let fix = format!("use up to {TOPIC_CHARS_MAX} letters, digits, full stops, underscores and hyphens");
-        look_up.error(topic.at, format!("{about}: {name:?} is not a valid topic name"), fix);
-        return None;
+        return look_up.fail(topic.at, format!("{about}: {name:?} is not a valid topic name"), fix);
     }
     Some(name.into())
 }
@@ -447,8 +430,7 @@ pub fn preferred(source: &Source, look_up: &mut LookUp<'_>) -> PreferredChannel 
         let tag = look_up.tag(id, about)?;
         if !matches!(tag.kind, TagKind::Text | TagKind::Enum) {
             let fix = "name a tag of type string or enum";
-            look_up.error(id.at, format!("{about}: {} can't name a channel", id.value), fix);
-            return None;
+            return look_up.fail(id.at, format!("{about}: {} can't name a channel", id.value), fix);
         }
         Some(tag.number)
     });

@@ -3,10 +3,10 @@
 mod derivation;
 
 use super::look_up::LookUp;
-use super::tags::kind_of;
 use crate::source::{CHANGES, Event, Source, Text, Update as WrittenUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
+use playbook::dictionary::TagKind;
 use playbook::{
     DataField, Derived, EventChange, EventType, Folding, Formula, Rule, Tag, TagKind, TagNumber, Update,
 };
@@ -92,7 +92,7 @@ fn data(event: &Event, look_up: &mut LookUp<'_>) -> BTreeMap<Name, DataField> {
     let mut fields = BTreeMap::new();
     for (name, word) in &event.data {
         let optional = word.value.ends_with('?');
-        match kind_of(word.value.trim_end_matches('?')) {
+        match TagKind::from_word(word.value.trim_end_matches('?')) {
             Some(kind) if kind != TagKind::Enum => {
                 fields.insert(name.as_str().into(), DataField { kind, optional });
             }
@@ -143,8 +143,7 @@ impl<'a> UpdateSource<'a> {
         let mut changes = self.written.changes.iter();
         let (Some((verb, text)), None) = (changes.next(), changes.next()) else {
             let what = format!("{}: an update has {} changes", self.about, self.written.changes.len());
-            look_up.error(place, what, format!("give exactly one of {}", CHANGES.join(", ")));
-            return None;
+            return look_up.fail(place, what, format!("give exactly one of {}", CHANGES.join(", ")));
         };
         if let "own" | "disown" = verb.as_str() {
             self.terms(verb, look_up)?;
@@ -157,8 +156,7 @@ impl<'a> UpdateSource<'a> {
             });
         }
         let Some(id) = &self.written.tag else {
-            look_up.error(place, format!("{}: an update names no tag", self.about), "add tag");
-            return None;
+            return look_up.fail(place, format!("{}: an update names no tag", self.about), "add tag");
         };
         let tag = look_up.tag(id, &self.about);
         let how = self.derivation(verb, look_up)?;
@@ -194,18 +192,19 @@ impl<'a> UpdateSource<'a> {
         let dwells = matches!(how, Some(Derived::Dwell { .. }));
         if dwells && tag.kind == TagKind::Enum {
             let what = format!("{}: tag {} is an enum, and dwell gives a fence", self.about, tag.id);
-            look_up.error(at, what, "declare it as string, time, number, int or bool");
-            return None;
+            return look_up.fail(at, what, "declare it as string, time, number, int or bool");
         }
         if how.is_some() && !dwells && !matches!(tag.kind, TagKind::Int | TagKind::Number) {
             let what = format!("{}: tag {} is {}, and sums are numbers", self.about, tag.id, tag.kind.word());
-            look_up.error(at, what, "declare it as number");
-            return None;
+            return look_up.fail(at, what, "declare it as number");
         }
         if ways.derived.entry(tag.number).or_insert_with(|| how.cloned()).as_ref() != how {
             let what = format!("{}: tag {} is changed in two ways", self.about, tag.id);
-            look_up.error(at, what, "derive it with one window or half_life everywhere, or use two tags");
-            return None;
+            return look_up.fail(
+                at,
+                what,
+                "derive it with one window or half_life everywhere, or use two tags",
+            );
         }
         Some(())
     }
@@ -228,8 +227,11 @@ impl<'a> UpdateSource<'a> {
                     .map(|formula| EventChange::Set(number, formula));
             }
             "unset" | "count" if text.value != "true" => {
-                look_up.error(text.at, format!("{}: {verb} is {}", self.about, text.value), "write true");
-                return None;
+                return look_up.fail(
+                    text.at,
+                    format!("{}: {verb} is {}", self.about, text.value),
+                    "write true",
+                );
             }
             "unset" => return Some(EventChange::Unset(number)),
             "dwell" => return self.seen(number, look_up),
@@ -241,8 +243,7 @@ impl<'a> UpdateSource<'a> {
             }
             _ if !matches!(tag.kind, TagKind::Int | TagKind::Number) => {
                 let what = format!("{}: {verb} of tag {}, which is {}", self.about, tag.id, tag.kind.word());
-                look_up.error(text.at, what, "use set, or declare the tag as number");
-                return None;
+                return look_up.fail(text.at, what, "use set, or declare the tag as number");
             }
             _ => {}
         }
@@ -294,12 +295,11 @@ impl<'a> UpdateSource<'a> {
     ) -> Option<EventChange> {
         let Some((event, data)) = self.fields.get_key_value(cause.value.as_str()) else {
             let what = format!("{}: unknown event {}", self.about, cause.value);
-            look_up.error(
+            return look_up.fail(
                 cause.at,
                 what,
                 "near takes the type of the event that the counted events must be close to",
             );
-            return None;
         };
         let (mut key, mut cause_key) = (None, None);
         if let Some(on) = self.written.terms.get("on") {

@@ -1,6 +1,6 @@
 //! Compiles `experiments`. Arm shares must sum to 1, and referenced offers must exist.
 
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use super::mails::{Readers, lay_out};
 use super::offers::{contents, names_of, templates};
 use super::policy::Scoping;
@@ -82,21 +82,14 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
     let ramp_share = match (&written.share, &written.ramp) {
         (Some(share), Some(_)) => {
             let what = format!("{about} has a share and a ramp");
-            look_up.error(share.at, what, "keep one: share is 0 to 1, ramp is percent");
-            return None;
+            return look_up.fail(share.at, what, "keep one: share is 0 to 1, ramp is percent");
         }
         (Some(share), None) => look_up.within(share, 0.0, 1.0, format_args!("{about}: share"))?,
         (None, Some(ramp)) => look_up.within(ramp, 0.0, 100.0, format_args!("{about}: ramp"))? / 100.0,
         (None, None) => 1.0,
     };
-    let until = match &written.until {
-        Some(text) => Some(moment(text, Edge::Last, around.zone, &about, look_up)?),
-        None => None,
-    };
-    let segment = match &written.segment {
-        Some(text) => Some(look_up.rule_for_all_purposes(text, &about)?),
-        None => None,
-    };
+    let until = optional(&written.until, |text| moment(text, Edge::Last, around.zone, &about, look_up))?;
+    let segment = optional(&written.segment, |text| look_up.rule_for_all_purposes(text, &about))?;
     let named = written.kpi.iter().chain(&written.guardrails);
     for kpi in named.filter(|kpi| !around.decides.contains(kpi.value.as_str())) {
         let fix = suggest(
@@ -138,10 +131,9 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
         kpi: written.kpi.as_ref().map(|text| text.value.as_str().into()),
         stop: stop_rule(written, &about, look_up)?,
         measure: measure(written, around.source, &about, look_up)?,
-        margin: match &written.margin {
-            Some(margin) => Some(look_up.within(margin, 0.0001, 1.0, format_args!("{about}: margin"))?),
-            None => None,
-        },
+        margin: optional(&written.margin, |margin| {
+            look_up.within(margin, 0.0001, 1.0, format_args!("{about}: margin"))
+        })?,
         guardrails: written.guardrails.iter().map(|text| text.value.as_str().into()).collect(),
         excluded_until: OnceLock::new(),
     })
@@ -150,8 +142,7 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
 /// `None`: the word is unknown.
 fn measure(written: &Written, source: &Source, about: &str, look_up: &mut LookUp<'_>) -> Option<Measure> {
     let Some(text) = &written.measure else { return Some(Measure::Rate) };
-    let words = [Measure::Rate, Measure::Amount].map(|measure| (measure.word(), measure));
-    let measure = look_up.word(text, about, &words)?;
+    let measure = look_up.word(text, about, &Measure::WORDS)?;
     // The amount of `accepted` is the value of the accepted offers.
     let has_amount = written.kpi.as_ref().is_some_and(|kpi| {
         let mut outcomes = source.outcomes.iter();
@@ -184,8 +175,7 @@ fn contacts_max(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Opt
         Ok(number @ 1..) => Some(Some(number)),
         _ => {
             let what = format!("{about}: contacts_max is {}", most.value);
-            look_up.error(most.at, what, format!("give a number from 1 to {}", u32::MAX));
-            None
+            look_up.fail(most.at, what, format!("give a number from 1 to {}", u32::MAX))
         }
     }
 }
@@ -202,8 +192,7 @@ fn budget(
     let part = costs.values().copied().fold(0.0, f64::max) / BUDGET_PARTS;
     if part <= 0.0 {
         let what = format!("{about} has a budget, and no contact costs anything");
-        look_up.error(budget.at, what, "give channels a cost, or write contacts_max");
-        return None;
+        return look_up.fail(budget.at, what, "give channels a cost, or write contacts_max");
     }
     // Tolerance for floating-point error when rounding to budget parts.
     const ROUNDING_TOLERANCE: f64 = 1e-6;

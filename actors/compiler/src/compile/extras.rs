@@ -97,8 +97,7 @@ pub(super) fn use_case(
 ) -> Option<UseCase> {
     let Some(found) = known.iter().find(|one| *one.id == *named.value) else {
         let fix = suggest(&named.value, known.iter().map(|one| &*one.id), "declare it under use_cases");
-        look_up.error(named.at, format!("{about}: unknown use case {}", named.value), fix);
-        return None;
+        return look_up.fail(named.at, format!("{about}: unknown use case {}", named.value), fix);
     };
     (found.upto_bucket < BUCKETS).then(|| found.clone())
 }
@@ -210,8 +209,11 @@ fn zone(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<TimeZone> 
 fn hours(written: &written::OpenHours, about: &str, look_up: &mut LookUp<'_>) -> Option<OpenHours> {
     let about = format!("{about}, hours");
     if written.local.is_empty() {
-        look_up.error(written.place.at, format!("{about} specify no time"), "add local: [\"10:00-20:00\"]");
-        return None;
+        return look_up.fail(
+            written.place.at,
+            format!("{about} specify no time"),
+            "add local: [\"10:00-20:00\"]",
+        );
     }
     Some(OpenHours {
         local: written.local.iter().filter_map(|text| span(text, &about, look_up)).collect(),
@@ -236,8 +238,7 @@ fn trigger(written: &written::Trigger, about: &str, look_up: &mut LookUp<'_>) ->
         (_, Some(path)) if !path.is_empty() => TriggerTime::Context(path.into()),
         _ => {
             let what = format!("{about}: {} is neither a tag nor a context field", written.at.value);
-            look_up.error(written.at.at, what, "write t.<tag> or c.<field>");
-            return None;
+            return look_up.fail(written.at.at, what, "write t.<tag> or c.<field>");
         }
     };
     Some(Trigger { at, lives_ms: lives_ms? })

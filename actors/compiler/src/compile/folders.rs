@@ -76,12 +76,11 @@ fn folder(written: &Written, look_up: &mut LookUp<'_>) -> Option<FolderSource> {
     });
     let mapping = import_mapping(written, &about, look_up);
     let Some(path) = name("path") else {
-        look_up.error(
+        return look_up.fail(
             written.id.at,
             format!("{about} lacks path"),
             "add path: the folder that files arrive in",
         );
-        return None;
     };
     Some(FolderSource {
         id: written.id.value.as_str().into(),

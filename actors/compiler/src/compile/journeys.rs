@@ -3,7 +3,7 @@
 mod step_graph;
 
 use super::extras::use_case;
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use super::mails::{Readers, lay_out};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
@@ -140,8 +140,11 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
     look_up.unique(&ids, &format!("{about}: step"));
     if journey.path.len() > STEPS_MAX {
         let what = format!("{about} has {} steps", journey.path.len());
-        look_up.error(journey.id.at, what, format!("use at most {STEPS_MAX}; split the journey in two"));
-        return None;
+        return look_up.fail(
+            journey.id.at,
+            what,
+            format!("use at most {STEPS_MAX}; split the journey in two"),
+        );
     }
     if let Some(end) = ids.iter().find(|id| id.value == "end") {
         look_up.error(
@@ -163,7 +166,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
     let entry = writer.entry(&journey.entry, look_up);
     let steps: Vec<Option<JourneyStep>> =
         journey.path.iter().map(|step| writer.step(step, look_up)).collect();
-    let worth = journey.worth.as_ref().map(|text| look_up.number(text, &writer.about));
+    let worth = optional(&journey.worth, |text| look_up.number(text, &writer.about));
     let purpose = match &journey.purpose {
         Some(text) => look_up.purpose(text, &writer.about),
         None => look_up.name("marketing"),
@@ -182,10 +185,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
         entry: entry?,
         steps,
         group: journey.group.as_ref().map(|text| text.value.as_str().into()),
-        worth: match worth {
-            Some(worth) => Some(worth?),
-            None => None,
-        },
+        worth: worth?,
         purpose,
         migrate,
         use_case,
@@ -248,16 +248,16 @@ impl JourneySource<'_, '_> {
             Some(on) => &self.event(on, look_up)?.data,
             None => &no_data,
         };
-        let when = match &entry.when {
-            Some(text) => Some(self.rule(text, data, look_up)?),
-            None => None,
-        };
+        let when = optional(&entry.when, |text| self.rule(text, data, look_up))?;
         if entry.on.is_none()
             && when.as_ref().is_none_or(|when| when.reads_tags().next().is_none() && !when.reads_products())
         {
             let what = format!("{about}: it has no entry condition");
-            look_up.error(entry.place.at, what, "add on: EVENT, or when: a rule over tags or products");
-            return None;
+            return look_up.fail(
+                entry.place.at,
+                what,
+                "add on: EVENT, or when: a rule over tags or products",
+            );
         }
         let reentry = match (&entry.reentry, &entry.key) {
             (Some(text), Some(key)) if text.value == "per key" => {
@@ -265,20 +265,18 @@ impl JourneySource<'_, '_> {
                 Reentry::PerKey(look_up.sound(compiled, key.at, &about)?)
             }
             (Some(text), None) if text.value == "per key" => {
-                look_up.error(
+                return look_up.fail(
                     text.at,
                     format!("{about}: reentry is per key, but key is missing"),
                     "add key: data.FIELD",
                 );
-                return None;
             }
             (_, Some(key)) => {
-                look_up.error(
+                return look_up.fail(
                     key.at,
                     format!("{about}: key is for reentry: per key"),
                     "add it, or leave key out",
                 );
-                return None;
             }
             (None, None) => Reentry::Never,
             (Some(text), None) if text.value == "never" => Reentry::Never,
@@ -287,10 +285,7 @@ impl JourneySource<'_, '_> {
             }
             (Some(text), None) => Reentry::After { ms: look_up.duration(text, &about)? },
         };
-        let within_ms = match &entry.within {
-            Some(text) => look_up.duration(text, &about)?,
-            None => WITHIN_MS,
-        };
+        let within_ms = optional(&entry.within, |text| look_up.duration(text, &about))?.unwrap_or(WITHIN_MS);
         Some(JourneyEntry {
             on: entry.on.as_ref().map(|on| on.value.as_str().into()),
             when,
@@ -308,8 +303,7 @@ impl JourneySource<'_, '_> {
                 found => format!("{about} does {} things: {}", found.len(), found.join(", ")),
             };
             let fix = "give it one of offer, wait, branch, message, order, set_tag, goal, exit";
-            look_up.error(step.id.at, what, fix);
-            return None;
+            return look_up.fail(step.id.at, what, fix);
         };
         let action = match does.value.as_str() {
             "wait" => Action::Wait(self.wait(step, &about, look_up)?),
@@ -355,15 +349,11 @@ impl JourneySource<'_, '_> {
             (None, None) if matches!(awaits, Some(Awaits::MomentIn(_))) => then,
             (None, Some(_)) => {
                 let what = format!("{about} has no next step after its timeout");
-                look_up.error(step.id.at, what, "add else: STEP, or else: end");
-                None
+                look_up.fail(step.id.at, what, "add else: STEP, or else: end")
             }
             (None, None) => Some(None),
         };
-        let timeout_ms = match timeout_ms {
-            Some(ms) => Some(ms?),
-            None => None,
-        };
+        let timeout_ms = optional(&timeout_ms, |ms| *ms)?;
         Some(Wait { awaits: awaits?, then: then?, timeout_ms, otherwise: otherwise? })
     }
 
@@ -373,16 +363,12 @@ impl JourneySource<'_, '_> {
             (None, Some(until), None) => self.until(until, about, look_up)?,
             (None, None, Some(event)) => {
                 let data = &self.event(event, look_up)?.data;
-                let when = match &wait.when {
-                    Some(text) => Some(self.rule(text, data, look_up)?),
-                    None => None,
-                };
+                let when = optional(&wait.when, |text| self.rule(text, data, look_up))?;
                 Awaits::Event { kind: event.value.as_str().into(), when }
             }
             _ => {
                 let fix = "give one of for: 30d, until: a time, a time tag or a rule, event: TYPE";
-                look_up.error(wait.place.at, format!("{about}: wait needs one condition"), fix);
-                return None;
+                return look_up.fail(wait.place.at, format!("{about}: wait needs one condition"), fix);
             }
         })
     }
@@ -412,16 +398,12 @@ impl JourneySource<'_, '_> {
     ) -> Option<Vec<(Option<Rule>, StepTarget)>> {
         let mut ways = Vec::new();
         for way in &step.branch {
-            let when = match &way.when {
-                Some(text) => Some(look_up.rule_for_all_purposes(text, about)?),
-                None => None,
-            };
+            let when = optional(&way.when, |text| look_up.rule_for_all_purposes(text, about))?;
             ways.push((when, self.target(&way.then, look_up)?));
         }
         if ways.last().is_none_or(|(when, _)| when.is_some()) {
             let what = format!("{about} has no default branch");
-            look_up.error(step.id.at, what, "end with a branch without when: {then: STEP}");
-            return None;
+            return look_up.fail(step.id.at, what, "end with a branch without when: {then: STEP}");
         }
         if let Some(shadow) = ways.iter().rev().skip(1).position(|(when, _)| when.is_none()) {
             let way = &step.branch[ways.len() - 1 - shadow];
@@ -489,15 +471,11 @@ impl JourneySource<'_, '_> {
             Some(after) => look_up.duration(after, about),
             None => {
                 let what = format!("{about}: on_ignore lacks after");
-                look_up.error(written.then.at, what, "write {after: 14d, then: STEP}");
-                None
+                look_up.fail(written.then.at, what, "write {after: 14d, then: STEP}")
             }
         };
         let then = self.target(&written.then, look_up);
-        let times_max = match &written.max {
-            Some(max) => Some(times(max, about, look_up)?),
-            None => None,
-        };
+        let times_max = optional(&written.max, |max| times(max, about, look_up))?;
         Some(Ignored { after_ms: after_ms?, then: then?, times_max })
     }
 
@@ -539,15 +517,9 @@ impl JourneySource<'_, '_> {
                 }
             }
         }
-        let only_while = match &message.only_while {
-            Some(text) => Some(look_up.rule_for_all_purposes(text, about)?),
-            None => None,
-        };
+        let only_while = optional(&message.only_while, |text| look_up.rule_for_all_purposes(text, about))?;
         let then = self.then(step, about, look_up)?;
-        let otherwise = match &step.otherwise {
-            Some(text) => self.target(text, look_up)?,
-            None => then,
-        };
+        let otherwise = optional(&step.otherwise, |text| self.target(text, look_up))?.unwrap_or(then);
         Some(MessageStep {
             channel,
             purpose,
@@ -585,8 +557,7 @@ impl JourneySource<'_, '_> {
         let Some(written) = after else { return Some(None) };
         let Some(after) = &written.after else {
             let what = format!("{about}: on_capped lacks after");
-            look_up.error(written.then.at, what, "write {after: 1d, then: STEP}");
-            return None;
+            return look_up.fail(written.then.at, what, "write {after: 1d, then: STEP}");
         };
         let (after_ms, then) = (look_up.duration(after, about)?, self.target(&written.then, look_up)?);
         Some(Some(LaterStep { after_ms, then }))
@@ -602,14 +573,12 @@ impl JourneySource<'_, '_> {
         let tag = look_up.tag(&Located { value: id.to_owned(), at: value.at }, about)?;
         if self.around.derived.contains(id) {
             let what = format!("{about}: tag {id} is derived from events");
-            look_up.error(value.at, what, "set a separate tag");
-            return None;
+            return look_up.fail(value.at, what, "set a separate tag");
         }
         if value.value == Value::Null {
             if self.around.stage == Some(id) {
                 let what = format!("{about}: tag {id} is the stage of the life cycle and can't be removed");
-                look_up.error(value.at, what, "set another stage");
-                return None;
+                return look_up.fail(value.at, what, "set another stage");
             }
             return Some((tag.number, None));
         }
@@ -617,8 +586,7 @@ impl JourneySource<'_, '_> {
             Ok(value) => Some((tag.number, Some(value))),
             Err(taken) => {
                 let what = format!("{about}: tag {id} is {}", tag.kind.word());
-                look_up.error(value.at, what, format!("give {taken}"));
-                None
+                look_up.fail(value.at, what, format!("give {taken}"))
             }
         }
     }
@@ -626,8 +594,7 @@ impl JourneySource<'_, '_> {
     fn then(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<StepTarget> {
         let Some(then) = &step.then else {
             let what = format!("{about} has no next step");
-            look_up.error(step.id.at, what, "add then: STEP, or then: end");
-            return None;
+            return look_up.fail(step.id.at, what, "add then: STEP, or then: end");
         };
         self.target(then, look_up)
     }
@@ -671,13 +638,7 @@ impl JourneySource<'_, '_> {
 
 /// `per day`, `per week`, `per month` or `per quarter`.
 fn unit(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<CalendarUnit> {
-    let unit = match text.value.strip_prefix("per ")? {
-        "day" => Some(CalendarUnit::Day),
-        "week" => Some(CalendarUnit::Week),
-        "month" => Some(CalendarUnit::Month),
-        "quarter" => Some(CalendarUnit::Quarter),
-        _ => None,
-    };
+    let unit = CalendarUnit::from_word(text.value.strip_prefix("per ")?);
     if unit.is_none() {
         let fix =
             "write never, 90d, per day, per week, per month, per quarter, or per key with key: data.FIELD";

@@ -86,6 +86,22 @@ impl<'a> LookUp<'a> {
         self.findings.error(at, what, fix);
     }
 
+    /// Reports an error that leaves nothing to compile.
+    pub fn fail<T>(
+        &mut self,
+        at: FilePosition,
+        what: impl Into<String>,
+        fix: impl Into<String>,
+    ) -> Option<T> {
+        self.error(at, what, fix);
+        None
+    }
+
+    /// Compiles a key that may be absent. `None` if it is present and wrong.
+    pub fn optional<W, T>(written: &Option<W>, compile: impl FnOnce(&W) -> Option<T>) -> Option<Option<T>> {
+        written.as_ref().map_or(Some(None), |written| compile(written).map(Some))
+    }
+
     pub fn warning(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         self.findings.warning(at, what, fix);
     }

@@ -112,8 +112,7 @@ fn input(text: &Text, answer: &Tag, source: &Source, look_up: &mut LookUp<'_>) -
         ),
     ];
     if let Some((_, what, fix)) = faults.into_iter().find(|(is_wrong, ..)| *is_wrong) {
-        look_up.error(text.at, format!("{about}: {what}"), fix);
-        return None;
+        return look_up.fail(text.at, format!("{about}: {what}"), fix);
     }
     input
 }

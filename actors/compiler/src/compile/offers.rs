@@ -258,12 +258,11 @@ fn probability(number: &Located<f64>, about: impl Display + Copy, look_up: &mut 
     if number.value > 0.0 && number.value < 1.0 {
         return Some(number.value.clamp(PROBABILITY_MIN, 1.0 - PROBABILITY_MIN));
     }
-    look_up.error(
+    look_up.fail(
         number.at,
         format!("{about} is {}", number.value),
         "give a probability between 0 and 1, both excluded",
-    );
-    None
+    )
 }
 
 fn lever(written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) -> f64 {
@@ -283,14 +282,11 @@ fn affinity(written: &WrittenAffinity, about: &str, look_up: &mut LookUp<'_>) ->
             let value = equal_value(&equals.value, equals.at, tag, about, look_up)?;
             Some(Affinity::Equals { tag: tag.number, weight, value })
         }
-        (Some(_), Some(shape)) => {
-            look_up.error(
-                shape.at,
-                format!("{about} has equals and a curve"),
-                "keep equals, or center and scale",
-            );
-            None
-        }
+        (Some(_), Some(shape)) => look_up.fail(
+            shape.at,
+            format!("{about} has equals and a curve"),
+            "keep equals, or center and scale",
+        ),
         (None, _) => curve(written, tag, weight, about, look_up),
     }
 }
@@ -304,20 +300,21 @@ fn curve(
 ) -> Option<Affinity> {
     if !matches!(tag.kind, TagKind::Int | TagKind::Number) {
         let what = format!("{about}: the tag is {}, not a number", tag.kind.word());
-        look_up.error(written.tag.at, what, "use equals");
-        return None;
+        return look_up.fail(written.tag.at, what, "use equals");
     }
     let (Some(center), Some(scale)) = (&written.center, &written.scale) else {
-        look_up.error(written.tag.at, format!("{about} lacks center or scale"), "add both, or use equals");
-        return None;
+        return look_up.fail(
+            written.tag.at,
+            format!("{about} lacks center or scale"),
+            "add both, or use equals",
+        );
     };
     if scale.value == 0.0 {
-        look_up.error(
+        return look_up.fail(
             scale.at,
             format!("{about}: scale is 0"),
             "give the width of a step, such as a standard deviation",
         );
-        return None;
     }
     let mean_logit = match &written.mean {
         Some(mean) => {
@@ -353,8 +350,7 @@ fn equal_value(
         (TagKind::Enum, Value::Text(text)) => enum_value(text, at, tag.number, about, look_up),
         (kind, value) => {
             let what = format!("{about}: equals is {}, and the tag is {}", value.kind(), kind.word());
-            look_up.error(at, what, "give a value of the tag's type");
-            None
+            look_up.fail(at, what, "give a value of the tag's type")
         }
     }
 }
@@ -372,8 +368,7 @@ fn enum_value(
     }
     let values = dictionary.enum_values(tag);
     let fix = suggest(text, values.iter().map(|value| &**value), "use one of the tag's values");
-    look_up.error(at, format!("{about}: {text} is not a value of the tag"), fix);
-    None
+    look_up.fail(at, format!("{about}: {text} is not a value of the tag"), fix)
 }
 
 /// Contents by channel and placement, each as the playbook writes it.

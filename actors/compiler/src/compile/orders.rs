@@ -149,8 +149,7 @@ pub fn named(text: &Text, orders: &OrderCatalogue, about: &str, look_up: &mut Lo
         return Some(Name::clone(known));
     }
     let fix = suggest(&text.value, orders.keys().map(|id| &**id), "declare it under orders");
-    look_up.error(text.at, format!("{about}: unknown order {}", text.value), fix);
-    None
+    look_up.fail(text.at, format!("{about}: unknown order {}", text.value), fix)
 }
 
 /// Channels used only for orders, never for customer messages.

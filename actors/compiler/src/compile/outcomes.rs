@@ -1,7 +1,7 @@
 //! The section `outcomes`: events that are declared, and what each offer belongs to in a report.
 
 use super::accepted_by::event_type;
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use crate::source::{Channel, Outcome as Written, Segment, Source, Text};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -73,33 +73,22 @@ fn outcome(
 ) -> Option<CountedEvent> {
     let about = format!("outcome {}", written.id.value);
     let (on, kind) = event_type(&written.on, events, &about, look_up)?;
-    let when = match &written.when {
-        Some(text) => Some(look_up.rule_with_data(text, &kind.data, &about)?),
-        None => None,
-    };
+    let when = optional(&written.when, |text| look_up.rule_with_data(text, &kind.data, &about))?;
     let mut formula = |text: &Option<Text>| {
         let Some(text) = text else { return Some(None) };
         let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
         look_up.sound(compiled, text.at, &about).map(Some)
     };
     let (amount, worth) = (formula(&written.amount)?, formula(&written.worth)?);
-    let within_ms = match &written.within {
-        Some(text) => look_up.duration(text, &about)?,
-        None => WITHIN_MS,
-    };
+    let within_ms = optional(&written.within, |text| look_up.duration(text, &about))?.unwrap_or(WITHIN_MS);
     if let Some(text) = written.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
         look_up.error(text.at, format!("{about}: within is {}", text.value), "give at most 366d");
     }
     let better = [("more", Wanted::More), ("less", Wanted::Less)];
-    let wanted = match &written.better {
-        Some(text) => look_up.word(text, &about, &better)?,
-        None => Wanted::More,
-    };
+    let wanted =
+        optional(&written.better, |text| look_up.word(text, &about, &better))?.unwrap_or(Wanted::More);
     let scores = [("nps", SurveyScore::Nps), ("csat", SurveyScore::Csat)];
-    let score = match &written.score {
-        Some(text) => Some(look_up.word(text, &about, &scores)?),
-        None => None,
-    };
+    let score = optional(&written.score, |text| look_up.word(text, &about, &scores))?;
     if let Some(text) = written.score.as_ref().filter(|_| amount.is_none()) {
         look_up.error(
             text.at,

@@ -1,7 +1,7 @@
 //! Tenant and the rules of contact: weights, caps, suppressions, calendar, holdouts, exploration.
 
 use super::campaigns::check_exclusive;
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use super::tenant_default;
 use super::times::{Edge, moment};
 use crate::source::{
@@ -199,12 +199,11 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
         (_, Some(rolling)) if total => {
             let fix =
                 "write window: {calendar: month}, or leave the window out for a total for its whole life";
-            look_up.error(
+            look_up.fail(
                 rolling.at,
                 format!("{about} is a total, and totals can't have a rolling window"),
                 fix,
-            );
-            None
+            )
         }
         _ => window(written, &about, look_up),
     };
@@ -248,19 +247,13 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
 }
 
 fn window(written: &WrittenCap, about: &str, look_up: &mut LookUp<'_>) -> Option<CapWindow> {
-    let units = [
-        ("day", CalendarUnit::Day),
-        ("week", CalendarUnit::Week),
-        ("month", CalendarUnit::Month),
-        ("quarter", CalendarUnit::Quarter),
-    ];
+    let units = CalendarUnit::WORDS;
     match (&written.calendar, &written.rolling) {
         (Some(unit), None) => look_up.word(unit, about, &units).map(CapWindow::Calendar),
         (None, Some(text)) => look_up.duration(text, about).map(|length_ms| CapWindow::Rolling { length_ms }),
         _ => {
             let what = format!("{about} needs exactly one window");
-            look_up.error(written.id.at, what, "write window: {calendar: month} or {rolling: 7d}");
-            None
+            look_up.fail(written.id.at, what, "write window: {calendar: month} or {rolling: 7d}")
         }
     }
 }
@@ -272,15 +265,8 @@ pub fn suppress(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Suppress> {
 fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Suppress> {
     let about = "suppression";
     let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.word(), kind));
-    let scopes = [
-        SuppressScope::Offer,
-        SuppressScope::Family,
-        SuppressScope::Group,
-        SuppressScope::Partner,
-        SuppressScope::All,
-    ];
     let on = look_up.word(&written.on, about, &responses);
-    let scope = look_up.word(&written.scope, about, &scopes.map(|scope| (scope.word(), scope)));
+    let scope = look_up.word(&written.scope, about, &SuppressScope::WORDS);
     let count = written.count.clone().unwrap_or(Located { value: 1, at: written.on.at });
     if !(1..=1000).contains(&count.value) {
         let fix = format!("give a number from 1 to {RESPONSES_MAX}");
@@ -291,10 +277,7 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
             format!("{about}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
         look_up.warning(count.at, what, format!("count {RESPONSES_MAX} at most"));
     }
-    let within_ms = match &written.within {
-        Some(text) => look_up.duration(text, about).map(Some),
-        None => Some(None),
-    };
+    let within_ms = optional(&written.within, |text| look_up.duration(text, about));
     if let (Some(text), Some(Some(ms))) = (&written.within, within_ms)
         && ms > RESPONSE_KEPT_MS
     {
@@ -313,10 +296,7 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
         written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
     let count = u32::try_from(count.value).ok();
     let words = [("customer", ResponseBy::Customer), ("agent", ResponseBy::Agent)];
-    let by = match &written.by {
-        Some(text) => look_up.word(text, about, &words).map(Some),
-        None => Some(None),
-    };
+    let by = optional(&written.by, |text| look_up.word(text, about, &words));
     Some(Suppress {
         on: on?,
         by: by?,
@@ -377,8 +357,7 @@ fn offers_of(
     let about = format!("holdout {}", written.id.value);
     if let Some(matches) = &written.matches {
         let what = format!("{about} has a match and a use_case");
-        look_up.error(matches.at, what, "keep one of them");
-        return None;
+        return look_up.fail(matches.at, what, "keep one of them");
     }
     let belongs = |offer: &&Offer| {
         let named = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
@@ -396,8 +375,11 @@ fn offers_of(
             Some(near) if near != use_case.value => format!("did you mean {near}?"),
             _ => "name the use case of some offer or journey".into(),
         };
-        look_up.error(use_case.at, format!("{about}: no offer is of use case {}", use_case.value), fix);
-        return None;
+        return look_up.fail(
+            use_case.at,
+            format!("{about}: no offer is of use case {}", use_case.value),
+            fix,
+        );
     }
     Some(Text { value: format!("c.offer in [{}]", offers.join(", ")), at: use_case.at })
 }

@@ -88,19 +88,21 @@ fn price_plan(written: &Written, currency: &Name, look_up: &mut LookUp<'_>) -> O
 /// The minimum volume defaults to one step, so that no plan is empty.
 fn volume(written: &WrittenMeasure, about: &str, look_up: &mut LookUp<'_>) -> Option<BoundedNumber> {
     let Some(step) = &written.step else {
-        look_up.error(
+        return look_up.fail(
             written.formula.at,
             format!("{about} lacks step"),
             "add step: 0.1, or what it is sold in",
         );
-        return None;
     };
     let Some((step_parts, decimals)) =
         parts_with_decimals(step.value, DECIMALS_MAX).filter(|(parts, _)| *parts > 0)
     else {
         let what = format!("{about}: the step is {}", step.value);
-        look_up.error(step.at, what, format!("give a number above 0 with at most {DECIMALS_MAX} decimals"));
-        return None;
+        return look_up.fail(
+            step.at,
+            what,
+            format!("give a number above 0 with at most {DECIMALS_MAX} decimals"),
+        );
     };
     // Bounds may be finer than the step.
     let finest = [&written.min, &written.max].into_iter().flatten();
@@ -156,8 +158,7 @@ fn measure(
         .map_or(Some(OutOfBounds::Refuse), |word| look_up.word(word, about, &OUTSIDES));
     let negative = [&written.min, &written.max].into_iter().flatten().find(|bound| bound.value < 0.0);
     if let Some(bound) = negative {
-        look_up.error(bound.at, format!("{about}: a bound is {}", bound.value), "give bounds from 0");
-        return None;
+        return look_up.fail(bound.at, format!("{about}: a bound is {}", bound.value), "give bounds from 0");
     }
     let mut bound = |number: &Option<Located<f64>>, default: i64, which: &str| match number {
         None => Some(default),

@@ -66,8 +66,7 @@ fn event_source(written: &Written, events: &BTreeSet<&str>, look_up: &mut LookUp
     let user = user(written.user.as_ref(), written.mechanism.as_ref(), &about, look_up);
     let mapping = match &written.mapping {
         Some(WrittenMapping { kind: None, .. }) => {
-            look_up.error(at, format!("mapping of {about} lacks type"), "add type");
-            return None;
+            return look_up.fail(at, format!("mapping of {about} lacks type"), "add type");
         }
         Some(mapping) => Some(record_mapping(mapping, &about, events, look_up)?),
         None => None,
@@ -88,14 +87,12 @@ pub(super) fn unknown_subjects(written: &Written, about: &str, look_up: &mut Loo
 fn group(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
     let Some(group) = &written.group else {
         let fix = "add group: a name that no other system uses at these brokers";
-        look_up.error(written.id.at, format!("{about} lacks group"), fix);
-        return None;
+        return look_up.fail(written.id.at, format!("{about} lacks group"), fix);
     };
     let name = group.value.as_str();
     if name.is_empty() || name.len() > GROUP_BYTES_MAX || name.chars().any(char::is_control) {
         let fix = format!("give a name of 1 to {GROUP_BYTES_MAX} bytes");
-        look_up.error(group.at, format!("{about} has an unusable group"), fix);
-        return None;
+        return look_up.fail(group.at, format!("{about} has an unusable group"), fix);
     }
     Some(name.into())
 }
@@ -113,8 +110,7 @@ pub fn user(
     };
     match (name, written_mechanism) {
         (None, Some(text)) => {
-            look_up.error(text.at, format!("{about} has a mechanism and no user"), "add user");
-            None
+            look_up.fail(text.at, format!("{about} has a mechanism and no user"), "add user")
         }
         (Some(user), _) => Some(BrokerUser { name: user.value.as_str().into(), mechanism: mechanism? }),
         (None, None) => None,
@@ -148,8 +144,7 @@ fn record_mapping(
             RecordData::Fields(each)
         }
         Some((_, at)) => {
-            look_up.error(at, format!("{about} names no field"), "name one, or write {name: field}");
-            return None;
+            return look_up.fail(at, format!("{about} names no field"), "name one, or write {name: field}");
         }
     };
     Some(RecordMapping { kind: kind?, customer, id, time, source, data })
@@ -186,8 +181,7 @@ fn record_type(
 /// The path of a field.
 fn field(path: &str, at: FilePosition, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
     if path.split('.').any(str::is_empty) {
-        look_up.error(at, format!("{about} names no field"), "name one, such as usage.mb");
-        return None;
+        return look_up.fail(at, format!("{about} names no field"), "name one, such as usage.mb");
     }
     Some(path.into())
 }

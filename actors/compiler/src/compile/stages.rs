@@ -1,7 +1,7 @@
 //! The life cycle and the pauses.
 
 use super::accepted_by::event_type;
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
 use playbook::base::nearest::suggest;
 use playbook::base::spelling::word_key;
@@ -24,12 +24,11 @@ pub fn life_cycle(
     if written.stages.is_empty() || written.stages.len().max(written.moves.len()) > STAGES_MAX {
         let (stages, moves) = (written.stages.len(), written.moves.len());
         let what = format!("{ABOUT} has {stages} stages and {moves} moves");
-        look_up.error(
+        return look_up.fail(
             written.tag.at,
             what,
             format!("give 1 to {STAGES_MAX} stages, and as many moves at most"),
         );
-        return None;
     }
     let tag = look_up.tag(&written.tag, ABOUT)?;
     let stages = stages(written, tag, look_up)?;
@@ -56,8 +55,7 @@ pub fn life_cycle(
 fn stages(written: &WrittenLifeCycle, tag: &Tag, look_up: &mut LookUp<'_>) -> Option<Vec<LifeStage>> {
     if tag.kind != TagKind::Enum {
         let what = format!("{ABOUT}: tag {} is {}", tag.id, tag.kind.word());
-        look_up.error(written.tag.at, what, "declare it as an enum whose values are the stages");
-        return None;
+        return look_up.fail(written.tag.at, what, "declare it as an enum whose values are the stages");
     }
     let mut stages: Vec<LifeStage> = Vec::new();
     for text in &written.stages {
@@ -100,13 +98,9 @@ fn one_move(
     };
     if written.on.is_none() && written.when.is_none() {
         let what = format!("{ABOUT}: nothing moves a customer to {}", written.to.value);
-        look_up.error(written.to.at, what, "add on: EVENT, when: RULE or both");
-        return None;
+        return look_up.fail(written.to.at, what, "add on: EVENT, when: RULE or both");
     }
-    let when = match &written.when {
-        Some(text) => Some(look_up.rule_with_data(text, data.unwrap_or(&no_data), ABOUT)?),
-        None => None,
-    };
+    let when = optional(&written.when, |text| look_up.rule_with_data(text, data.unwrap_or(&no_data), ABOUT))?;
     let on = written.on.as_ref().map(|on| Name::from(on.value.as_str()));
     Some(Move { from: from.into_iter().collect::<Option<_>>()?, to: to?, on, when })
 }

@@ -7,7 +7,7 @@ use playbook::audiences::TAG_PREFIX;
 use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::value::Name;
-use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
+use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX, TagKind};
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::PURPOSES;
 use playbook::{
@@ -61,7 +61,7 @@ pub fn declared(
 ) -> HashMap<TagNumber, Tag> {
     let mut tags = HashMap::with_capacity(source.tags.len());
     for written in &source.tags {
-        let Some(kind) = kind_of(&written.kind.value) else { continue };
+        let Some(kind) = TagKind::from_word(&written.kind.value) else { continue };
         let Some(number) = dictionary.number(&written.id.value, kind) else { continue };
         let about = format!("tag {}", written.id.value);
         let age_max_ms = written.max_age.as_ref().and_then(|text| duration(text, &about, findings));
@@ -183,14 +183,9 @@ fn reason_template(text: Option<&Text>, id: &str, findings: &mut Findings) -> Op
     Some(text.value.as_str().into())
 }
 
-/// The type named by a word.
-pub fn kind_of(word: &str) -> Option<TagKind> {
-    TagKind::from_word(word)
-}
-
 /// The type named by a word, or a finding.
 pub fn kind(word: &Text, about: &str, findings: &mut Findings) -> Option<TagKind> {
-    let kind = kind_of(&word.value);
+    let kind = TagKind::from_word(&word.value);
     if kind.is_none() {
         let fix = suggest(
             &word.value,

@@ -1,6 +1,6 @@
 //! Dates, zones and times of day.
 
-use super::look_up::LookUp;
+use super::look_up::{LookUp, optional};
 use crate::source::{Located, Source, Text};
 use crate::text::Findings;
 use jiff::civil::Date;
@@ -121,10 +121,7 @@ pub fn best_hour(source: &Source, look_up: &mut LookUp<'_>) -> Option<BestHour> 
     let written = source.best_hour.as_ref()?;
     let about = "best_hour";
     let matches = look_up.rule(&written.matches, about);
-    let within_ms = match &written.within {
-        Some(text) => look_up.duration(text, about)?,
-        None => DAY_MS,
-    };
+    let within_ms = optional(&written.within, |text| look_up.duration(text, about))?.unwrap_or(DAY_MS);
     if let Some(text) = written.within.as_ref().filter(|_| within_ms > DAY_MS) {
         look_up.error(text.at, format!("{about}: within is too long"), "give at most 24h");
     }

@@ -65,6 +65,5 @@ pub fn named(text: &Text, pools: &PoolCatalogue, about: &str, look_up: &mut Look
         return Some(Name::clone(known));
     }
     let fix = suggest(&text.value, pools.keys().map(|id| &**id), "declare it under vouchers");
-    look_up.error(text.at, format!("{about}: unknown voucher pool {}", text.value), fix);
-    None
+    look_up.fail(text.at, format!("{about}: unknown voucher pool {}", text.value), fix)
 }

@@ -128,18 +128,16 @@ impl UpdateSource<'_> {
     }
 
     fn thresholds(&self, look_up: &mut LookUp<'_>) -> Option<Derived> {
-        let units = [
-            ("day", CalendarUnit::Day),
-            ("week", CalendarUnit::Week),
-            ("month", CalendarUnit::Month),
-            ("quarter", CalendarUnit::Quarter),
-        ];
+        let units = CalendarUnit::WORDS;
         let per = look_up.word(self.written.terms.get("per")?, &self.about, &units);
         let written = &self.written.at;
         if written.is_empty() || written.len() > THRESHOLDS_MAX {
             let what = format!("{}: crosses has {} thresholds", self.about, written.len());
-            look_up.error(self.written.place.at, what, format!("give 1 to {THRESHOLDS_MAX}: at: [80, 100]"));
-            return None;
+            return look_up.fail(
+                self.written.place.at,
+                what,
+                format!("give 1 to {THRESHOLDS_MAX}: at: [80, 100]"),
+            );
         }
         let mut thresholds: Vec<f64> = Vec::new();
         for text in written {
@@ -151,8 +149,11 @@ impl UpdateSource<'_> {
                 }
                 _ => {
                     let what = format!("{}: threshold {} is out of order", self.about, text.value);
-                    look_up.error(text.at, what, "give numbers above zero, each larger than the one before");
-                    return None;
+                    return look_up.fail(
+                        text.at,
+                        what,
+                        "give numbers above zero, each larger than the one before",
+                    );
                 }
             }
         }
