@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 /// Retention cutoffs, in milliseconds since 1970 in UTC. Older rows are expired.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RowsBefore {
     /// Of contacts, by the time of their reservation.
     pub contacts_ms: i64,

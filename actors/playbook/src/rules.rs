@@ -31,9 +31,13 @@ const AUDIENCE_PARTS_MAX: usize = 400;
 /// The inputs of rule evaluation, supplied by the caller.
 pub trait Facts {
     /// `t.x`: the customer's tag, `None` when missing, stale or not to be used.
-    fn tag(&self, tag: TagNumber) -> Option<&TagValue>;
+    fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
+        None
+    }
     /// `c.x`: a field of the contact or of the context, by its dotted path.
-    fn context(&self, path: &str) -> Option<Scalar<'_>>;
+    fn context(&self, _path: &str) -> Option<Scalar<'_>> {
+        None
+    }
     /// `data.x`: a field of the event being applied; outside events there is none.
     fn data(&self, _path: &str) -> Option<Scalar<'_>> {
         None
@@ -43,7 +47,9 @@ pub trait Facts {
         None
     }
     /// `owns('x')`: whether the customer owns the product.
-    fn owns(&self, product: &str) -> bool;
+    fn owns(&self, _product: &str) -> bool {
+        false
+    }
     /// `responded(..)`; `None` where there is no customer, or its behaviour may not be used.
     fn responded(&self, _past: &PastResponse) -> Option<bool> {
         None
@@ -450,18 +456,6 @@ impl Formula {
 struct Nothing;
 
 impl Facts for Nothing {
-    fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
-        None
-    }
-
-    fn context(&self, _path: &str) -> Option<Scalar<'_>> {
-        None
-    }
-
-    fn owns(&self, _product: &str) -> bool {
-        false
-    }
-
     fn now(&self) -> Timestamp {
         Timestamp::from_ms(0)
     }

@@ -62,15 +62,11 @@ impl LookQuestion {
             placement: self.placement.clone(),
             direction: self.direction,
             purpose: self.purpose.clone(),
-            offers: None,
             context: self.context.clone(),
             limit: self.limit,
-            request_id: None,
             line: self.line.clone(),
-            deliver: None,
-            precomputed: None,
-            fallback: None,
             look: Some(true),
+            ..DecisionQuestion::default()
         };
         question.into_request()
     }

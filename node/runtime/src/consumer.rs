@@ -298,17 +298,7 @@ mod tests {
     #[tokio::test]
     async fn expired_facts_are_a_gap_only_after_a_checkpoint() {
         let store = store().await;
-        store
-            .forget(RowsBefore {
-                contacts_ms: 0,
-                decisions_ms: 0,
-                inputs_ms: 0,
-                plans_ms: 0,
-                facts_ms: 4,
-                records_ms: 0,
-            })
-            .await
-            .unwrap();
+        store.forget(RowsBefore { facts_ms: 4, ..RowsBefore::default() }).await.unwrap();
         for (from, has_gap) in [(None, false), (Some(place(1, 0)), true), (Some(place(3, 0)), false)] {
             let mut consumer = Consumer::new("test", Checkpoint::at(from));
             assert_eq!(

@@ -377,19 +377,7 @@ async fn report_state(
         Some("cancelled") => ResponseWord::Cancelled,
         _ => return Ok(()),
     };
-    let report = ResponseReport {
-        address: None,
-        channel: None,
-        permanent: None,
-        contact_id: Some(contact_id.to_owned()),
-        decision_id: None,
-        offer: None,
-        response,
-        at: None,
-        response_id: None,
-        reason: None,
-        by: None,
-    };
+    let report = ResponseReport { contact_id: Some(contact_id.to_owned()), ..ResponseReport::of(response) };
     Box::pin(record_response(core, caller, customer, report.into_response()?)).await.map(drop)
 }
 

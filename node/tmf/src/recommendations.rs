@@ -215,18 +215,8 @@ fn question(core: &Core, asked: &Map<String, Json>) -> Result<DecisionRequest, P
     }
     let question = DecisionQuestion {
         channel: channel.unwrap_or_else(|| "app".into()),
-        placement: None,
-        direction: None,
-        purpose: None,
-        offers: None,
         context: Some(context.into()),
-        limit: None,
-        request_id: None,
-        line: None,
-        deliver: None,
-        precomputed: None,
-        fallback: None,
-        look: None,
+        ..DecisionQuestion::default()
     };
     let categories: Vec<&str> = asked
         .get("category")

@@ -122,14 +122,7 @@ pub(super) async fn a_reader_that_missed_expired_facts_sees_a_gap(store: SharedS
         store.save(one).await.unwrap_or_else(|e| panic!("{e}"));
     }
     let all = all_facts(&*store, None, 9).await;
-    let expiry = RowsBefore {
-        contacts_ms: 0,
-        decisions_ms: 0,
-        inputs_ms: 0,
-        plans_ms: 0,
-        facts_ms: 30,
-        records_ms: 0,
-    };
+    let expiry = RowsBefore { facts_ms: 30, ..RowsBefore::default() };
     let gone = store.forget(expiry).await.unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(gone.facts, 2);
     assert_eq!(all_facts(&*store, None, 9).await, all[2..], "a new reader misses nothing");

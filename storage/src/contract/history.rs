@@ -168,14 +168,7 @@ async fn found(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
 
 pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(store: SharedStore) {
     three_with_rows(&store).await;
-    let before = RowsBefore {
-        contacts_ms: 20,
-        decisions_ms: 21,
-        inputs_ms: 0,
-        plans_ms: 10,
-        facts_ms: 0,
-        records_ms: 0,
-    };
+    let before = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, ..RowsBefore::default() };
     let_go(&store, before).await;
     for n in 1..=3 {
         assert_eq!(found(&store, n).await, [vec![30, 20], vec![30], vec![30, 20, 10]], "customer {n}");
@@ -217,18 +210,7 @@ pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: S
         turn.decisions = vec![DecisionRow { decision_id: id.into(), at_ms, body }];
         assert_eq!(store.save(turn).await, Ok(()));
     }
-    let_go(
-        &store,
-        RowsBefore {
-            contacts_ms: 0,
-            decisions_ms: 15,
-            inputs_ms: 0,
-            plans_ms: 0,
-            facts_ms: 0,
-            records_ms: 0,
-        },
-    )
-    .await;
+    let_go(&store, RowsBefore { decisions_ms: 15, ..RowsBefore::default() }).await;
     let bodies = |rows: Vec<DecisionRow>| rows.iter().map(|row| row.body.to_vec()).collect::<Vec<_>>();
     let expected = [b"zyxw".to_vec(), b"zy".to_vec(), b"zyx".to_vec()];
     for rows_max in 1..=4 {
@@ -264,18 +246,7 @@ pub(super) async fn the_inputs_of_a_decision_expire_before_its_result(store: Sha
     for (inputs_ms, expected) in
         [(0, ["abBcC", "abB", "a"]), (12, ["abBcC", "ab\0", "a"]), (1 << 40, ["ab\0c\0", "ab\0", "a"])]
     {
-        let_go(
-            &store,
-            RowsBefore {
-                contacts_ms: 0,
-                decisions_ms: 0,
-                inputs_ms,
-                plans_ms: 0,
-                facts_ms: 0,
-                records_ms: 0,
-            },
-        )
-        .await;
+        let_go(&store, RowsBefore { inputs_ms, ..RowsBefore::default() }).await;
         let rows = store.decisions(&customer(1), ALL).await.expect("readable");
         assert_eq!(rows.iter().map(|row| &row.body[..]).collect::<Vec<_>>(), expected.map(str::as_bytes));
         assert_eq!(store.decision(&customer(1), "cC").await, Ok(rows.first().cloned()));

@@ -74,14 +74,7 @@ pub(super) async fn expired_records_are_purged(store: SharedStore) {
             Ok(true)
         );
     }
-    let before = RowsBefore {
-        contacts_ms: 0,
-        decisions_ms: 0,
-        inputs_ms: 0,
-        plans_ms: 0,
-        facts_ms: 0,
-        records_ms: 10,
-    };
+    let before = RowsBefore { records_ms: 10, ..RowsBefore::default() };
     assert!(store.forget(before).await.is_ok());
     assert_eq!(all_keys(&*store, "").await, Ok(vec!["b".to_owned(), "c".to_owned()]));
 }

@@ -129,11 +129,9 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
     let (tls, user, mechanism) = (fields.expression("tls"), fields.text("user"), fields.text("mechanism"));
     let timeout = fields.text("timeout");
     let (retry_first, retry_most) = (fields.text("retry_first"), fields.text("retry_most"));
-    let (provider, in_flight, give_up_after, rate) = (None, None, None, None);
     Some(Channel {
         kind: kind?,
         url,
-        provider,
         path,
         brokers,
         topic,
@@ -141,21 +139,9 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
         user,
         mechanism,
         timeout,
-        in_flight,
         retry_first,
         retry_most,
-        give_up_after,
-        rate,
-        cost: None,
-        sms: None,
-        to: None,
-        to_alias: None,
-        delivery: None,
-        connections: None,
-        bounces_max: None,
-        http: None,
-        server: BTreeMap::new(),
-        tlvs: BTreeMap::new(),
+        ..Channel::default()
     })
 }
 

@@ -370,10 +370,6 @@ impl Facts for EventFacts<'_> {
         self.customer.fresh_tag(tag, self.heard.playbook, self.heard.present.now)
     }
 
-    fn context(&self, _path: &str) -> Option<Scalar<'_>> {
-        None
-    }
-
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
         Scalar::of(self.heard.data.at(path)?)
     }

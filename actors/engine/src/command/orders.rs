@@ -75,6 +75,7 @@ impl From<&Order> for OrderReceipt {
 }
 
 /// What makes an order.
+#[derive(Default)]
 pub(super) struct OrderCause<'a> {
     /// Makes the key: the same one orders nothing twice.
     pub key: String,

@@ -91,6 +91,7 @@ impl Deref for SectionBytes {
 ///
 /// [`Deref`] decodes it once. [`DerefMut`] also marks it dirty, which forces re-encoding, so borrow mutably only when something
 /// changes. Its functions take no `self`, so that they cannot shadow the inner type's methods.
+#[derive(Clone, Default)]
 pub struct Section<T> {
     /// As it was read; `None` when it is new or may have been changed.
     stored: Option<SectionBytes>,
@@ -160,21 +161,9 @@ impl<T: SectionFormat> DerefMut for Section<T> {
     }
 }
 
-impl<T: SectionFormat> Default for Section<T> {
-    fn default() -> Self {
-        Section { stored: None, value: OnceLock::new() }
-    }
-}
-
 impl<T: SectionFormat> From<T> for Section<T> {
     fn from(value: T) -> Self {
         Section { stored: None, value: OnceLock::from(value) }
-    }
-}
-
-impl<T: Clone> Clone for Section<T> {
-    fn clone(&self) -> Self {
-        Section { stored: self.stored.clone(), value: self.value.clone() }
     }
 }
 

@@ -80,7 +80,7 @@ playbook::word_enum! {
 }
 
 /// One chosen offer.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Item {
     /// 1 is the best.
     pub rank: usize,

@@ -139,16 +139,8 @@ impl<'a> ContactFacts<'a> {
 }
 
 impl Facts for ContactFacts<'_> {
-    fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
-        None
-    }
-
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         self.field(path)
-    }
-
-    fn owns(&self, _product: &str) -> bool {
-        false
     }
 
     fn now(&self) -> Timestamp {

@@ -13,7 +13,7 @@ use playbook::experiments::Holdout;
 use playbook::journeys::Action;
 use playbook::offer::Offer;
 use playbook::vocabulary::OWN;
-use playbook::{Facts, Journey, Playbook, Scalar, TagNumber, TagValue};
+use playbook::{Facts, Journey, Playbook, Scalar};
 
 /// Something that reaches a customer, as a holdout's `match` sees it.
 #[derive(Clone, Copy)]
@@ -125,10 +125,6 @@ pub(crate) fn objection(
 }
 
 impl Facts for Marketing<'_> {
-    fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
-        None
-    }
-
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         Some(Scalar::Word(match path {
             "purpose" => self.purpose,
@@ -139,10 +135,6 @@ impl Facts for Marketing<'_> {
             "kind" => self.offer.map_or(MESSAGE, |offer| offer.kind.word()),
             _ => return None,
         }))
-    }
-
-    fn owns(&self, _product: &str) -> bool {
-        false
     }
 
     fn now(&self) -> Timestamp {

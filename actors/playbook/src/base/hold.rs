@@ -111,7 +111,7 @@ impl Hold {
 }
 
 /// The attributes of a message that holds match on.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HoldMarks {
     pub channel: Name,
     /// About which offer; `None`: about none.
@@ -131,15 +131,7 @@ pub struct HoldMarks {
 impl HoldMarks {
     /// Of everything that goes by a channel.
     pub fn of_channel(channel: &Name) -> Self {
-        HoldMarks {
-            channel: Name::clone(channel),
-            offer: None,
-            campaign: None,
-            journeys: Vec::new(),
-            run: None,
-            needs_consent: false,
-            customer: Vec::new(),
-        }
+        HoldMarks { channel: Name::clone(channel), ..HoldMarks::default() }
     }
 }
 

@@ -42,14 +42,9 @@ impl Customer {
             None => {
                 let cause = OrderCause {
                     key: format!("{}\n{}", self.id(), message_key(instance, instance.step_count)),
-                    offer: None,
-                    decision_id: None,
-                    channel: None,
-                    line: None,
-                    price: None,
                     journey: Some(way),
                     event: &instance.event,
-                    target: None,
+                    ..OrderCause::default()
                 };
                 outcome.orders.extend(self.make_order(&step.order, cause, turn));
             }

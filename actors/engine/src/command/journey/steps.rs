@@ -71,10 +71,6 @@ impl Facts for JourneyFacts<'_> {
         if self.reads_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
     }
 
-    fn context(&self, _path: &str) -> Option<Scalar<'_>> {
-        None
-    }
-
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
         Scalar::of(self.event?.data.at(path)?)
     }

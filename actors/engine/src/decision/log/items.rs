@@ -267,25 +267,5 @@ fn product(item: &Item) -> f64 {
 
 /// The neighbour of the first item. Its fields are part of the stored format.
 fn blank() -> Item {
-    Item {
-        rank: 0,
-        offer: Name::default(),
-        kind: "offer".into(),
-        action: "show".into(),
-        contact_id: None,
-        propensity: 0.0,
-        context_weight: 1.0,
-        value: 0.0,
-        lever: 1.0,
-        priority: 0.0,
-        shown_probability: 0.0,
-        price: None,
-        content: Value::Null,
-        reference: None,
-        script: String::new(),
-        reasons: Vec::new(),
-        partner_pays: None,
-        plan: None,
-        effect: None,
-    }
+    Item { kind: "offer".into(), action: "show".into(), context_weight: 1.0, lever: 1.0, ..Item::default() }
 }
