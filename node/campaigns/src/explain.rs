@@ -8,7 +8,6 @@ use crate::http::RunPath;
 use crate::rounding::rounding_of;
 use crate::rounds::registry;
 use crate::run::{CampaignRun, RunEnd};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use engine::command::campaign::{OVER_BUDGET, RUN_ENDED};
 use engine::command::journey::entry::RunEntry;
@@ -46,7 +45,7 @@ pub async fn explain(
     if rounding_of(&run, &mask).is_rounded() {
         let detail =
             format!("run {name} selects by a private tag; ask with a token that may see private tags");
-        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+        return Err(Problem::forbidden("forbidden", detail));
     }
     let (served_by, view) = load_view(&core, &customer).await?;
     if run.question.journey.is_none()

@@ -7,7 +7,6 @@ use crate::rounding::{round_answer, rounding_of};
 use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
 use crate::schedule::Interval;
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use compiler::compile::{DAYS, span_minutes};
 use compiler::text::or_nearest;
@@ -159,7 +158,7 @@ pub async fn rejects(
         let detail = format!(
             "run {name} selects by a private tag that this token may not see; use a token of the tag's team"
         );
-        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+        return Err(Problem::forbidden("forbidden", detail));
     }
     let told = |RejectedCustomer { customer, code, detail }| CampaignReject { customer, code, detail };
     let rejects = crate::rejects::of_run(&core, &name).await?.into_iter().map(told).collect();
@@ -223,7 +222,7 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
     if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
         let detail = format!("channel {} can't send; these can: {}", question.channel, senders.join(", "));
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "no_adapter", detail));
+        return Err(Problem::invalid("no_adapter", detail));
     }
     let (offers, use_case) = match &question.about {
         None => (&[][..], None),
@@ -233,12 +232,12 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
     if let Some(id) = offers.iter().find(|id| playbook.offer(id).is_none()) {
         let meant = or_nearest(id, playbook.offers.iter().map(|offer| &*offer.id));
         let detail = format!("offers: the playbook has no offer {id}{meant}");
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_offer", detail));
+        return Err(Problem::invalid("unknown_offer", detail));
     }
     if let Some(id) = use_case.filter(|id| !playbook.use_cases.iter().any(|one| one.id == **id)) {
         let meant = or_nearest(id, playbook.use_cases.iter().map(|one| &*one.id));
         let detail = format!("the playbook has no use_case {id}{meant}");
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_use_case", detail));
+        return Err(Problem::invalid("unknown_use_case", detail));
     }
     let journeys = &playbook.journeys;
     if let Some(id) = ask.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
@@ -246,7 +245,7 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
             "the playbook has no journey {id}{}",
             or_nearest(id, journeys.iter().map(|one| &*one.id))
         );
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail));
+        return Err(Problem::invalid("unknown_journey", detail));
     }
     let can_leave = |offer: &Offer| {
         let goes_by = *question.channel == *PREFERRED || offer.channels.is_empty();
@@ -259,13 +258,7 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
         return Err(Problem::bad("bad_campaign", detail));
     }
     if let Some((id, rule)) = ask.audience.as_ref().zip(audience_rule(ask.audience.as_deref(), None)) {
-        let unknown = |why| {
-            Problem::new(
-                StatusCode::UNPROCESSABLE_ENTITY,
-                "unknown_audience",
-                format!("audience {id}: {why}"),
-            )
-        };
+        let unknown = |why| Problem::invalid("unknown_audience", format!("audience {id}: {why}"));
         compile_segment(&rule, playbook).map_err(unknown)?;
     }
     if let Some(segment) = &ask.segment {
@@ -476,13 +469,11 @@ impl From<RunError> for Problem {
         let text = error.to_string();
         match error {
             RunError::Unknown(_) => Problem::missing("unknown_run", text),
-            RunError::Taken(_) | RunError::Exists(_) => Problem::new(StatusCode::CONFLICT, "run_taken", text),
-            RunError::Over(_) => Problem::new(StatusCode::CONFLICT, "run_over", text),
-            RunError::UnderWay { .. } | RunError::Started(_) => {
-                Problem::new(StatusCode::CONFLICT, "run_under_way", text)
-            }
+            RunError::Taken(_) | RunError::Exists(_) => Problem::conflict("run_taken", text),
+            RunError::Over(_) => Problem::conflict("run_over", text),
+            RunError::UnderWay { .. } | RunError::Started(_) => Problem::conflict("run_under_way", text),
             RunError::Invalid(_) => Problem::bad("bad_campaign", text),
-            RunError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_runs", text),
+            RunError::TooMany => Problem::conflict("too_many_runs", text),
             RunError::Store(error) => error.into(),
         }
     }

@@ -248,7 +248,7 @@ impl Visit {
             return Ok(form);
         }
         let detail = "this form has expired or comes from another browser; go back, reload the page, and send it again";
-        Err(Problem::new(StatusCode::FORBIDDEN, "foreign_origin", detail).into())
+        Err(Problem::forbidden("foreign_origin", detail).into())
     }
 }
 

@@ -74,7 +74,7 @@ pub async fn reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, 
     report.text.truncate(report.text.floor_char_boundary(TEXT_BYTES_MAX));
     if sms_text::is_garbled(&report.text) && playbook.replies.meaning(&report.text, None) == Meaning::Unknown
     {
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "undecodable_text", report_undecodable()));
+        return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
     let (_, heard) = from_address(core, &playbook, &address, None, text).await?;
@@ -190,7 +190,7 @@ impl Callback {
         if request.headers().contains_key("sec-fetch-site") || request.extensions().contains::<HeadRequest>()
         {
             let detail = "callbacks are for gateways, which use GET or POST, and not for browsers";
-            return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+            return Err(Problem::forbidden("forbidden", detail));
         }
         let playbook = core.node.require_playbook()?.playbook;
         let channel = playbook.vocabulary.channels.spelt(&named.into());
@@ -220,7 +220,7 @@ async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<(Cus
         }
     }
     let detail = shortened(format!("no message of the last 7 days has the id {id:?}"));
-    Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_contact", detail))
+    Err(Problem::invalid("unknown_contact", detail))
 }
 
 fn no_mapping(channel: &str, what: &str) -> Problem {

@@ -2,7 +2,6 @@
 
 use crate::fallback::{check_remembered, decide_or_fall_back};
 use crate::looks::look;
-use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, web};
 use engine::command::answer_time::Presentation;
@@ -219,7 +218,7 @@ async fn logged_decision(
 ) -> Result<LoggedDecision, Problem> {
     let Some((_, logged)) = rows.decision(&*core.store, decision_id).await? else {
         let detail = format!("the customer has no decision {decision_id}, or its row was purged by age");
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_decision", detail));
+        return Err(Problem::invalid("unknown_decision", detail));
     };
     Ok(logged)
 }

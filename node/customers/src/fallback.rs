@@ -100,7 +100,7 @@ pub fn check_remembered(decision_id: &str) -> Result<(), Problem> {
         let detail = format!(
             "{decision_id} was only a preview, and nothing was decided: repeat the request without look"
         );
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "only_looked", detail));
+        return Err(Problem::invalid("only_looked", detail));
     }
     if !decision_id.starts_with(FALLBACK_ID_PREFIX) {
         return Ok(());
@@ -109,7 +109,7 @@ pub fn check_remembered(decision_id: &str) -> Result<(), Problem> {
         "decision {decision_id} was a fallback and is not stored: use the decision in its lineage, or \
          request a new one"
     );
-    Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "fallback_decision", detail))
+    Err(Problem::invalid("fallback_decision", detail))
 }
 
 #[cfg(test)]

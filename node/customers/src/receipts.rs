@@ -119,11 +119,7 @@ pub(crate) async fn about_address(
     let is_about_something = response.contact_id.is_some() || response.decision_id.is_some();
     let recorded = match customer.filter(|_| is_about_something) {
         Some(customer) => record_response(core, caller, &customer, response).await,
-        None => Err(Problem::new(
-            StatusCode::UNPROCESSABLE_ENTITY,
-            "unknown_address",
-            "no recent message was sent to this address",
-        )),
+        None => Err(Problem::invalid("unknown_address", "no recent message was sent to this address")),
     };
     let has_effect = cause == Some(Cause::Complained) || cause.is_some() && address.is_some();
     let outcome = match recorded {

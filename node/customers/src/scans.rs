@@ -6,7 +6,6 @@
 
 use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use engine::command::waiting::{KeptBack, PendingDispatch, WaitReason};
 use engine::customer::Customer;
@@ -93,7 +92,7 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     if playbook.aliases.is_empty() {
         let detail = "the playbook does not say which ids are e-mail addresses or phone numbers; declare it under aliases";
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "no_alias_kinds", detail));
+        return Err(Problem::invalid("no_alias_kinds", detail));
     }
     let found = scan_page(&core, page, move |customer: Customer| {
         let spelled = |id: CustomerId| Some((id.as_str().to_owned(), playbook.id_key(id.as_str())?));

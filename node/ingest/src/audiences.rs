@@ -6,7 +6,6 @@
 use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
 use crate::list_sizes;
-use actix_web::http::StatusCode;
 use actix_web::web;
 use engine::command::audiences::{Membership, MembershipChange};
 use engine::command::{Command, Reply};
@@ -276,5 +275,5 @@ fn load_answer(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer
 
 fn unknown_load(load: i64) -> Problem {
     let detail = format!("load {load} is not the newest of this audience; import the file again");
-    Problem::new(StatusCode::CONFLICT, "unknown_load", detail)
+    Problem::conflict("unknown_load", detail)
 }

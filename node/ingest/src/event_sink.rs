@@ -8,7 +8,6 @@ use crate::events::{BodyEvent, EventTally, apply_batch, check_type, read_structu
 use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::retirements::{RETIRED_EVENT, retire};
-use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, HeaderName, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse, web};
 use engine::command::event::{Event, EventOutcome};
@@ -54,7 +53,7 @@ pub async fn post(
             let (id, kind) = (event.id.clone(), event.kind.clone());
             let heard = match check_type(&caller, &event) {
                 Ok(()) => apply_event(&core, &customer, event).await,
-                Err(why) => Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", why.detail)),
+                Err(why) => Err(Problem::forbidden("forbidden", why.detail)),
             };
             match &heard {
                 Ok(_) => recent.note_accepted(now, &customer, &id, &kind),

@@ -15,7 +15,6 @@ use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::retirements::{RETIRED_EVENT, retire};
 use crate::sources::EventFate;
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use engine::command::event::{Event, EventOutcome};
@@ -251,7 +250,7 @@ fn read_batch(body: &Bytes, events_max: usize) -> Result<Vec<Line>, Problem> {
     let Some(events) = strict::items(body, events_max)? else {
         let detail =
             format!("the batch has more than {events_max} events; send it in parts or as a stream of lines");
-        return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
+        return Err(Problem::too_large("body_too_large", detail));
     };
     let text = |event: &RawValue| Ok(body.slice_ref(event.get().as_bytes()));
     Ok((0..).zip(events).map(|(index, event)| Line { index, text: text(event) }).collect())

@@ -162,7 +162,7 @@ fn too_large() -> Problem {
          bytes; send it in parts, or specify its format in the mapping: encoding, separator, decimal and \
          dates"
     );
-    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail)
+    Problem::too_large("body_too_large", detail)
 }
 
 /// Names what a body holds: the same again has the same name.

@@ -9,7 +9,6 @@ mod values;
 mod consent;
 mod apply;
 
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use apply::CallApplier;
 use bytes::Bytes;
@@ -130,7 +129,7 @@ fn split(body: &Bytes, kind: &'static str, calls_max: usize) -> Result<(Vec<Byte
     };
     let Some(calls) = strict::items(batch.get().as_bytes(), calls_max)? else {
         let detail = format!("the batch has more than {calls_max} calls; send it in parts");
-        return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
+        return Err(Problem::too_large("body_too_large", detail));
     };
     let [sent_at, context] = [envelope.sent_at, envelope.context].map(|field| {
         let text = field.map(RawValue::get).filter(|text| text.len() <= SHARED_CONTEXT_BYTES_MAX);

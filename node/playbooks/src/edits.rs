@@ -8,7 +8,6 @@ use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
 use crate::yaml_edit::{YamlFile, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::written_id};
-use actix_web::http::StatusCode;
 use node_api::limits::shortened;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::{EditAction, ItemChange, ItemEdit, check_edits};
@@ -75,7 +74,7 @@ pub(crate) async fn edit_files(
     let edits = match began_from.filter(|known| written_id(known) != active) {
         Some(known) => rebase(core, edits, known, before.clone())
             .await?
-            .map_err(|detail| Problem::new(StatusCode::CONFLICT, "newer_playbook", detail))?,
+            .map_err(|detail| Problem::conflict("newer_playbook", detail))?,
         None => edits.to_vec(),
     };
     let edit = move || Ok(EditedFiles { active, after: apply_all(before.clone(), &edits)?, before });
@@ -238,7 +237,7 @@ fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {
     }
     if found.is_some() && edit.action == EditAction::Create {
         let detail = format!("{section} already has an item with the id {id}; choose another id");
-        return Err(Problem::new(StatusCode::CONFLICT, "item_exists", detail));
+        return Err(Problem::conflict("item_exists", detail));
     }
     let Some(at) = found.map(|(at, _)| at).or_else(|| file_for_new_item(files, section)) else {
         files.push((

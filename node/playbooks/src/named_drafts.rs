@@ -9,7 +9,6 @@ use crate::compiling::run_blocking;
 use crate::edits::{apply_all, conflicts};
 use crate::sent_files::SentFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
-use actix_web::http::StatusCode;
 use node_api::limits::shortened;
 use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_runtime::routing::NodeState;
@@ -51,7 +50,7 @@ impl Draft {
         };
         if edit.action == EditAction::Create && own.item.is_some() && own.item != edit.item {
             let detail = format!("the draft already has {} in {}; choose another id", edit.id, edit.section);
-            return Err(Problem::new(StatusCode::CONFLICT, "item_exists", detail));
+            return Err(Problem::conflict("item_exists", detail));
         }
         if edit.item.is_some() {
             edit.action = if own.action == EditAction::Create { own.action } else { EditAction::Replace };
@@ -123,7 +122,7 @@ impl Playbooks {
                 "another published change has modified {} since; remove that from the draft and edit it again",
                 conflicts.join(", ")
             );
-            return Err(Problem::new(StatusCode::CONFLICT, "draft_conflict", shortened(detail)).into());
+            return Err(Problem::conflict("draft_conflict", shortened(detail)).into());
         }
         Ok(())
     }

@@ -3,7 +3,6 @@
 //! Only one runs at a time, to bound the load. For the checks, see [`engine::decision::preflight`].
 
 use crate::http::playbooks::active_id;
-use actix_web::http::StatusCode;
 use engine::command::entry::StoredEntry;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits};
@@ -124,7 +123,7 @@ pub async fn start(
 
 fn busy() -> Problem {
     let detail = "a preflight is running; wait until it finishes, or stop it with DELETE";
-    Problem::new(StatusCode::CONFLICT, "preflight_running", detail)
+    Problem::conflict("preflight_running", detail)
 }
 
 /// Whether another playbook was activated after it ended.

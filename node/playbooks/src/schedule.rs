@@ -11,7 +11,6 @@ use super::compiling::run_blocking;
 use super::difference::{Loss, undone};
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
-use actix_web::http::StatusCode;
 use node_runtime::jobs;
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Document;
@@ -170,7 +169,7 @@ impl Playbooks {
             let draft = self.draft(draft).await?;
             if draft.version != due.id {
                 let detail = "the draft was changed after it was scheduled";
-                return Err(Problem::new(StatusCode::CONFLICT, "draft_conflict", detail).into());
+                return Err(Problem::conflict("draft_conflict", detail).into());
             }
             return Box::pin(self.publish_draft(&draft, node)).await;
         }

@@ -7,7 +7,6 @@ use super::news::ResourceNews;
 use super::offerings::{CatalogueView, collection};
 use super::query::ResourceQuery;
 use super::{answers, ids};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use node_facts::hubs::CHANGES;
 use node_playbooks::Playbooks;
@@ -157,8 +156,8 @@ fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
     match refusal {
         ChangeRefusal::Unsound(_) => Problem::bad("bad_request", detail),
         ChangeRefusal::Unknown => answers::missing(kind.word(), id),
-        ChangeRefusal::OfPlaybook => Problem::new(StatusCode::CONFLICT, "read_only", detail),
-        ChangeRefusal::NeedsApproval => Problem::new(StatusCode::CONFLICT, "not_approved", detail),
+        ChangeRefusal::OfPlaybook => Problem::conflict("read_only", detail),
+        ChangeRefusal::NeedsApproval => Problem::conflict("not_approved", detail),
     }
 }
 

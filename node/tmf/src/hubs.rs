@@ -46,7 +46,7 @@ pub async fn create(
     core.require_allowed_host(callback)?;
     let Some(hub) = hubs::add(&*core.store, hub, (core.clock)()).await? else {
         let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");
-        return Err(Problem::new(StatusCode::CONFLICT, "too_many_hubs", detail));
+        return Err(Problem::conflict("too_many_hubs", detail));
     };
     let mut answer = json!({"id": hub.id, "callback": hub.callback});
     if let Some(query) = query {

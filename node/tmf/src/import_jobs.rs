@@ -8,7 +8,6 @@ use super::news::ResourceNews;
 use super::query::ResourceQuery;
 use super::resource_store::{IMPORT_JOBS, LATEST_MAX, Resource, check_size, nobody};
 use super::{answers, catalogue, ids};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, rt, web};
 use actors::serving::error::TurnError;
 use node_api::time::Time;
@@ -96,11 +95,7 @@ pub async fn show(core: web::Data<Core>, query: ResourceQuery, IdPath(id): IdPat
 /// 404 `unknown_resource`, 409 `read_only` while it runs, those of the store.
 pub async fn remove(core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     if find(&core, &id).await?["status"] == "Running" {
-        return Err(Problem::new(
-            StatusCode::CONFLICT,
-            "read_only",
-            "the job is running; delete it when it has ended",
-        ));
+        return Err(Problem::conflict("read_only", "the job is running; delete it when it has ended"));
     }
     IMPORT_JOBS.remove(&core, &IMPORT_JOBS.get(&core, &[nobody(&id)], &id).await?).await?;
     Ok(())

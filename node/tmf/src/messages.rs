@@ -10,7 +10,6 @@ use super::query::ResourceQuery;
 use super::reported_message::{Part, contact_id, fingerprints, holder_at, note_contact, parts, sent_at};
 use super::resource_store::{LATEST_MAX, MESSAGES, OF_HOLDER_MAX, Resource, check_size, is_customer};
 use super::{answers, ids};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use node_api::customer::ContactAnswer;
 use node_api::merge_patch::merged;
@@ -180,7 +179,7 @@ pub async fn update(
         };
         if let Some(name) = patch.keys().find(|name| *name != "state") {
             let detail = format!("{name} can't be changed: only the state of a recorded contact can change");
-            return Err(Problem::new(StatusCode::CONFLICT, "read_only", detail));
+            return Err(Problem::conflict("read_only", detail));
         }
         let after = merged(before, &patch);
         if patch.contains_key("state") {
@@ -207,7 +206,7 @@ pub async fn remove(
         find(&request, &core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
         let detail =
             "the contact has happened and counts; it ends with its retention, or when the customer is erased";
-        return Err(Problem::new(StatusCode::CONFLICT, "read_only", detail));
+        return Err(Problem::conflict("read_only", detail));
     };
     let mut writes = writes_after(&core, &stored);
     for part in &stored {

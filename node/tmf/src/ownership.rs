@@ -220,9 +220,7 @@ impl Effect<'_> {
         };
         match apply_each(core, vec![(self.party.view.customer.clone(), event)]).await.0.into_iter().next() {
             Some(EventFate::Accepted | EventFate::Duplicate) | None => Ok(()),
-            Some(EventFate::Refused(unfit)) => {
-                Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, unfit.code, unfit.detail))
-            }
+            Some(EventFate::Refused(unfit)) => Err(Problem::invalid(unfit.code, unfit.detail)),
             Some(EventFate::Later(why)) => {
                 let detail = format!("retry the call: {why}");
                 Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail))

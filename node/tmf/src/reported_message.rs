@@ -3,7 +3,6 @@
 use super::ids;
 use super::party::Party;
 use super::resource_store::{is_customer, nobody};
-use actix_web::http::StatusCode;
 use engine::command::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
@@ -71,7 +70,7 @@ pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>,
         if named.len() > RECEIVERS_MAX {
             let detail =
                 format!("receiver names more than {RECEIVERS_MAX} customers; send the message in parts");
-            return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
+            return Err(Problem::too_large("body_too_large", detail));
         }
     }
     let mut parts: Vec<Part> = Vec::new();

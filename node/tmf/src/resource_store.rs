@@ -5,7 +5,6 @@
 //! list of the latest resources of its kind.
 
 use super::upgrade::ensure_upgraded;
-use actix_web::http::StatusCode;
 use actors::serving::rate_limiter::RateLimiter;
 use futures_util::future::try_join_all;
 use node_web::Core;
@@ -130,7 +129,7 @@ pub fn check_size(resource: &impl Serialize) -> Result<(), Problem> {
         return Ok(());
     }
     let detail = format!("the resource has more than {RESOURCE_BYTES_MAX} bytes; omit attachments");
-    Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+    Err(Problem::too_large("body_too_large", detail))
 }
 
 /// What this node has added to the lists of the latest resources, in the order of [`ALL`].

@@ -201,7 +201,7 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
     };
     let detail =
         format!("this needs the right {word}, which {holders} may use; this token's role is {role}{hint}");
-    Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
+    Err(Problem::forbidden("forbidden", detail))
 }
 
 /// Refuses a caller who is bound to other channels.
@@ -212,7 +212,7 @@ pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
     metrics::count_refused_access("forbidden");
     let own = caller.channels().unwrap_or_default().join(", ");
     let detail = shortened(format!("this token is for the channels {own}, and not for {channel}"));
-    Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
+    Err(Problem::forbidden("forbidden", detail))
 }
 
 /// `authorization: Bearer SECRET`.

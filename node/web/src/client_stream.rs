@@ -146,7 +146,7 @@ fn problem_of(status: &[u8]) -> Option<Problem> {
         b"400" => {
             let detail = "the head of the request can't be read: HTTP/1.1 requires a request line, one Host \
                 header, and each header as `name: value`";
-            Some(Problem::new(StatusCode::BAD_REQUEST, "bad_http", detail))
+            Some(Problem::bad("bad_http", detail))
         }
         b"408" => {
             let detail = "the head of the request took too long to arrive; send it again without a pause";

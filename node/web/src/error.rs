@@ -45,6 +45,26 @@ impl Problem {
         Problem::new(StatusCode::NOT_FOUND, code, detail)
     }
 
+    /// The request conflicts with the current state: 409.
+    pub fn conflict(code: &'static str, detail: impl Into<String>) -> Self {
+        Problem::new(StatusCode::CONFLICT, code, detail)
+    }
+
+    /// The request is well-formed, but can't be applied: 422.
+    pub fn invalid(code: &'static str, detail: impl Into<String>) -> Self {
+        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail)
+    }
+
+    /// The caller may not do this: 403.
+    pub fn forbidden(code: &'static str, detail: impl Into<String>) -> Self {
+        Problem::new(StatusCode::FORBIDDEN, code, detail)
+    }
+
+    /// The request exceeds a size limit: 413.
+    pub fn too_large(code: &'static str, detail: impl Into<String>) -> Self {
+        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, code, detail)
+    }
+
     /// Something that an operator has to look at. Logged, since the caller can do nothing.
     pub fn ours(code: &'static str, detail: impl Into<String>) -> Self {
         let detail = detail.into();
@@ -68,7 +88,7 @@ impl Problem {
         let detail = format!(
             "{rejected_count} of {count} events were refused, see `rejected`; the others are durable"
         );
-        let problem = Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "events_refused", detail);
+        let problem = Problem::invalid("events_refused", detail);
         Problem { rejected, ..problem }
     }
 
@@ -191,7 +211,7 @@ impl From<FieldError> for Problem {
 /// A customer that can't follow a command. Nothing was changed.
 impl From<CommandError> for Problem {
     fn from(refusal: CommandError) -> Self {
-        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, refusal.code, shortened(refusal.detail))
+        Problem::invalid(refusal.code, shortened(refusal.detail))
     }
 }
 

@@ -4,7 +4,6 @@
 
 use crate::Core;
 use crate::error::Problem;
-use actix_web::http::StatusCode;
 use engine::command::Command;
 use engine::command::journal::{Erasure, JournalRecord, Revocation};
 use engine::customer::fact::FactKind;
@@ -140,7 +139,7 @@ pub async fn is_erased_since(core: &Core, id: &str, since: Timestamp) -> Result<
 fn key_of(core: &Core) -> Result<JournalKey<'_>, Problem> {
     core.options.journal_key.as_deref().map(JournalKey).ok_or_else(|| {
         let detail = "the journal records erasures, and this node has no journal_key to hash ids with; nothing was erased";
-        Problem::new(StatusCode::CONFLICT, "no_journal_key", detail)
+        Problem::conflict("no_journal_key", detail)
     })
 }
 

@@ -58,8 +58,8 @@ use crate::routes::RouteTable;
 use crate::slow_clients::WaitingBytes;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::http::Method;
 use actix_web::http::header::{AcceptEncoding, CONNECTION, HeaderName, HeaderValue, ORIGIN};
-use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, web};
 use actors::serving::options::Clock;
@@ -192,9 +192,11 @@ impl Core {
     /// Refuses a URL whose host is not in `allowed_hosts`.
     pub fn require_allowed_host(&self, url: &str) -> Result<(), Problem> {
         let place = Place::of_url(url);
-        self.outbound.options().allowlist.check(&place).map_err(|refusal| {
-            Problem::new(StatusCode::FORBIDDEN, "host_not_allowed", format!("{place} {refusal}"))
-        })
+        self.outbound
+            .options()
+            .allowlist
+            .check(&place)
+            .map_err(|refusal| Problem::forbidden("host_not_allowed", format!("{place} {refusal}")))
     }
 
     /// Requests whose response has not begun yet.

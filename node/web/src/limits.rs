@@ -9,7 +9,6 @@ use crate::request::{WholeBody, read_apart, receive};
 use crate::slow_clients::playbook_body_bytes_max;
 use actix_web::HttpMessage;
 use actix_web::dev::{Payload, ServiceRequest};
-use actix_web::http::StatusCode;
 use actix_web::{FromRequest, web};
 use node_api::limits::VALUES_MAX;
 use node_runtime::options::NodeOptions;
@@ -237,7 +236,7 @@ impl JsonCounts {
         }
         if self.open.last().is_some_and(|commas| *commas >= self.items_max) {
             let detail = format!("a list or object has more than {} items; send it in parts", self.items_max);
-            return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
+            return Err(Problem::too_large("body_too_large", detail));
         }
         Ok(())
     }

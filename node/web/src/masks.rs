@@ -13,7 +13,6 @@ use crate::Core;
 use crate::access::caller::Caller;
 use crate::access::rights::Right;
 use crate::error::Problem;
-use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest};
 use node_api::customer::CustomerAnswer;
 use playbook::{Name, Playbook, Rule, Tag, TagKind, TagNumber};
@@ -131,5 +130,5 @@ fn is_identifying(tag: &Tag) -> bool {
 }
 
 fn forbidden(detail: String) -> Problem {
-    Problem::new(StatusCode::FORBIDDEN, "forbidden", detail)
+    Problem::forbidden("forbidden", detail)
 }

@@ -9,12 +9,12 @@ use crate::error::Problem;
 use crate::metrics;
 use actix_web::HttpResponse;
 use actix_web::dev::ServiceRequest;
+use actix_web::http::Method;
 use actix_web::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, HOST, HeaderMap,
     HeaderValue, ORIGIN, VARY,
 };
-use actix_web::http::{Method, StatusCode};
 use node_api::limits::shortened;
 
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PATCH, DELETE");
@@ -47,7 +47,7 @@ pub fn check(request: &ServiceRequest, listed: &str, door: AuthMode) -> Result<(
     let origin = shortened(String::from_utf8_lossy(origin.as_bytes()).into_owned());
     let detail =
         format!("pages of {origin} may not call this node; list their site under web_origins if they should");
-    Err(Problem::new(StatusCode::FORBIDDEN, "foreign_origin", detail).response().into())
+    Err(Problem::forbidden("foreign_origin", detail).response().into())
 }
 
 /// Lets the pages of a listed site read an answer.

@@ -77,7 +77,7 @@ impl ArrivingBody {
                     "the body inflates to more than {RATIO_MAX} times its size; send it uncompressed. \
                      Earlier lines of a stream may have been applied"
                 );
-                Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+                Err(Problem::too_large("body_too_large", detail))
             }
             Ok(Some(Err(error))) => {
                 Err(Problem::bad("body_cut_off", format!("the body ended early: {error}")))
@@ -261,7 +261,7 @@ async fn gather(body: &mut ArrivingBody, held: &mut HeldBytes, bytes_max: usize)
 
 fn too_large(bytes_max: usize) -> Problem {
     let detail = format!("the body is larger than {bytes_max} bytes; send it in parts or as a stream");
-    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail)
+    Problem::too_large("body_too_large", detail)
 }
 
 /// Reads what a body says: beside the threads that answer, if it is not a small one.
@@ -324,7 +324,7 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
                 let detail = format!(
                     "the playbook has {bytes} bytes; this node accepts {bytes_max} (playbook_bytes_max)"
                 );
-                Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+                Err(Problem::too_large("body_too_large", detail))
             }
         }
     }

@@ -245,9 +245,10 @@ impl RouteTable {
     /// Registers every route. Another method on a known path is answered 405, a query where none is read 400.
     pub fn register(&self, app: &mut web::ServiceConfig) {
         // For pages, which are actix handlers.
-        app.app_data(web::QueryConfig::default().error_handler(|error, _| {
-            Problem::new(StatusCode::BAD_REQUEST, "bad_query", error.to_string()).into()
-        }));
+        app.app_data(
+            web::QueryConfig::default()
+                .error_handler(|error, _| Problem::bad("bad_query", error.to_string()).into()),
+        );
         let mut registered = HashSet::new();
         for path in self.iter().map(|route| route.path).filter(|path| registered.insert(*path)) {
             let routes = || self.iter().filter(move |route| route.path == path);
@@ -296,7 +297,7 @@ impl RouteTable {
 
 async fn no_such_route(request: HttpRequest) -> Problem {
     let detail = format!("no route {} {}; /openapi.json lists all routes", request.method(), request.path());
-    Problem::new(StatusCode::NOT_FOUND, "not_found", detail)
+    Problem::missing("not_found", detail)
 }
 
 /// An id may be empty, so that it is refused as a bad one and not as an unknown route.

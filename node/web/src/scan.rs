@@ -17,7 +17,6 @@ pub(crate) use runner::start_job;
 
 use crate::Core;
 use crate::error::Problem;
-use actix_web::http::StatusCode;
 use actix_web::web;
 use engine::customer::Customer;
 use learning::active::Active;
@@ -95,8 +94,7 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
 
 /// A segment as a rule.
 pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
-    let unclear =
-        |why| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_segment", format!("segment: {why}"));
+    let unclear = |why| Problem::invalid("bad_segment", format!("segment: {why}"));
     compile_segment(text, &active.playbook).map_err(unclear)
 }
 

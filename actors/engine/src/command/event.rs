@@ -309,10 +309,10 @@ fn checked_type<'a>(
     event: &Event,
 ) -> Result<(&'a Name, &'a EventType), CommandError> {
     let Some((name, kind)) = playbook.events.get_key_value(event.kind.as_str()) else {
-        return Err(CommandError {
-            code: "unknown_event_type",
-            detail: format!("event type {} is not declared in the active playbook", event.kind),
-        });
+        return Err(CommandError::new(
+            "unknown_event_type",
+            format!("event type {} is not declared in the active playbook", event.kind),
+        ));
     };
     for (field, declared) in &kind.data {
         let fits = match event.data.at(field) {
@@ -321,14 +321,10 @@ fn checked_type<'a>(
         };
         if !fits {
             let found = event.data.at(field).map_or("nothing", Value::kind);
-            return Err(CommandError {
-                code: "bad_event_data",
-                detail: format!(
-                    "data.{field} of {} must be {}, found {found}",
-                    event.kind,
-                    declared.kind.word()
-                ),
-            });
+            return Err(CommandError::new(
+                "bad_event_data",
+                format!("data.{field} of {} must be {}, found {found}", event.kind, declared.kind.word()),
+            ));
         }
     }
     Ok((name, kind))

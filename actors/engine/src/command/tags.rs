@@ -218,16 +218,16 @@ impl Customer {
 /// `field`.
 pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
     if at.since_ms(now) > FUTURE_MAX_MS {
-        return Err(CommandError {
-            code: "time_in_future",
-            detail: format!("{field} {at} is in the future; send when it happened"),
-        });
+        return Err(CommandError::new(
+            "time_in_future",
+            format!("{field} {at} is in the future; send when it happened"),
+        ));
     }
     if now.since_ms(at) > PAST_MAX_MS {
-        return Err(CommandError {
-            code: "time_too_old",
-            detail: format!("{field} {at} is more than three years ago; check the unit"),
-        });
+        return Err(CommandError::new(
+            "time_too_old",
+            format!("{field} {at} is more than three years ago; check the unit"),
+        ));
     }
     Ok(())
 }
@@ -238,10 +238,10 @@ pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, Com
 }
 
 fn unknown_tag(id: &str) -> CommandError {
-    CommandError {
-        code: "unknown_tag",
-        detail: format!("tag {id} is not declared in the active playbook; declare it under tags"),
-    }
+    CommandError::new(
+        "unknown_tag",
+        format!("tag {id} is not declared in the active playbook; declare it under tags"),
+    )
 }
 
 /// The stage of the life cycle is moved, never removed.
@@ -268,9 +268,8 @@ fn typed(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, Comm
             format!("tag {id} is derived from events and can't be set; unset it, or send the events");
         return Err(CommandError { code: "derived_tag", detail });
     }
-    let value = tag_value(&playbook.dictionary, tag, value).map_err(|expected| CommandError {
-        code: "bad_tag_value",
-        detail: format!("tag {id} takes {expected}, not {}", describe(value)),
+    let value = tag_value(&playbook.dictionary, tag, value).map_err(|expected| {
+        CommandError::new("bad_tag_value", format!("tag {id} takes {expected}, not {}", describe(value)))
     })?;
     if let Some(range) = tag.range().filter(|range| !range.holds(&value)) {
         let value = number(&value).unwrap_or_default();

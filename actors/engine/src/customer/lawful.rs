@@ -17,10 +17,10 @@ impl Customer {
     /// Rejects a direct write to a tag that lacks its lawful basis.
     pub(crate) fn lawful(&self, tag: &Tag, now: Timestamp) -> Result<(), CommandError> {
         match &tag.basis {
-            Some(basis) if !self.may_use(tag, now) => Err(CommandError {
-                code: "no_lawful_basis",
-                detail: format!("tag {} requires {basis}, which is not in effect", tag.id),
-            }),
+            Some(basis) if !self.may_use(tag, now) => Err(CommandError::new(
+                "no_lawful_basis",
+                format!("tag {} requires {basis}, which is not in effect", tag.id),
+            )),
             _ => Ok(()),
         }
     }

@@ -11,3 +11,9 @@ pub struct CommandError {
     /// What is wrong and what to do.
     pub detail: String,
 }
+
+impl CommandError {
+    pub fn new(code: &'static str, detail: impl Into<String>) -> Self {
+        CommandError { code, detail: detail.into() }
+    }
+}

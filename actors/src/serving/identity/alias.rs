@@ -67,11 +67,10 @@ pub(super) async fn link<E: Entries>(
     match confirmed.reply {
         Reply::Identity(IdentityReply::Done) => Ok(Ok(Aliased { answer: confirmed, applied: true })),
         // Somebody removed it in between. If its entry was set after that, the first call by it clears the entry.
-        Reply::Identity(IdentityReply::NotListed) => Ok(Err(CommandError {
-            code: "alias_removed",
-            detail: "the alias was removed while it was being added; add it again if it is still wanted"
-                .to_owned(),
-        })),
+        Reply::Identity(IdentityReply::NotListed) => Ok(Err(CommandError::new(
+            "alias_removed",
+            "the alias was removed while it was being added; add it again if it is still wanted",
+        ))),
         _ => Err(unexpected_reply().into()),
     }
 }

@@ -215,15 +215,12 @@ async fn part<E: Entries>(entries: &E, merge: &MergeRef) -> Result<Answer, E::Er
 }
 
 fn unknown() -> CommandError {
-    CommandError {
-        code: "unknown_customer",
-        detail: "the customer to be merged is unknown; to add an id, PUT an alias".to_owned(),
-    }
+    CommandError::new("unknown_customer", "the customer to be merged is unknown; to add an id, PUT an alias")
 }
 
 fn interrupted() -> CommandError {
-    CommandError {
-        code: "merge_interrupted",
-        detail: "a concurrent identity change interfered; nothing was merged, try again".to_owned(),
-    }
+    CommandError::new(
+        "merge_interrupted",
+        "a concurrent identity change interfered; nothing was merged, try again",
+    )
 }

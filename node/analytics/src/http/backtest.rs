@@ -1,7 +1,6 @@
 //! Routes that start a backtest and return its progress and results.
 
 use crate::results::backtest_run::{BacktestFindings, DecisionSpan, replay};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use learning::active::Active;
 use node_api::backtest::{
@@ -95,7 +94,7 @@ pub async fn show(BacktestPath(id): BacktestPath, core: web::Data<Core>) -> ApiR
 }
 
 fn busy() -> Problem {
-    Problem::new(StatusCode::CONFLICT, "backtest_running", "a backtest is running; wait until it finishes")
+    Problem::conflict("backtest_running", "a backtest is running; wait until it finishes")
 }
 
 fn answer(run: Task<BacktestOutput>) -> BacktestAnswer {

@@ -5,7 +5,6 @@ use crate::results::kpis::{self, KpisBy, figures};
 use crate::results::overview::overview_of;
 use crate::results::query::report_of;
 use crate::results::watch::{days_of, drifts_until};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use engine::customer::results::ReportKind;
 use learning::active::Active;
@@ -208,7 +207,7 @@ pub async fn partner_leads(
     PartnerPath(partner): PartnerPath,
 ) -> ApiResult<PartnerLeadsAnswer> {
     if !caller.speaks_for(&partner) {
-        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", "a partner sees only its own leads"));
+        return Err(Problem::forbidden("forbidden", "a partner sees only its own leads"));
     }
     let days = days_of(&*core.store, today(&core).plus(1 - DAYS), DAYS).await?;
     let mut leads = BTreeMap::<String, u64>::new();

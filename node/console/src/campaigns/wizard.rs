@@ -8,7 +8,7 @@ use crate::own_api::ApiRefusal;
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody};
@@ -94,8 +94,7 @@ impl<'a> Wizard<'a> {
     }
 
     async fn load(visit: &'a Visit) -> Result<Self, ApiRefusal> {
-        let missing =
-            || Problem::new(StatusCode::CONFLICT, "no_playbook", "publish a playbook with an offer first");
+        let missing = || Problem::conflict("no_playbook", "publish a playbook with an offer first");
         let (playbook, query) = (visit.formatter.playbook().ok_or_else(missing)?, visit.query());
         let (id, runs) = (query.text("draft").to_owned(), all_runs(visit).await?);
         let draft = drafts::load(visit).await?.into_iter().find(|draft| draft.id == id);

@@ -10,7 +10,7 @@ use crate::own_api::ApiRefusal;
 use crate::ui::{self, Confirm, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::customer::CustomerAnswer;
@@ -158,7 +158,7 @@ async fn respond(visit: &Visit, form: &Form, response: ResponseWord) -> Result<(
         ..DecisionQuestion::default()
     };
     let decision: DecisionAnswer = visit.api.post(&api_path(visit, "/decisions")?, &question).await?;
-    let conflict = |detail: &str| Err(Problem::new(StatusCode::CONFLICT, "wrong_offer", detail).into());
+    let conflict = |detail: &str| Err(Problem::conflict("wrong_offer", detail).into());
     let Some(item) = decision.items.first() else {
         return conflict("the offer is no longer available to this customer. See below for what fits now");
     };

@@ -4,7 +4,6 @@
 //! version has that of the entry. A [`Lift`] rewrites no entry, because look-ups ignore the causes that it covers.
 
 use super::{AddressEntry, Addresses, Partition, REMOVED, change_name};
-use actix_web::http::StatusCode;
 use node_runtime::routing::Router;
 use node_web::error::Problem;
 use playbook::Timestamp;
@@ -57,7 +56,7 @@ impl Lift {
             let detail = format!(
                 "{LIFTS_MAX} separate periods are already lifted; extend this one to overlap an earlier one"
             );
-            return Err(Problem::new(StatusCode::CONFLICT, "too_many_lifts", detail));
+            return Err(Problem::conflict("too_many_lifts", detail));
         }
         lifts.push(self);
         Ok(())

@@ -2,7 +2,6 @@
 
 use crate::addresses::lists::ListState;
 use crate::addresses::{Addresses, Cause, Lift};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use actors::serving::address_book::AddressBook;
 use compiler::text::or_nearest;
@@ -280,5 +279,5 @@ fn unknown_load(load: i64) -> Problem {
     let detail = format!(
         "load {load} is not open: another one has begun since, or it is committed. The list is unchanged"
     );
-    Problem::new(StatusCode::CONFLICT, "unknown_load", detail)
+    Problem::conflict("unknown_load", detail)
 }

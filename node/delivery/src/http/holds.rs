@@ -2,7 +2,6 @@
 
 use crate::gateway::holds::HoldRegistry;
 use crate::gateway::holds::{HeldPart, HoldError, run_key};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use compiler::text::or_nearest;
 use engine::decision::holds::keys_of_id;
@@ -44,7 +43,7 @@ pub async fn hold(
     if wanted.scope == HoldScope::Run && core.store.value(&run_key(&wanted.subject)).await?.is_none() {
         let detail =
             format!("there is no campaign run {}; `rapport campaign list` shows them", wanted.subject);
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_run", detail));
+        return Err(Problem::invalid("unknown_run", detail));
     }
     if wanted.scope != HoldScope::All {
         check_subject(&wanted, &core.node.require_playbook()?.playbook)?;
@@ -111,15 +110,11 @@ fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
     let meant = or_nearest(&hold.subject, known.iter().map(|name| &***name));
     let detail = format!("the playbook has no {} {}{meant}", hold.word(), hold.subject);
     Err(match hold.scope {
-        HoldScope::Journey if hold.of_experiment => {
-            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_experiment", detail)
-        }
-        HoldScope::Journey => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail),
-        HoldScope::Campaign => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_campaign", detail),
-        HoldScope::Offer => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_offer", detail),
-        HoldScope::Channel | HoldScope::All | HoldScope::Run => {
-            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", detail)
-        }
+        HoldScope::Journey if hold.of_experiment => Problem::invalid("unknown_experiment", detail),
+        HoldScope::Journey => Problem::invalid("unknown_journey", detail),
+        HoldScope::Campaign => Problem::invalid("unknown_campaign", detail),
+        HoldScope::Offer => Problem::invalid("unknown_offer", detail),
+        HoldScope::Channel | HoldScope::All | HoldScope::Run => Problem::invalid("unknown_channel", detail),
     })
 }
 
@@ -128,11 +123,9 @@ impl From<HoldError> for Problem {
         let text = error.to_string();
         match error {
             HoldError::Unknown { .. } => Problem::missing("unknown_hold", text),
-            HoldError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_holds", text),
-            HoldError::PartMissing { .. } => Problem::new(StatusCode::CONFLICT, "part_missing", text),
-            HoldError::TooManyCustomers => {
-                Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_many_customers", text)
-            }
+            HoldError::TooMany => Problem::conflict("too_many_holds", text),
+            HoldError::PartMissing { .. } => Problem::conflict("part_missing", text),
+            HoldError::TooManyCustomers => Problem::too_large("too_many_customers", text),
             HoldError::Store(error) => error.into(),
         }
     }

@@ -1,6 +1,5 @@
 //! Test recipients: the only addresses and customers that a marketer can use for tests and previews. An administrator keeps the list.
 
-use actix_web::http::StatusCode;
 use actix_web::web;
 use node_api::limits::{self, NAME_BYTES_MAX};
 use node_api::message_test::{TestRecipient, TestRecipients};
@@ -114,7 +113,7 @@ pub(super) async fn destination(
         let is_listed = load(core).await?.recipients.values().any(|one| one.to == to || one.to == typed);
         if !is_listed || playbook.adapter(channel).is_none() {
             let detail = "this role sends tests only to test recipients, through published channels; an admin adds recipients in Settings";
-            return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+            return Err(Problem::forbidden("forbidden", detail));
         }
     }
     Ok(to)

@@ -1,7 +1,6 @@
 //! Pools of voucher codes: filled by operators, and how full they are.
 
 use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
-use actix_web::http::StatusCode;
 use actix_web::web;
 use compiler::text::or_nearest;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
@@ -46,7 +45,7 @@ pub async fn add(
         FillError::Store(error) => Problem::from(error),
         FillError::Full => {
             let detail = format!("pool {id} would hold more than {POOL_CODES_MAX} codes; none was added");
-            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "pool_full", detail)
+            Problem::invalid("pool_full", detail)
         }
     })?;
     stored.announce_load().await;

@@ -7,7 +7,6 @@ use crate::feed_state::reader_name;
 use crate::feed_state::{FeedFailure, FeedState, replay};
 use crate::http::facts::read_problem;
 use crate::reader::FactReader;
-use actix_web::http::StatusCode;
 use actix_web::web;
 use compiler::text::or_nearest;
 use node_api::fact::{FactPosition, WantedFacts};
@@ -59,7 +58,7 @@ pub async fn replay_from(
     first_waiting(feed, None, position, &core).await?;
     if !replay(&*core.store, &feed.id, position).await? {
         let detail = format!("feed {id} kept advancing concurrently; try again");
-        return Err(Problem::new(StatusCode::CONFLICT, "feed_moves", detail));
+        return Err(Problem::conflict("feed_moves", detail));
     }
     Ok(reply::json(&answer(feed, &core).await?))
 }

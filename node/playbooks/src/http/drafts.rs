@@ -8,7 +8,6 @@ use crate::edits::{check_sections, files_of, locate_problem, rebase};
 use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
 use crate::{Playbooks, ScheduledPlaybook};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, rt, web};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState, DraftsAnswer, PublishQuery};
 use node_api::limits::check_optional_name;
@@ -111,8 +110,8 @@ pub(super) async fn with_edits(
     let is_in_draft =
         |edit: &ItemEdit| draft.edits.iter().any(|own| own.section == edit.section && own.id == edit.id);
     let conflict = |detail: String| match edits.iter().any(is_in_draft) {
-        true => Problem::new(StatusCode::CONFLICT, "draft_conflict", detail),
-        false => Problem::new(StatusCode::CONFLICT, "newer_playbook", detail),
+        true => Problem::conflict("draft_conflict", detail),
+        false => Problem::conflict("newer_playbook", detail),
     };
     let edits = match began_from {
         Some(known) => match rebase(core, edits, known, current).await? {
@@ -286,7 +285,7 @@ pub async fn publish(
 }
 
 fn changed_meanwhile() -> Problem {
-    Problem::new(StatusCode::CONFLICT, "draft_conflict", CHANGED_MEANWHILE)
+    Problem::conflict("draft_conflict", CHANGED_MEANWHILE)
 }
 
 /// Otherwise an author could change what a publisher has scheduled. A schedule that has failed is removed.
@@ -296,7 +295,7 @@ async fn refuse_scheduled(core: &Core, draft: &Draft) -> Result<(), Problem> {
         Some(failed) if failed.error.is_some() => Ok(playbooks.unschedule(&failed.id).await.map(drop)?),
         Some(_) => {
             let detail = "the draft is scheduled; a publisher has to cancel that before it can be changed";
-            Err(Problem::new(StatusCode::CONFLICT, "draft_conflict", detail))
+            Err(Problem::conflict("draft_conflict", detail))
         }
         None => Ok(()),
     }

@@ -6,7 +6,6 @@ use crate::Playbooks;
 use crate::edits::{files_of, items_naming, try_edits};
 use crate::partner_view::PartnerView;
 use crate::proposals::{OfferProposal, PROPOSAL_BYTES_MAX};
-use actix_web::http::StatusCode;
 use actix_web::web;
 use node_api::limits::check_name;
 use node_api::playbook::MistakeAnswer;
@@ -60,11 +59,7 @@ pub async fn put(
     let body = body.read(&core).await?;
     let item = body.item.ok_or_else(|| Problem::bad("bad_request", "item is missing; send the offer"))?;
     if playbook.offer(&id).is_some() && !view.owns(&id) {
-        return Err(Problem::new(
-            StatusCode::CONFLICT,
-            "item_exists",
-            "this id is taken; choose another one",
-        ));
+        return Err(Problem::conflict("item_exists", "this id is taken; choose another one"));
     }
     let keys = view.keys(&id);
     if item.as_object().is_some_and(|item| item.keys().any(|key| !keys.contains(&key.as_str()))) {
@@ -87,8 +82,7 @@ pub async fn put(
         // The files are the operator's.
         let errors = diagnostics.into_iter().filter(|one| &*one.severity == "error");
         let errors = errors.map(|one| MistakeAnswer { file: "item".to_owned(), line: 1, ..one }).collect();
-        let problem =
-            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid_playbook", "the offer has errors");
+        let problem = Problem::invalid("invalid_playbook", "the offer has errors");
         return Err(problem.with_diagnostics(view.redact_all(errors, &format!("{id} {item}"))));
     }
     let proposal = OfferProposal { at: (core.clock)(), item, refused: None };

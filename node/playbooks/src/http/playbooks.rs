@@ -9,7 +9,6 @@ use crate::lineage::Changes;
 use crate::sent_files::SentFiles;
 use crate::spelling_links;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use bytes::Bytes;
 use node_api::limits::check_name;
@@ -278,7 +277,7 @@ pub async fn approve(
     let Some(token) = caller.token() else {
         let detail = "the caller is anonymous: an approval needs a token, which `rapport access token \
             create` creates";
-        return Err(Problem::new(StatusCode::CONFLICT, "needs_token", detail));
+        return Err(Problem::conflict("needs_token", detail));
     };
     note_version(&request, &core, &id).await?;
     core.state::<Playbooks>().approve(&id, &person(token)).await?;

@@ -1,7 +1,6 @@
 //! Playbook errors as HTTP responses.
 
 use crate::PlaybookError;
-use actix_web::http::StatusCode;
 use node_api::limits::shortened;
 use node_api::playbook::MistakeAnswer;
 use node_web::error::Problem;
@@ -10,25 +9,17 @@ impl From<PlaybookError> for Problem {
     fn from(error: PlaybookError) -> Self {
         let text = error.to_string();
         match error {
-            PlaybookError::Invalid(mistakes) => {
-                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid_playbook", text)
-                    .with_diagnostics(mistakes.iter().map(MistakeAnswer::of).collect())
-            }
-            PlaybookError::StageSkipped(_) => {
-                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "stage_skipped", text)
-            }
+            PlaybookError::Invalid(mistakes) => Problem::invalid("invalid_playbook", text)
+                .with_diagnostics(mistakes.iter().map(MistakeAnswer::of).collect()),
+            PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
             PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } | PlaybookError::Overwrites(_) => {
-                Problem::new(StatusCode::CONFLICT, "newer_playbook", shortened(text))
+                Problem::conflict("newer_playbook", shortened(text))
             }
-            PlaybookError::NotApproved { .. } => Problem::new(StatusCode::CONFLICT, "not_approved", text),
-            PlaybookError::OwnPlaybook(_) => {
-                Problem::new(StatusCode::CONFLICT, "own_playbook", shortened(text))
-            }
-            PlaybookError::TooManyScheduled(_) => {
-                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "too_many_scheduled", text)
-            }
+            PlaybookError::NotApproved { .. } => Problem::conflict("not_approved", text),
+            PlaybookError::OwnPlaybook(_) => Problem::conflict("own_playbook", shortened(text)),
+            PlaybookError::TooManyScheduled(_) => Problem::invalid("too_many_scheduled", text),
             PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
-                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "not_built", text)
+                Problem::invalid("not_built", text)
             }
             PlaybookError::Unknown(_) => Problem::missing("unknown_playbook", text),
             PlaybookError::Refused(refusal) => Problem::from(refusal).with_detail(text),

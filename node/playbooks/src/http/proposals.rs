@@ -5,7 +5,6 @@ use crate::edits::items_naming;
 use crate::partner_view::{PartnerView, words};
 use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
-use actix_web::http::StatusCode;
 use actix_web::web;
 use engine::decision::segment::is_in;
 use node_api::limits;
@@ -51,7 +50,7 @@ pub async fn put(
     let bytes: usize = files.iter().map(|(name, text)| name.len() + text.len()).sum();
     if bytes > PROPOSAL_BYTES_MAX {
         let detail = format!("the proposal has {bytes} bytes; the limit is {PROPOSAL_BYTES_MAX}");
-        return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
+        return Err(Problem::too_large("body_too_large", detail));
     }
     let written: String = files.iter().flat_map(|(_, text)| [text, "\n"]).collect();
     let proposed = core.state::<Playbooks>().propose(&view.partner.id, files, &playbook).await;
@@ -141,9 +140,7 @@ pub async fn audience(
     let active = core.node.require_playbook()?;
     let view = view(&partner_id?.0, &active.playbook, &caller)?;
     let (partner, written) = (view.partner, words(&query.matches).collect());
-    let unreadable = |(what, fix)| {
-        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_segment", format!("segment: {what}; {fix}"))
-    };
+    let unreadable = |(what, fix)| Problem::invalid("bad_segment", format!("segment: {what}; {fix}"));
     let rule = Rule::compile(&query.matches, &active.playbook.scope()).map_err(|faults| {
         let (mut what, mut fix) = faults.into_iter().next().map(|it| (it.what, it.fix)).unwrap_or_default();
         view.redact(&mut what, &mut fix, &written);
@@ -154,11 +151,11 @@ pub async fn audience(
         let named = active.playbook.tags.get(&tag).filter(|tag| !tag.private && written.contains(&*tag.id));
         let tag = named.ok_or_else(|| unreadable(view.unreadable_tag()))?;
         let detail = format!("partner {} may not read tag {}", partner.id, tag.id);
-        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+        return Err(Problem::forbidden("forbidden", detail));
     }
     if rule.reads_responses() {
         let detail = format!("partner {} may not read responses", partner.id);
-        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+        return Err(Problem::forbidden("forbidden", detail));
     }
     let counted = (0_u64, rule, Arc::clone(&active.playbook));
     let sample = sample::look_for(&core, PATIENCE, &active.playbook, counted, |counted, customer, now| {
@@ -186,7 +183,7 @@ pub(super) fn view<'p>(
 fn partner<'p>(id: &str, playbook: &'p Playbook, caller: &Caller) -> Result<&'p Partner, Problem> {
     if !caller.speaks_for(id) {
         let detail = format!("this token's role is {}, and not partner:{id}", caller.role());
-        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+        return Err(Problem::forbidden("forbidden", detail));
     }
     playbook.partners.iter().find(|partner| *partner.id == *id).ok_or_else(|| {
         Problem::missing("unknown_partner", format!("the active playbook has no partner {id} under partners"))

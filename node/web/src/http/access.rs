@@ -10,7 +10,6 @@ use crate::error::Problem;
 use crate::reply::{self, ApiResult};
 use crate::request::Body;
 use crate::{Core, journal, path_parameter};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::time::Time;
@@ -35,7 +34,7 @@ pub async fn create(
     let body = body.read(&core).await?;
     let mut wish = body.into_wish((core.clock)())?;
     if let Err(detail) = Role::read(&wish.role) {
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_role", detail));
+        return Err(Problem::invalid("unknown_role", detail));
     }
     if let (Some(channels), Some(active)) = (&mut wish.channels, core.node.playbook()) {
         for channel in channels {
@@ -80,7 +79,7 @@ pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswe
     if caller.token().is_none() {
         let detail = "call this with an admin token, so that somebody still has access afterwards. `rapport \
             access token create --role admin` creates one";
-        return Err(Problem::new(StatusCode::CONFLICT, "needs_admin_token", detail));
+        return Err(Problem::conflict("needs_admin_token", detail));
     }
     core.access.close().await?;
     Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().word() }))
@@ -108,8 +107,8 @@ impl From<AccessError> for Problem {
         let text = error.to_string();
         match error {
             AccessError::Unknown(_) => Problem::missing("unknown_token", text),
-            AccessError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_tokens", text),
-            AccessError::LastAdmin(_) => Problem::new(StatusCode::CONFLICT, "last_admin", text),
+            AccessError::TooMany => Problem::conflict("too_many_tokens", text),
+            AccessError::LastAdmin(_) => Problem::conflict("last_admin", text),
             AccessError::NoRandomness(_) => Problem::ours("internal", text),
             AccessError::Store(error) => error.into(),
         }

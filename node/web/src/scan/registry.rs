@@ -4,7 +4,6 @@ use super::part::Checkpoint;
 use super::runner::kind_of;
 use crate::Core;
 use crate::error::Problem;
-use actix_web::http::StatusCode;
 use cluster::{Epoch, NodeId, ShardId};
 use futures_util::future::try_join_all;
 use node_api::job::{ScanAnswer, ScanState};
@@ -133,7 +132,7 @@ pub async fn start_count(core: &Core, kind: &'static str, params: Json) -> Resul
         Some(equal) => equal.id.clone(),
         None if running.len() >= COUNTS_MAX => {
             let detail = format!("{COUNTS_MAX} counts are running; wait for one, or cancel one");
-            return Err(Problem::new(StatusCode::CONFLICT, "too_many_counts", detail));
+            return Err(Problem::conflict("too_many_counts", detail));
         }
         None => {
             let bytes = random().map_err(|why| Problem::ours("internal", why))?;

@@ -1,7 +1,6 @@
 //! Adds an externally trained model to the active playbook as a file, as a console draft would.
 
 use crate::learner::model_files::{GivenFeatures, ModelPlace, ReadOptions, TrainedModel, check};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
@@ -71,9 +70,7 @@ fn write_file(
     now: Timestamp,
 ) -> Result<ImportedModelAnswer, Problem> {
     let (id, words) = answer_tag(&upload, playbook)?;
-    let bad = |why| {
-        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_model", format!("the model can't be used: {why}"))
-    };
+    let bad = |why| Problem::invalid("bad_model", format!("the model can't be used: {why}"));
     let options = ReadOptions {
         zero_is_missing: upload.zero_is_missing == Some(true),
         best_iteration: upload.best_iteration,
