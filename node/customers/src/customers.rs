@@ -149,8 +149,7 @@ async fn change_override(
     let origin = Origin::from(&answer);
     match answer.reply {
         Reply::Overridden { applied } => Ok(reply::customer_json(origin, &OverrideChangeAnswer { applied })),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 
@@ -182,8 +181,7 @@ pub async fn patch_customer_tags(
     let origin = Origin::from(&answer);
     match answer.reply {
         Reply::Tags(outcome) => Ok((origin, outcome)),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 
@@ -203,7 +201,6 @@ pub async fn move_journey(
     let origin = (&answer).into();
     match answer.reply {
         Reply::JourneyMoved { moved } => Ok(reply::customer_json(origin, &MoveJourneyAnswer { moved })),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }

@@ -136,8 +136,7 @@ pub async fn take_decision(
             let (_, logged) = find_decision(core, &CustomerRows::of_customer(&view), &decision_id).await?;
             (logged.decision, true)
         }
-        Reply::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(reply::unexpected_reply()),
+        other => return Err(reply::problem_of(other)),
     };
     if is_sent_by_caller {
         sign_links(core, &customer, &mut decision).await?;
@@ -183,8 +182,7 @@ pub async fn record_response(
     let origin = (&answer).into();
     match answer.reply {
         Reply::Response(outcome) => Ok((origin, outcome)),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 
@@ -253,8 +251,7 @@ pub async fn note_external(
     let origin = (&answer).into();
     match answer.reply {
         Reply::ContactNoted { contact_id, applied } => Ok((origin, contact_id, applied)),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 
@@ -271,8 +268,7 @@ pub async fn retry(
     let origin = (&answer).into();
     match answer.reply {
         Reply::SentAgain { contact_id } => Ok(reply::customer_json(origin, &ResendAnswer { contact_id })),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 
@@ -294,7 +290,6 @@ pub async fn clearance(
         Reply::Clearance(objections) => {
             Ok(reply::customer_json(origin, &ClearanceAnswer::of(contact_id, &objections)))
         }
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }

@@ -45,8 +45,7 @@ pub async fn export(
     let origin = Origin::from(&answer);
     let export = match answer.reply {
         Reply::Export(export) => export,
-        Reply::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(reply::unexpected_reply()),
+        other => return Err(reply::problem_of(other)),
     };
     let view = &export.view;
     let mask = TagMask::of(caller, core.node.playbook().map(|active| active.playbook));

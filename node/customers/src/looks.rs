@@ -112,8 +112,7 @@ pub async fn look_in_turn(
 fn looked(reply: Reply) -> Result<LoggedDecision, Problem> {
     match reply {
         Reply::Looked(looked) => Ok(*looked),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 

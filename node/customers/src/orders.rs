@@ -29,7 +29,6 @@ pub async fn report(
         Reply::OrderReported { applied, order } => {
             Ok(reply::customer_json(origin, &OrderResultAnswer { applied, order: order.into() }))
         }
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }

@@ -39,8 +39,7 @@ pub async fn rate(
     let (origin, customer) = (Origin::from(&answer), answer.customer);
     let plans = match answer.reply {
         Reply::Plans(plans) => plans,
-        Reply::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(reply::unexpected_reply()),
+        other => return Err(reply::problem_of(other)),
     };
     let IssuedPlans { issued, complete_since, billing } = *plans;
     let billing = BillingAnswer::of(billing);
@@ -84,8 +83,7 @@ pub async fn cancel(
         Reply::PlanCancelled { applied } => {
             Ok(reply::customer_json(origin, &CancelAnswer { instance, applied }))
         }
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 

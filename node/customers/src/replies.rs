@@ -127,8 +127,7 @@ async fn apply_reply(
     let origin = (&answer).into();
     let mut heard = match answer.reply {
         Reply::TextReceived(heard) => heard,
-        Reply::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(reply::unexpected_reply()),
+        other => return Err(reply::problem_of(other)),
     };
     if is_garbled && heard.means == Meaning::Unknown {
         heard.detail = Some(report_undecodable());

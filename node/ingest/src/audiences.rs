@@ -196,8 +196,7 @@ async fn apply(
                 answer.changed += u64::from(changed);
             }
             Reply::Membership { .. } => answer.unknown_indexes.push(index),
-            Reply::Refused(refusal) => return Err(refusal.into()),
-            _ => return Err(reply::unexpected_reply()),
+            other => return Err(reply::problem_of(other)),
         }
     }
     answer.unknown_indexes.sort_unstable();

@@ -86,8 +86,7 @@ async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result
             Some(heard) => Ok(heard),
             None => Err(reply::unexpected_reply()),
         },
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 

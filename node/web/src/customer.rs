@@ -23,8 +23,7 @@ pub async fn load_view(core: &Core, customer: &CustomerId) -> Result<(Origin, Bo
     let origin = Origin::from(&answer);
     match answer.reply {
         Reply::View(view) => Ok((origin, view)),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 
@@ -62,8 +61,7 @@ pub async fn record_consents(
         Reply::Consents { noted, outweighed, matched } => {
             Ok(RecordedConsents { origin, noted, outweighed, matched })
         }
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
+        other => Err(reply::problem_of(other)),
     }
 }
 

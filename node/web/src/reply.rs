@@ -7,6 +7,7 @@ use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue};
 use actors::serving::call::Answer;
 use bytes::Bytes;
+use engine::command::Reply;
 use futures_util::stream;
 use serde::Serialize;
 use std::convert::Infallible;
@@ -111,4 +112,12 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
 /// The customer replied to another command than the one it was given: a fault of this program.
 pub fn unexpected_reply() -> Problem {
     Problem::ours("internal", "the customer replied to another command than the one it was given")
+}
+
+/// The problem for any reply but the expected one: the customer's refusal, or a server error.
+pub fn problem_of(reply: Reply) -> Problem {
+    match reply {
+        Reply::Refused(refusal) => refusal.into(),
+        _ => unexpected_reply(),
+    }
 }
