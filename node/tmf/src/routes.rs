@@ -13,269 +13,95 @@ const LIMITS: Limits = Limits {
     query_items_max: 1_000,
 };
 
-const fn with_limits<const N: usize>(mut routes: [Route; N]) -> [Route; N] {
-    let mut place = 0;
-    while place < N {
-        routes[place].limits = LIMITS;
-        place += 1;
-    }
-    routes
+/// Routes by collection. Each has its method, the rest of its path, its handler, right, operation id and summary.
+macro_rules! collections {
+    ($($collection:literal {
+        $($method:ident $($rest:literal)? => $handler:path, $right:ident, $operation:literal, $summary:literal;)+
+    })+) => {
+        &[$($(
+            route!($method, concat!($collection $(, $rest)?), $operation, $right, $handler)
+                .limits(LIMITS)
+                .summary($summary),
+        )+)+]
+    };
 }
 
-pub const TMF_ROUTES: &[Route] = &with_limits([
-    route!(
-        Post,
-        "/tmf-api/recommendationManagement/v4/queryProductRecommendation",
-        "createQueryProductRecommendation",
-        Decide,
-        recommendations::create
-    )
-    .summary("Request the next best action."),
-    route!(
-        Get,
-        "/tmf-api/recommendationManagement/v4/queryProductRecommendation",
-        "listQueryProductRecommendations",
-        SeeCustomer,
-        recommendations::list
-    )
-    .summary("List recommendations."),
-    route!(
-        Get,
-        "/tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}",
-        "retrieveQueryProductRecommendation",
-        SeeCustomer,
-        recommendations::show
-    )
-    .summary("Get a recommendation by id."),
-    route!(
-        Post,
-        "/tmf-api/communicationManagement/v4/communicationMessage",
-        "createCommunicationMessage",
-        Ingest,
-        messages::create
-    )
-    .summary("Record a message that another tool sends."),
-    route!(
-        Get,
-        "/tmf-api/communicationManagement/v4/communicationMessage",
-        "listCommunicationMessages",
-        SeeCustomer,
-        messages::list
-    )
-    .summary("List messages sent to customers."),
-    route!(
-        Get,
-        "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
-        "retrieveCommunicationMessage",
-        SeeCustomer,
-        messages::show
-    )
-    .summary("Get a message by id."),
-    route!(
-        Patch,
-        "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
-        "patchCommunicationMessage",
-        Respond,
-        messages::update
-    )
-    .summary("Update a message's state."),
-    route!(
-        Delete,
-        "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
-        "deleteCommunicationMessage",
-        Ingest,
-        messages::remove
-    )
-    .summary("Remove another tool's message from the list."),
-    route!(
-        Post,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfile",
-        "createPartyPrivacyProfile",
-        Consents,
-        privacy::create
-    )
-    .summary("Record a customer's consents."),
-    route!(
-        Get,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfile",
-        "listPartyPrivacyProfiles",
-        SeeCustomer,
-        privacy::list
-    )
-    .summary("List privacy profiles."),
-    route!(
-        Get,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
-        "retrievePartyPrivacyProfile",
-        SeeCustomer,
-        privacy::show
-    )
-    .summary("Get a privacy profile by id."),
-    route!(
-        Patch,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
-        "patchPartyPrivacyProfile",
-        Consents,
-        privacy::update
-    )
-    .summary("Change some consents."),
-    route!(
-        Delete,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
-        "deletePartyPrivacyProfile",
-        Consents,
-        privacy::remove
-    )
-    .summary("Withdraw every consent."),
-    route!(
-        Get,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification",
-        "listPartyPrivacyProfileSpecifications",
-        SeePlaybooks,
-        privacy::specifications
-    )
-    .summary("List privacy profile specifications."),
-    route!(
-        Get,
-        "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification/{id}",
-        "retrievePartyPrivacyProfileSpecification",
-        SeePlaybooks,
-        privacy::show_specification
-    )
-    .summary("Get a privacy profile specification by id."),
-    route!(Post, "/tmf-api/customerManagement/v4/customer", "createTmfCustomer", Ingest, customers::create)
-        .summary("Create a customer with tags."),
-    route!(Get, "/tmf-api/customerManagement/v4/customer", "listTmfCustomers", SeeCustomer, customers::list)
-        .summary("List customers with their tags."),
-    route!(
-        Get,
-        "/tmf-api/customerManagement/v4/customer/{id}",
-        "retrieveTmfCustomer",
-        SeeCustomer,
-        customers::show
-    )
-    .summary("Get a customer and its tags by id."),
-    route!(
-        Patch,
-        "/tmf-api/customerManagement/v4/customer/{id}",
-        "patchTmfCustomer",
-        Ingest,
-        customers::update
-    )
-    .summary("Change some tags."),
-    route!(
-        Delete,
-        "/tmf-api/customerManagement/v4/customer/{id}",
-        "deleteTmfCustomer",
-        Erase,
-        customers::remove
-    )
-    .summary("Erase a customer."),
-    route!(Post, "/tmf-api/productInventory/v4/product", "createProduct", Ingest, products::create)
-        .summary("Record a customer's product."),
-    route!(Get, "/tmf-api/productInventory/v4/product", "listProducts", SeeCustomer, products::list)
-        .summary("List customers' products."),
-    route!(Get, "/tmf-api/productInventory/v4/product/{id}", "retrieveProduct", SeeCustomer, products::show)
-        .summary("Get a product by id."),
-    route!(Patch, "/tmf-api/productInventory/v4/product/{id}", "patchProduct", Ingest, products::update)
-        .summary("Change a product."),
-    route!(Delete, "/tmf-api/productInventory/v4/product/{id}", "deleteProduct", Ingest, products::remove)
-        .summary("End a product."),
-    route!(Post, "/tmf-api/productInventory/v4/listener/{id}", "hearOfProduct", Ingest, products::listen)
-        .summary("Receive a product inventory event."),
-    route!(
-        Post,
-        "/tmf-api/privacyManagement/v4/listener/{id}",
-        "hearOfPartyPrivacyProfile",
-        Consents,
-        privacy_listener::listen
-    )
-    .summary("Receive a consent platform event."),
-    route!(
-        Post,
-        "/tmf-api/productCatalogManagement/v4/listener/{id}",
-        "hearOfCatalogue",
-        Publish,
-        catalogue::listen
-    )
-    .summary("Receive a catalogue event."),
-    route!(
-        Post,
-        "/tmf-api/productCatalogManagement/v4/importJob",
-        "createImportJob",
-        Publish,
-        import_jobs::create
-    )
-    .summary("Import a file into the catalogue."),
-    route!(
-        Get,
-        "/tmf-api/productCatalogManagement/v4/importJob",
-        "listImportJobs",
-        Publish,
-        import_jobs::list
-    )
-    .summary("List the latest import jobs."),
-    route!(
-        Get,
-        "/tmf-api/productCatalogManagement/v4/importJob/{id}",
-        "retrieveImportJob",
-        Publish,
-        import_jobs::show
-    )
-    .summary("Get an import job's status."),
-    route!(
-        Delete,
-        "/tmf-api/productCatalogManagement/v4/importJob/{id}",
-        "deleteImportJob",
-        Publish,
-        import_jobs::remove
-    )
-    .summary("Delete an import job."),
-    route!(Post, "/tmf-api/{api}/v4/hub", "registerListener", Operate, hubs::create)
-        .summary("Register a listener for notifications."),
-    route!(Get, "/tmf-api/{api}/v4/hub", "listListeners", Operate, hubs::list)
-        .summary("List the hubs of an API."),
-    route!(Delete, "/tmf-api/{api}/v4/hub/{id}", "unregisterListener", Operate, hubs::remove)
-        .summary("Unregister a listener."),
+pub const TMF_ROUTES: &[Route] = collections! {
+    "/tmf-api/recommendationManagement/v4/queryProductRecommendation" {
+        Post => recommendations::create, Decide, "createQueryProductRecommendation",
+            "Request the next best action.";
+        Get => recommendations::list, SeeCustomer, "listQueryProductRecommendations", "List recommendations.";
+        Get "/{id}" => recommendations::show, SeeCustomer, "retrieveQueryProductRecommendation",
+            "Get a recommendation by id.";
+    }
+    "/tmf-api/communicationManagement/v4/communicationMessage" {
+        Post => messages::create, Ingest, "createCommunicationMessage",
+            "Record a message that another tool sends.";
+        Get => messages::list, SeeCustomer, "listCommunicationMessages", "List messages sent to customers.";
+        Get "/{id}" => messages::show, SeeCustomer, "retrieveCommunicationMessage", "Get a message by id.";
+        Patch "/{id}" => messages::update, Respond, "patchCommunicationMessage", "Update a message's state.";
+        Delete "/{id}" => messages::remove, Ingest, "deleteCommunicationMessage",
+            "Remove another tool's message from the list.";
+    }
+    "/tmf-api/privacyManagement/v4/partyPrivacyProfile" {
+        Post => privacy::create, Consents, "createPartyPrivacyProfile", "Record a customer's consents.";
+        Get => privacy::list, SeeCustomer, "listPartyPrivacyProfiles", "List privacy profiles.";
+        Get "/{id}" => privacy::show, SeeCustomer, "retrievePartyPrivacyProfile",
+            "Get a privacy profile by id.";
+        Patch "/{id}" => privacy::update, Consents, "patchPartyPrivacyProfile", "Change some consents.";
+        Delete "/{id}" => privacy::remove, Consents, "deletePartyPrivacyProfile", "Withdraw every consent.";
+    }
+    "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification" {
+        Get => privacy::specifications, SeePlaybooks, "listPartyPrivacyProfileSpecifications",
+            "List privacy profile specifications.";
+        Get "/{id}" => privacy::show_specification, SeePlaybooks, "retrievePartyPrivacyProfileSpecification",
+            "Get a privacy profile specification by id.";
+    }
+    "/tmf-api/customerManagement/v4/customer" {
+        Post => customers::create, Ingest, "createTmfCustomer", "Create a customer with tags.";
+        Get => customers::list, SeeCustomer, "listTmfCustomers", "List customers with their tags.";
+        Get "/{id}" => customers::show, SeeCustomer, "retrieveTmfCustomer",
+            "Get a customer and its tags by id.";
+        Patch "/{id}" => customers::update, Ingest, "patchTmfCustomer", "Change some tags.";
+        Delete "/{id}" => customers::remove, Erase, "deleteTmfCustomer", "Erase a customer.";
+    }
+    "/tmf-api/productInventory/v4/product" {
+        Post => products::create, Ingest, "createProduct", "Record a customer's product.";
+        Get => products::list, SeeCustomer, "listProducts", "List customers' products.";
+        Get "/{id}" => products::show, SeeCustomer, "retrieveProduct", "Get a product by id.";
+        Patch "/{id}" => products::update, Ingest, "patchProduct", "Change a product.";
+        Delete "/{id}" => products::remove, Ingest, "deleteProduct", "End a product.";
+    }
+    "/tmf-api/productInventory/v4/listener" {
+        Post "/{id}" => products::listen, Ingest, "hearOfProduct", "Receive a product inventory event.";
+    }
+    "/tmf-api/privacyManagement/v4/listener" {
+        Post "/{id}" => privacy_listener::listen, Consents, "hearOfPartyPrivacyProfile",
+            "Receive a consent platform event.";
+    }
+    "/tmf-api/productCatalogManagement/v4/listener" {
+        Post "/{id}" => catalogue::listen, Publish, "hearOfCatalogue", "Receive a catalogue event.";
+    }
+    "/tmf-api/productCatalogManagement/v4/importJob" {
+        Post => import_jobs::create, Publish, "createImportJob", "Import a file into the catalogue.";
+        Get => import_jobs::list, Publish, "listImportJobs", "List the latest import jobs.";
+        Get "/{id}" => import_jobs::show, Publish, "retrieveImportJob", "Get an import job's status.";
+        Delete "/{id}" => import_jobs::remove, Publish, "deleteImportJob", "Delete an import job.";
+    }
+    "/tmf-api/{api}/v4/hub" {
+        Post => hubs::create, Operate, "registerListener", "Register a listener for notifications.";
+        Get => hubs::list, Operate, "listListeners", "List the hubs of an API.";
+        Delete "/{id}" => hubs::remove, Operate, "unregisterListener", "Unregister a listener.";
+    }
     // Last, since `{kind}` would stand for the paths above too.
-    route!(
-        Post,
-        "/tmf-api/productCatalogManagement/v4/{kind}",
-        "createInCatalogue",
-        Publish,
-        catalogue::create
-    )
-    .summary("Add an offering, a price, a specification or a category."),
-    route!(
-        Get,
-        "/tmf-api/productCatalogManagement/v4/{kind}",
-        "listCatalogue",
-        SeePlaybooks,
-        catalogue::list
-    )
-    .summary("List the resources of one kind, including the playbook's."),
-    route!(
-        Get,
-        "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
-        "retrieveFromCatalogue",
-        SeePlaybooks,
-        catalogue::show
-    )
-    .summary("Get a catalogue resource by id."),
-    route!(
-        Patch,
-        "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
-        "patchInCatalogue",
-        Publish,
-        catalogue::update
-    )
-    .summary("Update a catalogue resource."),
-    route!(
-        Delete,
-        "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
-        "deleteFromCatalogue",
-        Publish,
-        catalogue::remove
-    )
-    .summary("Delete a catalogue resource."),
-]);
+    "/tmf-api/productCatalogManagement/v4/{kind}" {
+        Post => catalogue::create, Publish, "createInCatalogue",
+            "Add an offering, a price, a specification or a category.";
+        Get => catalogue::list, SeePlaybooks, "listCatalogue",
+            "List the resources of one kind, including the playbook's.";
+        Get "/{id}" => catalogue::show, SeePlaybooks, "retrieveFromCatalogue",
+            "Get a catalogue resource by id.";
+        Patch "/{id}" => catalogue::update, Publish, "patchInCatalogue", "Update a catalogue resource.";
+        Delete "/{id}" => catalogue::remove, Publish, "deleteFromCatalogue", "Delete a catalogue resource.";
+    }
+};

@@ -81,7 +81,7 @@ pub type JsonObject = serde_json::Map<String, serde_json::Value>;
 /// A [`Route`] with its method, path, operation id, the right that it needs, and its handler.
 #[macro_export]
 macro_rules! route {
-    ($method:ident, $path:literal, $operation:literal, $right:ident, $handler:path) => {{
+    ($method:ident, $path:expr, $operation:literal, $right:ident, $handler:path) => {{
         let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
         $crate::routes::Route::new(method, $path, $operation, right, &$handler, |input| {
             $crate::handler::Handler::start($handler, input)
