@@ -33,9 +33,11 @@ pub mod blocklist;
 pub mod voucher;
 pub mod partner;
 mod flags;
+mod remote;
 
 use crate::error::Failure;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use remote::Remote;
 
 /// The sections of `rapport --help`: commands by audience.
 const GROUPS: [(&str, &[&str]); 5] = [
@@ -73,13 +75,13 @@ pub enum Command {
     Playbook(playbook::PlaybookCommand),
     /// Inspect, merge or erase customers, and request decisions
     #[command(subcommand)]
-    Customer(customer::CustomerCommand),
+    Customer(Remote<customer::CustomerCommand>),
     /// Import tags, events, contacts, consents, blocklists, audiences or offers
     #[command(subcommand)]
     Import(import::ImportCommand),
     /// Show, cancel and list the price plans issued to customers
     #[command(subcommand)]
-    Plan(plan::PlanCommand),
+    Plan(Remote<plan::PlanCommand>),
     /// Report tag coverage and data quality
     #[command(subcommand)]
     Tags(tags::TagsCommand),
@@ -88,7 +90,7 @@ pub enum Command {
     Learning(learning::LearningCommand),
     /// Compare the arms of an experiment (A/B test)
     #[command(subcommand)]
-    Experiment(experiment::ExperimentCommand),
+    Experiment(Remote<experiment::ExperimentCommand>),
     /// Report results against control groups, and KPIs over time
     #[command(subcommand)]
     Report(report::ReportCommand),
@@ -99,7 +101,7 @@ pub enum Command {
     Cluster(cluster::ClusterCommand),
     /// List shards, and move or pause one
     #[command(subcommand)]
-    Shard(shard::ShardCommand),
+    Shard(Remote<shard::ShardCommand>),
     /// Back up, restore, compact, migrate and copy stores
     #[command(subcommand)]
     Store(store::StoreCommand),
@@ -114,33 +116,33 @@ pub enum Command {
     Journey(journey::JourneyCommand),
     /// Pause sending, send a test message, list and retry unsent messages
     #[command(subcommand)]
-    Message(message::MessageCommand),
+    Message(Remote<message::MessageCommand>),
     /// Export customers, decisions, outcomes and the outbound event log
     #[command(subcommand)]
     Export(export::ExportCommand),
     /// Show feed lag and replay from an offset
     #[command(subcommand)]
-    Feed(feed::FeedCommand),
+    Feed(Remote<feed::FeedCommand>),
     /// List and remove the hubs of the TM Forum APIs
     #[command(subcommand)]
-    Hub(hub::HubCommand),
+    Hub(Remote<hub::HubCommand>),
     /// Show the background jobs of a node
     #[command(subcommand)]
-    Job(job::JobCommand),
+    Job(Remote<job::JobCommand>),
     /// Manage API tokens and enable authentication
     #[command(subcommand)]
-    Access(access::AccessCommand),
+    Access(Remote<access::AccessCommand>),
     /// Search and export the audit log
     Audit(audit::AuditArgs),
     /// Lift bounces or complaints that were recorded by mistake
     #[command(subcommand)]
-    Blocklist(blocklist::BlocklistCommand),
+    Blocklist(Remote<blocklist::BlocklistCommand>),
     /// Add voucher codes to pools and show how many are left
     #[command(subcommand)]
-    Voucher(voucher::VoucherCommand),
+    Voucher(Remote<voucher::VoucherCommand>),
     /// Submit and review partners' offer proposals
     #[command(subcommand)]
-    Partner(partner::PartnerCommand),
+    Partner(Remote<partner::PartnerCommand>),
 }
 
 /// Parses the command line. Exits after `--help`, `--version` or a usage error.
@@ -169,30 +171,30 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Demo(args) => demo::run(&args),
         Command::Node(args) => node::run(*args),
         Command::Playbook(command) => playbook::run(command),
-        Command::Customer(command) => customer::run(command),
+        Command::Customer(Remote(command, call)) => customer::run(command, &call),
         Command::Import(command) => import::run(&command),
         Command::Cluster(command) => cluster::run(&command),
-        Command::Shard(command) => shard::run(&command),
-        Command::Plan(command) => plan::run(&command),
+        Command::Shard(Remote(command, call)) => shard::run(&command, &call),
+        Command::Plan(Remote(command, call)) => plan::run(&command, &call),
         Command::Tags(command) => tags::run(&command),
         Command::Learning(command) => learning::run(&command),
-        Command::Experiment(command) => experiment::run(&command),
+        Command::Experiment(Remote(command, call)) => experiment::run(&command, &call),
         Command::Report(command) => report::run(&command),
         Command::Backtest(args) => backtest::run(&args),
         Command::Store(command) => store::run(&command),
         Command::Bench(command) => bench::run(&command),
         Command::Campaign(command) => campaign::run(&command),
         Command::Journey(command) => journey::run(&command),
-        Command::Message(command) => message::run(&command),
+        Command::Message(Remote(command, call)) => message::run(&command, &call),
         Command::Export(command) => export::run(&command),
-        Command::Feed(command) => feed::run(&command),
-        Command::Hub(command) => hub::run(&command),
-        Command::Job(command) => job::run(&command),
-        Command::Access(command) => access::run(&command),
+        Command::Feed(Remote(command, call)) => feed::run(&command, &call),
+        Command::Hub(Remote(command, call)) => hub::run(&command, &call),
+        Command::Job(Remote(command, call)) => job::run(&command, &call),
+        Command::Access(Remote(command, call)) => access::run(&command, &call),
         Command::Audit(args) => audit::run(&args),
-        Command::Blocklist(command) => blocklist::run(&command),
-        Command::Voucher(command) => voucher::run(&command),
-        Command::Partner(command) => partner::run(&command),
+        Command::Blocklist(Remote(command, call)) => blocklist::run(&command, &call),
+        Command::Voucher(Remote(command, call)) => voucher::run(&command, &call),
+        Command::Partner(Remote(command, call)) => partner::run(&command, &call),
     }
 }
 

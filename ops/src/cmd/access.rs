@@ -18,10 +18,7 @@ pub enum AccessCommand {
     #[command(subcommand)]
     Token(TokenCommand),
     /// Enable authentication on all nodes, for a store created before tokens existed
-    Close {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Close,
 }
 
 /// `rapport access token`.
@@ -30,23 +27,16 @@ pub enum TokenCommand {
     /// Create a token; its secret is shown only once
     Create(Box<CreateArgs>),
     /// List tokens with their owner, role and last use
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List,
     /// Replace a token with a new one; the old one stays valid for a day
     Rotate {
         /// The id of the old token
         id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Revoke a token on every node within seconds
     Revoke {
         /// The token's id
         id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
@@ -74,12 +64,11 @@ pub struct CreateArgs {
     /// Expiry time [default: valid until revoked]
     #[arg(long, value_name = "TIME")]
     expires_at: Option<String>,
-    #[command(flatten)]
-    call: CallArgs,
 }
 
 /// Runs one verb.
-pub fn run(command: &AccessCommand) -> Result<(), Failure> {
+pub fn run(command: &AccessCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
         AccessCommand::Token(TokenCommand::Create(args)) => {
             let body = TokenBody {
@@ -91,31 +80,26 @@ pub fn run(command: &AccessCommand) -> Result<(), Failure> {
                 rate: args.rate.map(i64::from),
                 expires_at: optional_time("--expires-at", args.expires_at.as_deref())?,
             };
-            let (client, shape) = args.call.open();
             show_made(&client.without_repeats().post("/v1/access/tokens", &body)?, shape);
         }
-        AccessCommand::Token(TokenCommand::Rotate { id, call }) => {
-            let (client, shape) = call.open();
+        AccessCommand::Token(TokenCommand::Rotate { id }) => {
             show_made(&client.without_repeats().post_empty(&format!("{}/rotate", token_path(id)))?, shape);
             say(&format_args!(
                 "{id} stays valid for a day; `rapport access token revoke {id}` revokes it sooner"
             ));
         }
-        AccessCommand::Token(TokenCommand::List { call }) => {
-            let (client, shape) = call.open();
+        AccessCommand::Token(TokenCommand::List) => {
             let answer = client.get::<TokensAnswer>("/v1/access/tokens")?;
             answer.print(shape, &render(&answer.tokens, crate::clock::now()));
         }
-        AccessCommand::Token(TokenCommand::Revoke { id, call }) => {
-            let (client, shape) = call.open();
+        AccessCommand::Token(TokenCommand::Revoke { id }) => {
             let token = client.delete::<TokenAnswer>(&token_path(id))?;
             token.print(
                 shape,
                 &format!("revoked {id} of {}; every node rejects it within seconds", token.name),
             );
         }
-        AccessCommand::Close { call } => {
-            let (client, shape) = call.open();
+        AccessCommand::Close => {
             let closed = client.post_empty::<IgnoredAny>("/v1/access/close")?;
             closed.print(
                 shape,

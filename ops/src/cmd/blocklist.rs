@@ -20,14 +20,12 @@ pub enum BlocklistCommand {
         /// Its end [default: now]
         #[arg(long, value_name = "TIME")]
         to: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &BlocklistCommand) -> Result<(), Failure> {
-    let BlocklistCommand::Lift { cause, from, to, call } = command;
+pub fn run(command: &BlocklistCommand, call: &CallArgs) -> Result<(), Failure> {
+    let BlocklistCommand::Lift { cause, from, to } = command;
     let lift = BlocklistLift {
         cause: if cause == "bounced" { LiftedCause::Bounced } else { LiftedCause::Complained },
         from: Time(parse_time("--from", from)?),

@@ -38,8 +38,6 @@ pub enum CustomerCommand {
     Show {
         /// The customer's id
         id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Decide the next best action, with its script and reasons. An outbound decision reserves a contact
     Decide(DecideArgs),
@@ -50,8 +48,6 @@ pub enum CustomerCommand {
         /// Maximum number of contacts, and of decisions, to list
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=500))]
         limit: u32,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// List the messages that were sent, are waiting or were not sent, with origin and reason
     Deliveries(deliveries::DeliveriesArgs),
@@ -64,8 +60,6 @@ pub enum CustomerCommand {
         /// Also explain why this offer was chosen, or why not
         #[arg(long, value_name = "OFFER")]
         offer: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Export all data stored about a customer (data access request), as JSON or text
     Export {
@@ -74,8 +68,6 @@ pub enum CustomerCommand {
         /// Print text for a person to read, with a section for each kind of data
         #[arg(long, conflicts_with = "json")]
         text: bool,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Add or remove an alias of a customer: a phone line, a device or an e-mail address
     #[command(subcommand)]
@@ -93,16 +85,11 @@ pub enum CustomerCommand {
         /// Name of the merge, needed to undo it; repeating a merge with the same name has no further effect
         #[arg(long, value_name = "NAME")]
         merge_id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Count exactly how many customers match a rule, in a job on all nodes
     Count(count::CountArgs),
     /// Find customers who share an e-mail address or a phone number in several spellings, and print the commands that merge them
-    Duplicates {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Duplicates,
     /// Undo a merge; both customers keep the rejections and opt-outs recorded while merged
     Unmerge {
         /// The customer's id
@@ -110,8 +97,6 @@ pub enum CustomerCommand {
         /// Name of the merge
         #[arg(long, value_name = "NAME")]
         merge_id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Permanently erase a customer under all ids; this can't be undone
     Erase {
@@ -120,29 +105,25 @@ pub enum CustomerCommand {
         /// Confirm; without this flag nothing is erased
         #[arg(long)]
         yes: bool,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: CustomerCommand) -> Result<(), Failure> {
+pub fn run(command: CustomerCommand, call: &CallArgs) -> Result<(), Failure> {
     match command {
-        CustomerCommand::Show { id, call } => show(&id, &call),
-        CustomerCommand::Decide(args) => decide::run(&args),
-        CustomerCommand::Events { id, limit, call } => history(&id, limit, &call),
-        CustomerCommand::Deliveries(args) => deliveries::run(&args),
-        CustomerCommand::Explain { id, what, offer, call } => {
-            explain::run(&id, &what, offer.as_deref(), &call)
-        }
-        CustomerCommand::Export { id, text, call } => export(&id, text, &call),
-        CustomerCommand::Override(command) => overrides::run(&command),
-        CustomerCommand::Alias(command) => identity::alias(command),
-        CustomerCommand::Merge { id, from, merge_id, call } => identity::merge(&id, &from, &merge_id, &call),
-        CustomerCommand::Count(args) => count::run(&args),
-        CustomerCommand::Duplicates { call } => duplicates::run(&call),
-        CustomerCommand::Unmerge { id, merge_id, call } => identity::unmerge(&id, &merge_id, &call),
-        CustomerCommand::Erase { id, yes, call } => erase(&id, yes, &call),
+        CustomerCommand::Show { id } => show(&id, call),
+        CustomerCommand::Decide(args) => decide::run(&args, call),
+        CustomerCommand::Events { id, limit } => history(&id, limit, call),
+        CustomerCommand::Deliveries(args) => deliveries::run(&args, call),
+        CustomerCommand::Explain { id, what, offer } => explain::run(&id, &what, offer.as_deref(), call),
+        CustomerCommand::Export { id, text } => export(&id, text, call),
+        CustomerCommand::Override(command) => overrides::run(&command, call),
+        CustomerCommand::Alias(command) => identity::alias(command, call),
+        CustomerCommand::Merge { id, from, merge_id } => identity::merge(&id, &from, &merge_id, call),
+        CustomerCommand::Count(args) => count::run(&args, call),
+        CustomerCommand::Duplicates => duplicates::run(call),
+        CustomerCommand::Unmerge { id, merge_id } => identity::unmerge(&id, &merge_id, call),
+        CustomerCommand::Erase { id, yes } => erase(&id, yes, call),
     }
 }
 

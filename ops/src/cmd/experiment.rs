@@ -19,14 +19,12 @@ pub enum ExperimentCommand {
         /// The baseline arm [default: the first in the playbook]
         #[arg(long, value_name = "ARM")]
         control: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &ExperimentCommand) -> Result<(), Failure> {
-    let ExperimentCommand::Report { id, control, call } = command;
+pub fn run(command: &ExperimentCommand, call: &CallArgs) -> Result<(), Failure> {
+    let ExperimentCommand::Report { id, control } = command;
     let (client, shape) = call.open();
     let path = format!("/v1/experiments/{}/report", encode(id));
     for page in pages(|cursor| {

@@ -13,10 +13,7 @@ use serde::de::IgnoredAny;
 #[derive(Debug, Subcommand)]
 pub enum FeedCommand {
     /// List the playbook's feeds with their offset, lag and last error
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List,
     /// Replay facts from an earlier offset, or resume a stopped feed
     #[command(group = ArgGroup::new("from").required(true).args(["after", "from_start"]))]
     Replay {
@@ -28,21 +25,18 @@ pub enum FeedCommand {
         /// Replay all retained facts
         #[arg(long)]
         from_start: bool,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &FeedCommand) -> Result<(), Failure> {
+pub fn run(command: &FeedCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
-        FeedCommand::List { call } => {
-            let (client, shape) = call.open();
+        FeedCommand::List => {
             let answer = client.get::<FeedsAnswer>("/v1/feeds")?;
             answer.print(shape, &render(&answer.feeds));
         }
-        FeedCommand::Replay { id, after, from_start: _, call } => {
-            let (client, shape) = call.open();
+        FeedCommand::Replay { id, after, from_start: _ } => {
             let path = format!("/v1/feeds/{}/replay", encode(id));
             let answer = client.post::<IgnoredAny>(&path, &ReplayBody { after: after.clone() })?;
             match (shape, after) {

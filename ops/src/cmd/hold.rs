@@ -39,8 +39,6 @@ pub struct HoldArgs {
     /// Who requests the hold [default: you]. With a token, its name is recorded instead
     #[arg(long, env = "USER", default_value = "somebody", hide_env_values = true)]
     by: Name,
-    #[command(flatten)]
-    call: CallArgs,
 }
 
 impl HoldArgs {
@@ -59,8 +57,8 @@ impl HoldArgs {
 }
 
 /// Stops sending.
-pub fn hold(args: &HoldArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+pub fn hold(args: &HoldArgs, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     let (scope, id) = args.scope();
     let body = HoldBody { scope, id, reason: args.reason.clone(), by: Some(args.by.clone()) };
     let held = client.post::<HeldAnswer>("/v1/holds", &body)?;

@@ -11,29 +11,23 @@ use node_api::url::encode;
 #[derive(Debug, Subcommand)]
 pub enum HubCommand {
     /// List the hubs, each with its address
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List,
     /// Remove a hub, so that it receives no more notifications
     Remove {
         /// The hub's id
         id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &HubCommand) -> Result<(), Failure> {
+pub fn run(command: &HubCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
-        HubCommand::List { call } => {
-            let (client, shape) = call.open();
+        HubCommand::List => {
             let answer = client.get::<HubsAnswer>("/v1/hubs")?;
             answer.print(shape, &render(&answer.hubs));
         }
-        HubCommand::Remove { id, call } => {
-            let (client, shape) = call.open();
+        HubCommand::Remove { id } => {
             let answer = client.delete::<HubAnswer>(&format!("/v1/hubs/{}", encode(id)))?;
             answer.print(shape, &format!("removed hub {id}"));
         }

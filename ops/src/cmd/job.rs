@@ -12,33 +12,24 @@ use node_api::words::word_of;
 #[derive(Debug, Subcommand)]
 pub enum JobCommand {
     /// List the node's background jobs with their state, lag and last error, and the cluster's latest scans
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List,
     /// Show the progress of a scan, such as a count or a campaign run, and what each node has read
     Show {
         /// The scan's id, as `job list` shows it
         id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Stop a scan on all nodes
     Cancel {
         /// The scan's id, as `job list` shows it
         id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &JobCommand) -> Result<(), Failure> {
-    let (JobCommand::List { call } | JobCommand::Show { call, .. } | JobCommand::Cancel { call, .. }) =
-        command;
+pub fn run(command: &JobCommand, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
     let scan = match command {
-        JobCommand::List { .. } => {
+        JobCommand::List => {
             let answer = client.get::<JobsAnswer>("/v1/jobs")?;
             let scans = match answer.scans.as_deref() {
                 None => "\n\nthe scans of the cluster could not be read from the store".to_owned(),
@@ -48,8 +39,8 @@ pub fn run(command: &JobCommand) -> Result<(), Failure> {
             answer.print(shape, &format!("jobs of node {}\n{}{scans}", answer.node, render(&answer.jobs)));
             return Ok(());
         }
-        JobCommand::Show { id, .. } => client.get::<ScanAnswer>(&format!("/v1/jobs/{}", encode(id)))?,
-        JobCommand::Cancel { id, .. } => client.post_empty(&format!("/v1/jobs/{}/cancel", encode(id)))?,
+        JobCommand::Show { id } => client.get::<ScanAnswer>(&format!("/v1/jobs/{}", encode(id)))?,
+        JobCommand::Cancel { id } => client.post_empty(&format!("/v1/jobs/{}/cancel", encode(id)))?,
     };
     let mut nodes = Table::new(&["node", "customers>"]);
     scan.walked_by_node.iter().for_each(|(node, walked)| nodes.push(&[node, &format_count(*walked)]));

@@ -24,16 +24,12 @@ pub enum MessageCommand {
     Release {
         /// The hold, such as channel:sms; `rapport cluster status` lists them
         hold: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// List queued messages and why each is waiting
     Waiting {
         /// Only messages on this channel
         #[arg(long, value_name = "NAME")]
         channel: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Send an offer's message to your own address as a test; it is not counted in caps or reports
     Test {
@@ -48,33 +44,26 @@ pub enum MessageCommand {
         /// The channel, if the offer has several
         #[arg(long, value_name = "NAME")]
         channel: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// List messages that could not be sent (dead letters), and why
-    Unsent {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Unsent,
     /// Retry an unsent message: the node re-evaluates it and assigns a new contact id
     Retry {
         /// The customer's id
         id: String,
         /// The contact id of the unsent message
         contact_id: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &MessageCommand) -> Result<(), Failure> {
+pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
-        MessageCommand::Hold(args) => hold::hold(args)?,
-        MessageCommand::Release { hold, call } => hold::release(hold, call)?,
-        MessageCommand::Waiting { channel, call } => waiting::run(channel.as_deref(), call)?,
-        MessageCommand::Unsent { call } => {
-            let (client, shape) = call.open();
+        MessageCommand::Hold(args) => hold::hold(args, call)?,
+        MessageCommand::Release { hold } => hold::release(hold, call)?,
+        MessageCommand::Waiting { channel } => waiting::run(channel.as_deref(), call)?,
+        MessageCommand::Unsent => {
             let all = pages(|cursor| {
                 client.query::<UnsentPage>("/v1/unsent", &EngagedQuery { limit: None, cursor })
             });
@@ -91,8 +80,7 @@ pub fn run(command: &MessageCommand) -> Result<(), Failure> {
                 Shape::Text => print(&render(&unsent)),
             }
         }
-        MessageCommand::Test { offer, to, customer, channel, call } => {
-            let (client, shape) = call.open();
+        MessageCommand::Test { offer, to, customer, channel } => {
             let test = MessageTest {
                 offer: offer.as_str().into(),
                 to: to.clone(),
@@ -108,8 +96,7 @@ pub fn run(command: &MessageCommand) -> Result<(), Failure> {
             }
             say(&format_args!("sent to {} by {}, marked as a test", answer.to, answer.channel));
         }
-        MessageCommand::Retry { id, contact_id, call } => {
-            let (client, shape) = call.open();
+        MessageCommand::Retry { id, contact_id } => {
             let path = customer_path(id, &format!("/contacts/{}/retry", encode(contact_id)));
             let sent = client.post_empty::<ResendAnswer>(&path)?;
             let on_its_way = sent.contact_id.as_ref().map(|contact| format!("queued as contact {contact}"));

@@ -26,14 +26,9 @@ pub enum PartnerCommand {
         /// Files with the section `offers`
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// List partners' proposals and their status
-    Proposals {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Proposals,
     /// Print a proposal, or write its files beside those of the playbook
     Show {
         /// The partner
@@ -41,8 +36,6 @@ pub enum PartnerCommand {
         /// Write the files into this directory
         #[arg(long, value_name = "DIR", conflicts_with = "json")]
         out: Option<PathBuf>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Decline a partner's proposal and give the reason
     Refuse {
@@ -51,8 +44,6 @@ pub enum PartnerCommand {
         /// The reason, shown to the partner
         #[arg(long)]
         reason: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Count the customers who match a rule over tags that the partner may read
     Audience {
@@ -61,22 +52,20 @@ pub enum PartnerCommand {
         /// The rule, such as `t.age >= 18`
         #[arg(value_name = "RULE")]
         rule: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &PartnerCommand) -> Result<(), Failure> {
+pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     let path = |partner: &str, rest: &str| format!("/v1/proposals/{}{rest}", encode(partner));
     match command {
-        PartnerCommand::Propose { partner, files, call } => {
+        PartnerCommand::Propose { partner, files } => {
             let read = |file: &PathBuf| {
                 let text = read_text(file)?;
                 Ok(PlaybookFile { name: file.display().to_string(), text })
             };
             let files = files.iter().map(read).collect::<Result<Vec<_>, Failure>>()?;
-            let (client, shape) = call.open();
             let proposal = client.put::<ProposalAnswer>(&path(partner, ""), &ProposalBody { files })?;
             for MistakeAnswer { file, line, what, fix, .. } in &proposal.warnings {
                 say(&format_args!("{file}:{line}: {}; {}", what.show(), fix.show()));
@@ -86,13 +75,11 @@ pub fn run(command: &PartnerCommand) -> Result<(), Failure> {
                 &format!("{} offers are proposed; a publisher will review them", proposal.offers.len()),
             );
         }
-        PartnerCommand::Proposals { call } => {
-            let (client, shape) = call.open();
+        PartnerCommand::Proposals => {
             let answer = client.get::<ProposalsAnswer>("/v1/proposals")?;
             answer.print(shape, &table(&answer.proposals));
         }
-        PartnerCommand::Show { partner, out, call } => {
-            let (client, shape) = call.open();
+        PartnerCommand::Show { partner, out } => {
             let answer = client.get::<ProposalsAnswer>("/v1/proposals")?;
             let found = answer
                 .proposals
@@ -108,8 +95,7 @@ pub fn run(command: &PartnerCommand) -> Result<(), Failure> {
                 (None, Shape::Text) => print(&texts.join("\n")),
             }
         }
-        PartnerCommand::Refuse { partner, reason, call } => {
-            let (client, shape) = call.open();
+        PartnerCommand::Refuse { partner, reason } => {
             let body = RefusalBody { reason: reason.as_str().into() };
             let refused = client.post::<IgnoredAny>(&path(partner, "/refusal"), &body)?;
             refused.print(
@@ -117,8 +103,7 @@ pub fn run(command: &PartnerCommand) -> Result<(), Failure> {
                 &format!("the proposal of {partner} is declined; the partner can see the reason"),
             );
         }
-        PartnerCommand::Audience { partner, rule, call } => {
-            let (client, shape) = call.open();
+        PartnerCommand::Audience { partner, rule } => {
             let answer = client.query::<AudienceAnswer>(
                 &path(partner, "/audience"),
                 &AudienceQuery { matches: rule.clone() },

@@ -27,8 +27,6 @@ pub enum PlanCommand {
         /// The time (RFC 3339) [default: now]
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Cancel a plan
     Cancel {
@@ -42,28 +40,22 @@ pub enum PlanCommand {
         /// The reason, shown to the partner
         #[arg(long)]
         reason: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// List every plan ever issued or cancelled; exit code 1 when the list is not complete
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List,
 }
 
 /// Runs one verb.
-pub fn run(command: &PlanCommand) -> Result<(), Failure> {
+pub fn run(command: &PlanCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
-        PlanCommand::Show { id, at, call } => {
-            let (client, shape) = call.open();
+        PlanCommand::Show { id, at } => {
             let query = RateQuery { at: optional_time("--at", at.as_deref())? };
             let rates = client.query::<RatesAnswer>(&customer_path(id, "/plans"), &query)?;
             rates.print(shape, &render_rates(&rates));
             Ok(())
         }
-        PlanCommand::Cancel { id, instance, at, reason, call } => {
-            let (client, shape) = call.open();
+        PlanCommand::Cancel { id, instance, at, reason } => {
             let (at, reason) = (optional_time("--at", at.as_deref())?, reason.as_deref().map(Name::from));
             let path = customer_path(id, &format!("/plans/{}", encode(instance)));
             let answer = client.delete::<CancelAnswer>(&with_query(
@@ -79,10 +71,7 @@ pub fn run(command: &PlanCommand) -> Result<(), Failure> {
             );
             Ok(())
         }
-        PlanCommand::List { call } => {
-            let (client, shape) = call.open();
-            ledger(&client, shape)
-        }
+        PlanCommand::List => ledger(&client, shape),
     }
 }
 

@@ -18,8 +18,6 @@ pub enum ShardCommand {
         /// Only shards of this node
         #[arg(long, value_name = "NAME")]
         node: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Move a shard to another node; waits until the move completes
     Move {
@@ -28,8 +26,6 @@ pub enum ShardCommand {
         /// The target node
         #[arg(long, value_name = "NODE")]
         to: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Keep a shard where it is while its owner is up
     Pause(ShardChangeArgs),
@@ -42,8 +38,6 @@ pub enum ShardCommand {
 pub struct ShardChangeArgs {
     /// The shard's number
     pub shard: u32,
-    #[command(flatten)]
-    pub call: CallArgs,
 }
 
 /// How often is looked whether a shard has arrived.
@@ -52,10 +46,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const LOOKS_MAX: u32 = 600;
 
 /// Runs one verb.
-pub fn run(command: &ShardCommand) -> Result<(), Failure> {
+pub fn run(command: &ShardCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
-        ShardCommand::List { node, call } => {
-            let (client, shape) = call.open();
+        ShardCommand::List { node } => {
             let shards =
                 client.query::<ShardsAnswer>("/v1/cluster/shards", &ShardsQuery { node: node.clone() })?;
             if shape == Shape::Text {
@@ -64,18 +58,15 @@ pub fn run(command: &ShardCommand) -> Result<(), Failure> {
             shards.print(shape, &render(&shards));
             Ok(())
         }
-        ShardCommand::Move { shard, to, call } => {
-            let (client, shape) = call.open();
-            move_shard(&client, shape, *shard, to)
-        }
-        ShardCommand::Pause(verb) => change(verb, "pause", "stays where it is"),
-        ShardCommand::Unpause(verb) => change(verb, "unpause", "moves as planned"),
+        ShardCommand::Move { shard, to } => move_shard(&client, shape, *shard, to),
+        ShardCommand::Pause(verb) => change(verb, "pause", "stays where it is", call),
+        ShardCommand::Unpause(verb) => change(verb, "unpause", "moves as planned", call),
     }
 }
 
-fn change(verb: &ShardChangeArgs, word: &str, told: &str) -> Result<(), Failure> {
+fn change(verb: &ShardChangeArgs, word: &str, done: &str, call: &CallArgs) -> Result<(), Failure> {
     let what = format!("shards/{}/{word}", verb.shard);
-    cluster::request_change(&verb.call, &what, &format!("shard {} {told}", verb.shard))
+    cluster::request_change(call, &what, &format!("shard {} {done}", verb.shard))
 }
 
 fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(), Failure> {

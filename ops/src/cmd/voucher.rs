@@ -19,10 +19,7 @@ const CODES_AT_ONCE: usize = 20_000;
 #[derive(Debug, Subcommand)]
 pub enum VoucherCommand {
     /// List the pools with their total, issued and remaining codes
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List,
     /// Add codes to a pool; duplicates are skipped
     Add {
         /// The pool's id in the playbook
@@ -31,22 +28,19 @@ pub enum VoucherCommand {
         file: PathBuf,
         #[command(flatten)]
         table: TableArgs,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Runs one verb.
-pub fn run(command: &VoucherCommand) -> Result<(), Failure> {
+pub fn run(command: &VoucherCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     match command {
-        VoucherCommand::List { call } => {
-            let (client, shape) = call.open();
+        VoucherCommand::List => {
             let answer = client.get::<VoucherPoolsAnswer>("/v1/vouchers")?;
             answer.print(shape, &render(&answer.pools));
         }
-        VoucherCommand::Add { pool, file, table, call } => {
+        VoucherCommand::Add { pool, file, table } => {
             let codes = read_list(file, &table.read_mapping()?, RowKind::Codes)?;
-            let (client, shape) = call.open();
             let path = format!("/v1/vouchers/{}/codes", encode(pool));
             let (mut added, mut known, mut after) = (0, 0, None);
             for part in codes.chunks(CODES_AT_ONCE) {

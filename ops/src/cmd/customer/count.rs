@@ -17,13 +17,11 @@ pub struct CountArgs {
     /// The channel that the count is for, whose consents to profiling apply
     #[arg(long, value_name = "NAME")]
     channel: Option<Name>,
-    #[command(flatten)]
-    call: CallArgs,
 }
 
 /// Counts. The job goes on if the command is interrupted, and repeating the command joins it.
-pub fn run(args: &CountArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+pub fn run(args: &CountArgs, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     let client = client.surviving_restarts()?;
     let body = CountBody { segment: args.segment.clone(), channel: args.channel.clone() };
     let answer = run_count(&client, "/v1/counts", &body, |answer: &CountAnswer| &answer.job)?;

@@ -49,8 +49,6 @@ pub struct DecideArgs {
     /// Also explain why this offer was chosen, or why not
     #[arg(long, value_name = "OFFER")]
     pub why_not: Option<String>,
-    #[command(flatten)]
-    pub call: CallArgs,
 }
 
 /// The channel of a look that names none.
@@ -67,8 +65,8 @@ pub enum Direction {
 
 /// Text output explains the decision and summarises the customer; `--why-not` also explains that offer. JSON output combines
 /// decision and explanation in one document.
-pub fn run(args: &DecideArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+pub fn run(args: &DecideArgs, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     if args.look || args.playbook.is_some() {
         return look(args, &client, shape);
     }

@@ -22,12 +22,10 @@ pub struct DeliveriesArgs {
     /// Explain instead what this campaign run did with the customer, or why it left the customer out
     #[arg(long, value_name = "RUN", conflicts_with = "limit")]
     campaign: Option<String>,
-    #[command(flatten)]
-    call: CallArgs,
 }
 
-pub fn run(args: &DeliveriesArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+pub fn run(args: &DeliveriesArgs, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
     if let Some(run) = &args.campaign {
         let answer =
             client.get::<RunExplanation>(&path(&args.id, &format!("/campaigns/{}", encode(run)))?)?;

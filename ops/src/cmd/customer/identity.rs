@@ -21,8 +21,6 @@ pub enum AliasCommand {
         /// The line it belongs to
         #[arg(long)]
         line: Option<String>,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Retire an alias that gets a new owner, such as a recycled phone number
     Retire {
@@ -30,8 +28,6 @@ pub enum AliasCommand {
         id: String,
         /// The alias to retire
         alias: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
     /// Remove an alias from a customer
     Remove {
@@ -39,27 +35,21 @@ pub enum AliasCommand {
         id: String,
         /// The alias
         alias: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
 /// Adds or removes an alias.
-pub fn alias(command: AliasCommand) -> Result<(), Failure> {
-    let (answer, shape, done): (Answer<AliasAnswer>, _, _) = match command {
-        AliasCommand::Retire { id, alias, call } => {
-            let (client, shape) = call.open();
+pub fn alias(command: AliasCommand, call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
+    let (answer, done): (Answer<AliasAnswer>, _) = match command {
+        AliasCommand::Retire { id, alias } => {
             let path = format!("{}/retire", alias_path(&id, &alias)?);
-            (client.post_empty(&path)?, shape, "is free for its next owner and no longer")
+            (client.post_empty(&path)?, "is free for its next owner and no longer")
         }
-        AliasCommand::Add { id, alias, line, call } => {
-            let (client, shape) = call.open();
-            (client.put(&alias_path(&id, &alias)?, &AliasBody { line })?, shape, "is")
+        AliasCommand::Add { id, alias, line } => {
+            (client.put(&alias_path(&id, &alias)?, &AliasBody { line })?, "is")
         }
-        AliasCommand::Remove { id, alias, call } => {
-            let (client, shape) = call.open();
-            (client.delete(&alias_path(&id, &alias)?)?, shape, "is no longer")
-        }
+        AliasCommand::Remove { id, alias } => (client.delete(&alias_path(&id, &alias)?)?, "is no longer"),
     };
     let done = if answer.applied { done } else { "was not" };
     answer.print(shape, &format!("{} {done} an id of customer {}", answer.alias, answer.customer));

@@ -24,8 +24,6 @@ pub enum OverrideCommand {
         id: String,
         /// The offer
         offer: String,
-        #[command(flatten)]
-        call: CallArgs,
     },
 }
 
@@ -45,16 +43,14 @@ pub struct OverrideArgs {
     /// When the override ends (RFC 3339); at most 90 days from now
     #[arg(long, value_name = "TIME")]
     pub until: String,
-    #[command(flatten)]
-    pub call: CallArgs,
 }
 
 /// Runs one verb.
-pub fn run(command: &OverrideCommand) -> Result<(), Failure> {
+pub fn run(command: &OverrideCommand, call: &CallArgs) -> Result<(), Failure> {
     match command {
-        OverrideCommand::Pin(args) => put(ActionWord::Pin, "is pinned", args),
-        OverrideCommand::Block(args) => put(ActionWord::Block, "is blocked", args),
-        OverrideCommand::Remove { id, offer, call } => {
+        OverrideCommand::Pin(args) => put(ActionWord::Pin, "is pinned", args, call),
+        OverrideCommand::Block(args) => put(ActionWord::Block, "is blocked", args, call),
+        OverrideCommand::Remove { id, offer } => {
             let (client, _) = call.open();
             let query = OverrideQuery { offer: Some(offer.as_str().into()) };
             let answer = client.delete(&with_query(&path(id, "/overrides")?, &query))?;
@@ -63,7 +59,7 @@ pub fn run(command: &OverrideCommand) -> Result<(), Failure> {
     }
 }
 
-fn put(action: ActionWord, done: &str, args: &OverrideArgs) -> Result<(), Failure> {
+fn put(action: ActionWord, done: &str, args: &OverrideArgs, call: &CallArgs) -> Result<(), Failure> {
     let until = crate::cmd::flags::parse_time("--until", &args.until)?;
     let body = OverrideBody {
         offer: args.offer.clone(),
@@ -72,10 +68,10 @@ fn put(action: ActionWord, done: &str, args: &OverrideArgs) -> Result<(), Failur
         by: args.by.clone(),
         expires_at: Time(until),
     };
-    let (client, _) = args.call.open();
+    let (client, _) = call.open();
     let answer = client.put(&path(&args.id, "/overrides")?, &body)?;
 
-    print_outcome(&answer, &args.call, &format!("{} {done} until {until}", args.offer))
+    print_outcome(&answer, call, &format!("{} {done} until {until}", args.offer))
 }
 
 fn print_outcome(answer: &Answer<OverrideChangeAnswer>, call: &CallArgs, done: &str) -> Result<(), Failure> {
