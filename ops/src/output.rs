@@ -83,6 +83,11 @@ impl Table {
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
+
+    /// The table as text, or `message` if it has no rows.
+    pub fn or_if_empty(&self, message: &str) -> String {
+        if self.is_empty() { message.to_owned() } else { self.to_string() }
+    }
 }
 
 impl fmt::Display for Table {

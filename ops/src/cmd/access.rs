@@ -127,9 +127,6 @@ fn show_made(made: &Answer<MadeTokenAnswer>, shape: Shape) {
 }
 
 fn render(tokens: &[TokenAnswer], now: Timestamp) -> String {
-    if tokens.is_empty() {
-        return "there are no tokens; `rapport access token create` creates one".to_owned();
-    }
     let mut table = Table::new(&["id", "name", "role", "for", "rate>", "expires", "last used here"]);
     for token in tokens {
         let ends = match (token.revoked_at, token.expires_at) {
@@ -155,7 +152,7 @@ fn render(tokens: &[TokenAnswer], now: Timestamp) -> String {
             &token.used_at,
         ]);
     }
-    table.to_string()
+    table.or_if_empty("there are no tokens; `rapport access token create` creates one")
 }
 
 #[cfg(test)]

@@ -100,9 +100,6 @@ fn export(client: &Client, query: AuditQuery, file: &Path) -> Result<(), Failure
 }
 
 fn render(entries: &[AuditEntry]) -> String {
-    if entries.is_empty() {
-        return "no audit entries found".to_owned();
-    }
     let mut table = Table::new(&["at", "who", "role", "what", "to", "result", "from"]);
     for entry in entries {
         let change = match (entry.before.as_deref(), entry.after.as_deref()) {
@@ -121,7 +118,7 @@ fn render(entries: &[AuditEntry]) -> String {
             if entry.status < 400 { done.to_owned() } else { show_or(&entry.code, &entry.status.show()) };
         table.push(&[&entry.at, &entry.who, &entry.role, &entry.what, &to.join(", "), &result, &entry.from]);
     }
-    table.to_string()
+    table.or_if_empty("no audit entries found")
 }
 
 #[cfg(test)]

@@ -50,9 +50,6 @@ pub fn run(command: &FeedCommand, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn render(feeds: &[FeedAnswer]) -> String {
-    if feeds.is_empty() {
-        return "the playbook has no feeds".to_owned();
-    }
     let mut table = Table::new(&["feed", "kind", "node", "lag>", "position", ""]);
     for feed in feeds {
         let state = match (feed.stopped, feed.last_error.as_deref()) {
@@ -63,7 +60,7 @@ fn render(feeds: &[FeedAnswer]) -> String {
         let behind = format!("{:.0} s", feed.behind_seconds);
         table.push(&[&feed.id, &word_of(feed.kind), &feed.node, &behind, &feed.position, &state]);
     }
-    table.to_string()
+    table.or_if_empty("the playbook has no feeds")
 }
 
 #[cfg(test)]

@@ -36,14 +36,11 @@ pub fn run(command: &HubCommand, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn render(hubs: &[HubAnswer]) -> String {
-    if hubs.is_empty() {
-        return "there are no hubs".to_owned();
-    }
     let mut table = Table::new(&["hub", "api", "callback", "since", ""]);
     for hub in hubs {
         let state = if hub.allowed { "" } else { "paused: not in allowed_hosts, or no endpoint in staging" }
             .to_owned();
         table.push(&[&hub.id, &hub.api, &hub.callback, &hub.since, &state]);
     }
-    table.to_string()
+    table.or_if_empty("there are no hubs")
 }

@@ -109,14 +109,11 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn render(unsent: &[UnsentMessage]) -> String {
-    if unsent.is_empty() {
-        return "no unsent messages".to_owned();
-    }
     let mut table = Table::new(&["failed at", "customer", "contact", "channel", "why", "attempts>", ""]);
     for UnsentMessage { customer, unsent: one } in unsent {
         let doubt = if one.doubtful { "may have been sent; " } else { "" };
         let detail = format!("{doubt}{}", one.detail);
         table.push(&[&one.at, customer, &one.contact_id, &one.channel, &one.code, &one.attempts, &detail]);
     }
-    table.to_string()
+    table.or_if_empty("no unsent messages")
 }

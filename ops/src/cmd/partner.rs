@@ -127,15 +127,12 @@ fn write_files(dir: &Path, partner: &str, texts: &[&str]) -> Result<(), Failure>
 }
 
 fn table(proposals: &[ProposalAnswer]) -> String {
-    if proposals.is_empty() {
-        return "there are no proposals".to_owned();
-    }
     let mut table = Table::new(&["partner", "proposed", "offers>", "state", ""]);
     for one in proposals {
         let state = word_of(one.state).replace('_', " ");
         table.push(&[&one.partner, &one.at, &one.offers.len(), &state, &show_or(&one.reason, "")]);
     }
-    table.to_string()
+    table.or_if_empty("there are no proposals")
 }
 
 fn audience(answer: &AudienceAnswer) -> String {

@@ -68,9 +68,6 @@ pub fn run(command: &VoucherCommand, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn render(pools: &[VoucherPoolAnswer]) -> String {
-    if pools.is_empty() {
-        return "the playbook has no voucher pools".to_owned();
-    }
     let mut table = Table::new(&["pool", "codes>", "issued>", "left>", ""]);
     for pool in pools {
         let state = match (pool.left == 0, pool.low) {
@@ -80,7 +77,7 @@ fn render(pools: &[VoucherPoolAnswer]) -> String {
         };
         table.push(&[&pool.id, &pool.codes, &pool.given, &pool.left, &state]);
     }
-    table.to_string()
+    table.or_if_empty("the playbook has no voucher pools")
 }
 
 #[cfg(test)]
