@@ -179,7 +179,7 @@ impl Source {
 macro_rules! sections {
     ($($(#[doc = $doc:literal])* $name:ident { $($(#[$attribute:meta])* $field:ident: $type:ty,)* })*) => {$(
         $(#[doc = $doc])*
-        #[derive(Clone, Debug, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Default, Serialize, Deserialize)]
         #[allow(missing_docs, reason = "the fields are the keys of the playbook, described in its reference")]
         pub struct $name { $($(#[$attribute])* pub $field: $type,)* }
     )*};

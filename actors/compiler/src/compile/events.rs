@@ -6,7 +6,6 @@ use super::look_up::LookUp;
 use crate::source::{CHANGES, Event, Source, Text, Update as WrittenUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
-use playbook::dictionary::TagKind;
 use playbook::{
     DataField, Derived, EventChange, EventType, Folding, Formula, Rule, Tag, TagKind, TagNumber, Update,
 };

@@ -7,7 +7,7 @@ use playbook::audiences::TAG_PREFIX;
 use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::value::Name;
-use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX, TagKind};
+use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::PURPOSES;
 use playbook::{

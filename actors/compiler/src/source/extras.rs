@@ -1,20 +1,11 @@
 //! The optional parts of an offer as written, and the sections that belong to them.
 
 use super::fields::Fields;
-use super::{Located, Measure, PricePlan, Text};
+use super::{Located, Measure, PricePlan, Text, sections};
 use crate::text::NodeKind;
 use playbook::base::value::Value;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-macro_rules! sections {
-    ($($(#[doc = $doc:literal])* $name:ident { $($(#[$attribute:meta])* $field:ident: $type:ty,)* })*) => {$(
-        $(#[doc = $doc])*
-        #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-        #[allow(missing_docs, reason = "the fields are the keys of the playbook, described in its reference")]
-        pub struct $name { $($(#[$attribute])* pub $field: $type,)* }
-    )*};
-}
 
 sections! {
     /// The rarely used keys of an offer
