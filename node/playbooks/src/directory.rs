@@ -37,15 +37,27 @@ impl Directory {
 /// # Errors
 /// [`NodeError::Options`] naming the directory or file that can't be read.
 pub fn read_directory(dir: &Path) -> Result<Directory, NodeError> {
-    let mut found = Directory::default();
-    gather(dir, Path::new(""), &mut found)?;
-    found.files.sort();
-    found.ignored.sort();
+    let found = list_directory(dir)?;
     if found.files.is_empty() {
         let others = found.ignored_note().map(|note| format!("; {note}")).unwrap_or_default();
         return Err(unreadable(dir, &format!("no .yaml, .yml or .json file in it{others}")));
     }
     Ok(found)
+}
+
+/// The same for a directory that may hold no playbook.
+pub fn list_directory(dir: &Path) -> Result<Directory, NodeError> {
+    let mut found = Directory::default();
+    gather(dir, Path::new(""), &mut found)?;
+    found.files.sort();
+    found.ignored.sort();
+    Ok(found)
+}
+
+/// Whether a path is inside a playbook's directory, and is read.
+pub fn is_playbook_file(path: &str) -> bool {
+    let has_ending = [".yaml", ".yml", ".json"].iter().any(|ending| path.to_lowercase().ends_with(ending));
+    has_ending && path.split('/').all(|name| !name.is_empty() && !is_hidden(name))
 }
 
 /// The id of the directory's playbook; `None` when its files can't be read as one.
@@ -63,12 +75,9 @@ fn gather(root: &Path, below: &Path, found: &mut Directory) -> Result<(), NodeEr
     for entry in fs::read_dir(&dir).map_err(|error| unreadable(&dir, &error))? {
         let entry = entry.map_err(|error| unreadable(&dir, &error))?;
         let (path, name) = (entry.path(), below.join(entry.file_name()));
-        let lower = entry.file_name().to_string_lossy().to_lowercase();
-        // Office programs begin their lock files with `~$`.
-        let is_hidden = lower.starts_with('.') || lower.starts_with("~$");
-        if !is_hidden && path.is_dir() {
+        if !is_hidden(&entry.file_name().to_string_lossy()) && path.is_dir() {
             gather(root, &name, found)?;
-        } else if !is_hidden && [".yaml", ".yml", ".json"].iter().any(|ending| lower.ends_with(ending)) {
+        } else if is_playbook_file(&name.to_string_lossy()) {
             let bytes = fs::read(&path).map_err(|error| unreadable(&path, &error))?;
             let text = decode(bytes).map_err(|what| unreadable(&path, &what))?;
             found.files.push((name.display().to_string(), text));
@@ -80,6 +89,11 @@ fn gather(root: &Path, below: &Path, found: &mut Directory) -> Result<(), NodeEr
         }
     }
     Ok(())
+}
+
+/// Office programs begin their lock files with `~$`.
+fn is_hidden(name: &str) -> bool {
+    name.starts_with('.') || name.starts_with("~$")
 }
 
 fn unreadable(path: &Path, why: &dyn Display) -> NodeError {

@@ -3,6 +3,7 @@
 pub mod files;
 mod diff;
 mod preflight;
+mod pull;
 mod uses;
 
 use crate::client::{Answer, CallError, Client, raw_items};
@@ -75,6 +76,8 @@ pub enum PlaybookCommand {
         #[command(flatten)]
         call: CallArgs,
     },
+    /// Write the active playbook's files, with console edits, into a directory
+    Pull(pull::PullArgs),
     /// Print what drafts changed in your files, as a patch: `rapport playbook patch | git apply`
     Patch {
         /// Id (or id prefix) of the changed playbook [default: the active one]
@@ -147,6 +150,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
             let first = (!no_preflight).then(|| quick_preflight(&dir, &call));
             apply(&dir, at.as_deref(), began_from.as_deref(), first.as_ref(), &call)
         }
+        PlaybookCommand::Pull(args) => pull::run(&args),
         PlaybookCommand::Patch { id, from, call } => patch(id.as_deref(), from.as_deref(), &call),
         PlaybookCommand::List { call } => list_playbooks(&call),
         PlaybookCommand::Approve { id, call } => approve(&id, &call),
