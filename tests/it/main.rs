@@ -56,6 +56,7 @@ mod demo;
 mod lints;
 mod links;
 mod recovery;
+mod environments;
 mod blocklists;
 mod learning;
 mod docs;

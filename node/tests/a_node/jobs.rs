@@ -15,7 +15,7 @@ pub struct Setup {
     pub cluster: TestCluster,
     pub clients: Vec<Client>,
     pub clock: TestClock,
-    store: Arc<dyn Store>,
+    pub store: Arc<dyn Store>,
     pub _dir: tempfile::TempDir,
 }
 

@@ -36,6 +36,7 @@ mod imports;
 mod tmf;
 mod masking;
 mod destinations;
+mod environments;
 mod sign_on;
 
 use client::{Client, Reply};
