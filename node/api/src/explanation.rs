@@ -6,7 +6,7 @@ use crate::time::Time;
 use crate::value;
 use crate::words::{StageWord, Word};
 use engine::decision::CapUse;
-use engine::decision::explanation::{DecisionStage, Explanation, Fate, Score, TagGround};
+use engine::decision::explanation::{Explanation, Fate, Score, TagGround};
 use engine::decision::log::LoggedDecision;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
@@ -206,7 +206,7 @@ impl CandidateAnswer {
         CandidateAnswer {
             offer: fate.offer.clone(),
             title: fate.title.clone(),
-            stage: stage_word(fate.stage).into(),
+            stage: fate.stage.word().into(),
             code: fate.code.into(),
             needed: fate.needed.clone(),
             actual: fate.actual.clone(),
@@ -254,24 +254,5 @@ impl ScoreAnswer {
             contributions: score.contributions.iter().map(contribution).collect(),
             hidden: Vec::new(),
         }
-    }
-}
-
-fn stage_word(stage: DecisionStage) -> &'static str {
-    match stage {
-        DecisionStage::Validity => "validity",
-        DecisionStage::Consent => "consent",
-        DecisionStage::Calendar => "calendar",
-        DecisionStage::Eligible => "eligible",
-        DecisionStage::Applicable => "applicable",
-        DecisionStage::Suitable => "suitable",
-        DecisionStage::Refusal => "refusal",
-        DecisionStage::Caps => "caps",
-        DecisionStage::QuietHours => "quiet_hours",
-        DecisionStage::Holdout => "holdout",
-        DecisionStage::Score => "score",
-        DecisionStage::Diversity => "diversity",
-        DecisionStage::Top => "top",
-        DecisionStage::Shown => "shown",
     }
 }

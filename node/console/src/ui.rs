@@ -2,25 +2,15 @@
 
 use maud::{Markup, Render, html};
 
-/// What a colour says. The text beside it always says it too.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
-    Neutral,
-    Info,
-    Good,
-    Warn,
-    Bad,
-}
-
-impl Tone {
-    fn class(self) -> &'static str {
-        match self {
-            Tone::Neutral => "neutral",
-            Tone::Info => "info",
-            Tone::Good => "good",
-            Tone::Warn => "warn",
-            Tone::Bad => "bad",
-        }
+playbook::word_enum! {
+    /// What a colour says. The text beside it always says it too.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Tone {
+        Neutral = "neutral",
+        Info = "info",
+        Good = "good",
+        Warn = "warn",
+        Bad = "bad",
     }
 }
 
@@ -97,16 +87,16 @@ pub fn figure(label: &str, value: impl Render, note: impl Render) -> Markup {
 
 /// How a figure compares with an earlier one.
 pub fn change(text: &str, tone: Tone) -> Markup {
-    html! { span.change.(tone.class()) { (text) } }
+    html! { span.change.(tone.word()) { (text) } }
 }
 
 /// A status.
 pub fn badge(text: &str, tone: Tone) -> Markup {
-    html! { span.badge.(tone.class()) { (text) } }
+    html! { span.badge.(tone.word()) { (text) } }
 }
 
 pub fn notice(tone: Tone, body: impl Render) -> Markup {
-    html! { div.notice.(tone.class()) role=(if tone == Tone::Bad { "alert" } else { "status" }) { (body) } }
+    html! { div.notice.(tone.word()) role=(if tone == Tone::Bad { "alert" } else { "status" }) { (body) } }
 }
 
 /// What stands in the place of a list without items.

@@ -295,8 +295,7 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
     let channels: Vec<Name> =
         written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
     let count = u32::try_from(count.value).ok();
-    let words = [("customer", ResponseBy::Customer), ("agent", ResponseBy::Agent)];
-    let by = optional(&written.by, |text| look_up.word(text, about, &words));
+    let by = optional(&written.by, |text| look_up.word(text, about, &ResponseBy::WORDS));
     Some(Suppress {
         on: on?,
         by: by?,

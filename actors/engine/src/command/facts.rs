@@ -98,15 +98,11 @@ pub(crate) fn of_response(
     if let Some(contact) = contact.filter(|_| !is_answer) {
         return of_contact(contact, response.kind.word(), at);
     }
-    let by = match response.by {
-        ResponseBy::Customer => "customer",
-        ResponseBy::Agent => "agent",
-    };
     let body = FactFields::new()
         .with("response", response.kind.word())
         .with("offer", offer)
         .with_some("channel", contact.map(|contact| &contact.channel))
-        .with("by", by)
+        .with("by", response.by.word())
         .with("applied", code.is_none())
         .with_some("code", code)
         .with_some(

@@ -103,36 +103,38 @@ pub struct Score {
     pub contributions: Vec<(Name, f64)>,
 }
 
-/// The stages of a decision, in their order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum DecisionStage {
-    /// Dates, channel, direction and purpose.
-    Validity,
-    /// Consent for purpose and channel.
-    Consent,
-    /// The campaign calendar.
-    Calendar,
-    /// May have it.
-    Eligible,
-    /// Makes sense now.
-    Applicable,
-    /// Right for them.
-    Suitable,
-    /// Refusals and suppression.
-    Refusal,
-    /// Frequency caps.
-    Caps,
-    QuietHours,
-    /// Control groups.
-    Holdout,
-    /// Value and priority.
-    Score,
-    /// At most so many of a family.
-    Diversity,
-    /// The best of the rest.
-    Top,
-    /// In the list.
-    Shown,
+playbook::word_enum! {
+    /// The stages of a decision, in their order.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum DecisionStage {
+        /// Dates, channel, direction and purpose.
+        Validity = "validity",
+        /// Consent for purpose and channel.
+        Consent = "consent",
+        /// The campaign calendar.
+        Calendar = "calendar",
+        /// May have it.
+        Eligible = "eligible",
+        /// Makes sense now.
+        Applicable = "applicable",
+        /// Right for them.
+        Suitable = "suitable",
+        /// Refusals and suppression.
+        Refusal = "refusal",
+        /// Frequency caps.
+        Caps = "caps",
+        QuietHours = "quiet_hours",
+        /// Control groups.
+        Holdout = "holdout",
+        /// Value and priority.
+        Score = "score",
+        /// At most so many of a family.
+        Diversity = "diversity",
+        /// The best of the rest.
+        Top = "top",
+        /// In the list.
+        Shown = "shown",
+    }
 }
 
 /// A larger gap between the contributions and the log-odds is not a rounding error.

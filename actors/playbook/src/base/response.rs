@@ -36,12 +36,14 @@ impl ResponseKind {
     }
 }
 
-/// Who gave a response.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum ResponseBy {
-    /// The customer's (or the channel's on the customer's behalf).
-    #[default]
-    Customer,
-    /// An agent's judgement.
-    Agent,
+crate::word_enum! {
+    /// Who gave a response.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+    pub enum ResponseBy {
+        /// The customer's (or the channel's on the customer's behalf).
+        #[default]
+        Customer = "customer",
+        /// An agent's judgement.
+        Agent = "agent",
+    }
 }

@@ -239,10 +239,10 @@ impl<'a> TagNames<'a> {
             Expr::All(parts) => self.joined(parts, " && "),
             Expr::Any(parts) => self.joined(parts, " || "),
             Expr::Compare(sign, left, right) => {
-                format!("{} {} {}", self.inner(left), sign.sign(), self.inner(right))
+                format!("{} {} {}", self.inner(left), sign.word(), self.inner(right))
             }
             Expr::Arithmetic(sign, left, right) => {
-                format!("{} {} {}", self.inner(left), sign.sign(), self.inner(right))
+                format!("{} {} {}", self.inner(left), sign.word(), self.inner(right))
             }
         }
     }

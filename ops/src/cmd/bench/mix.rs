@@ -2,44 +2,22 @@
 
 use crate::rng::Rng;
 
-/// One kind of call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Operation {
-    /// One event.
-    Event,
-    /// Many events of many customers as lines in one call.
-    Bulk,
-    /// The customer came to us.
-    Inbound,
-    /// We go to the customer: reserves a contact.
-    Outbound,
-    /// What the customer said to a decision just taken.
-    Response,
-    /// The 360-degree view.
-    View,
-}
-
-/// In the order they are reported.
-pub const OPERATIONS: [Operation; 6] = [
-    Operation::Event,
-    Operation::Bulk,
-    Operation::Inbound,
-    Operation::Outbound,
-    Operation::Response,
-    Operation::View,
-];
-
-impl Operation {
-    /// As written on the command line and in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Operation::Event => "event",
-            Operation::Bulk => "bulk",
-            Operation::Inbound => "inbound",
-            Operation::Outbound => "outbound",
-            Operation::Response => "response",
-            Operation::View => "view",
-        }
+playbook::word_enum! {
+    /// One kind of call, in the order of reports.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Operation {
+        /// One event.
+        Event = "event",
+        /// Many events of many customers as lines in one call.
+        Bulk = "bulk",
+        /// The customer came to us.
+        Inbound = "inbound",
+        /// We go to the customer: reserves a contact.
+        Outbound = "outbound",
+        /// What the customer said to a decision just taken.
+        Response = "response",
+        /// The 360-degree view.
+        View = "view",
     }
 }
 
@@ -56,9 +34,9 @@ impl Mix {
         let mut shares: Vec<(Operation, u32)> = Vec::new();
         for part in text.split(',').map(str::trim) {
             let (name, share) = part.split_once('=').ok_or_else(|| format!("{part:?} is not NAME=SHARE"))?;
-            let known = OPERATIONS.into_iter().find(|operation| operation.name() == name);
+            let known = Operation::ALL.into_iter().find(|operation| operation.word() == name);
             let operation = known.ok_or_else(|| {
-                let names = OPERATIONS.map(Operation::name).join(", ");
+                let names = Operation::ALL.map(Operation::word).join(", ");
                 format!("unknown request type {name:?}; use one of {names}")
             })?;
             if shares.iter().any(|(other, _)| *other == operation) {

@@ -1,7 +1,7 @@
 //! What was measured, as a table and as JSON.
 
 use super::caller::CallOutcome;
-use super::mix::{OPERATIONS, Operation};
+use super::mix::Operation;
 use crate::error::Failure;
 use crate::output::{Table, format_count};
 use hdrhistogram::Histogram;
@@ -87,7 +87,7 @@ impl CallCounts {
             let OperationCounts { latency_us, failed } = self.0.remove(&operation)?;
             Some(OperationRow { operation, latency_us, failed })
         };
-        OPERATIONS.into_iter().filter_map(row).collect()
+        Operation::ALL.into_iter().filter_map(row).collect()
     }
 }
 
@@ -140,7 +140,7 @@ impl LoadReport {
         let row = |row: &OperationRow| {
             let at = |percentile| row.latency_us.value_at_percentile(percentile);
             json!({
-                "operation": row.operation.name(), "count": row.latency_us.len(),
+                "operation": row.operation.word(), "count": row.latency_us.len(),
                 "a_second": self.a_second(row.latency_us.len()), "failed": row.failed,
                 "latency_us": {
                     "p50": at(50.0), "p90": at(90.0), "p99": at(99.0), "p999": at(99.9), "max": row.latency_us.max(),
@@ -173,7 +173,7 @@ impl fmt::Display for LoadReport {
         for row in &self.rows {
             let count = row.latency_us.len();
             let mut cells = vec![
-                row.operation.name().to_owned(),
+                row.operation.word().to_owned(),
                 format_count(count),
                 format_count(self.a_second(count) as u64),
                 format_count(row.failed_count()),
@@ -215,7 +215,7 @@ impl fmt::Display for LoadReport {
         for row in self.rows.iter().filter(|row| !row.failed.is_empty()) {
             let codes: Vec<String> =
                 row.failed.iter().map(|(code, count)| format!("{count} {code}")).collect();
-            write!(f, "\n{} that failed: {}", row.operation.name(), codes.join(", "))?;
+            write!(f, "\n{} that failed: {}", row.operation.word(), codes.join(", "))?;
         }
         Ok(())
     }
