@@ -91,15 +91,15 @@ pub(crate) fn count_disk_full(writes: usize) {
 }
 
 /// Measures how long something took.
-pub(crate) struct Stopwatch(std::time::Instant);
+pub struct Stopwatch(std::time::Instant);
 
 impl Stopwatch {
-    #[allow(clippy::disallowed_methods, reason = "only measured: no decision of the store depends on it")]
-    pub(crate) fn start() -> Stopwatch {
+    #[allow(clippy::disallowed_methods, reason = "only measured: no decision depends on it")]
+    pub fn start() -> Stopwatch {
         Stopwatch(std::time::Instant::now())
     }
 
-    pub(crate) fn elapsed(&self) -> Duration {
+    pub fn elapsed(&self) -> Duration {
         self.0.elapsed()
     }
 }

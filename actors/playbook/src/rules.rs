@@ -265,11 +265,6 @@ impl Rule {
         &self.0.code.predicates
     }
 
-    /// Whether [`Rule::predicates`] say all there is to the rule.
-    pub fn is_flat(&self) -> bool {
-        self.0.code.rest.is_none()
-    }
-
     /// What there is to the rule beside its predicates.
     #[inline]
     pub fn rest(&self) -> Option<&expr::Expr> {
@@ -393,11 +388,7 @@ impl Formula {
 
     /// The formula's number, always finite; `None` when something is missing or divided by zero.
     pub fn value(&self, facts: &impl Facts) -> Option<f64> {
-        match self.0.code.scalar(facts)? {
-            Scalar::Int(int) => Some(int as f64),
-            Scalar::Number(number) => Some(number),
-            _ => None,
-        }
+        self.0.code.scalar(facts)?.as_number()
     }
 
     /// The formula's value; an enum tag's value is its text. `None` when something is missing or divided by zero.

@@ -484,7 +484,7 @@ pub struct CampaignRejects {
 }
 
 /// A customer for whom a run decided nothing.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignReject {
     /// The customer's id.
     pub customer: String,

@@ -4,7 +4,6 @@
 //! decision log is read first. Leaves out the order, the rate and retries ([`super::pass`]).
 
 use super::audience::Member;
-use super::rejects::RejectedCustomer;
 use super::run::{CampaignRun, RunCounts};
 use engine::command::{Command, Reply};
 use engine::decision::Decision;
@@ -12,16 +11,17 @@ use engine::decision::best_hour;
 use engine::decision::blocklists::retry_after_ms;
 use engine::decision::log::LoggedDecision;
 use engine::decision::obstacle::main_reason;
+use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, Router};
+use node_web::customer_rows::key;
 use playbook::Timestamp;
-use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::protocols::Alphabet;
 use playbook::text_message::{count_parts, is_named_sms};
 use std::sync::Arc;
-use storage::{CustomerKey, Page, Store, StoreError};
+use storage::{Page, Store, StoreError};
 
 /// Decisions of a customer read at once.
 const LOG_ROWS: usize = 20;
@@ -45,9 +45,9 @@ pub enum AskOutcome {
     /// Nothing, for this reason.
     Nothing(String),
     /// The question is not for this customer.
-    Refused(RejectedCustomer),
+    Refused(CampaignReject),
     /// Nothing can be decided for this customer.
-    Failed(RejectedCustomer),
+    Failed(CampaignReject),
 }
 
 /// Asks customers.
@@ -87,7 +87,7 @@ impl Asker {
         {
             return Ok(AskOutcome::of_logged(&before));
         }
-        let rejected = |code: &str, detail: String| RejectedCustomer {
+        let rejected = |code: &str, detail: String| CampaignReject {
             customer: customer.as_str().to_owned(),
             code: code.to_owned(),
             detail,
@@ -201,7 +201,7 @@ impl AskOutcome {
     }
 
     /// Who is named because nothing was decided.
-    pub fn rejected(&self) -> Option<&RejectedCustomer> {
+    pub fn rejected(&self) -> Option<&CampaignReject> {
         match self {
             AskOutcome::Refused(rejected) | AskOutcome::Failed(rejected) => Some(rejected),
             _ => None,
@@ -213,10 +213,6 @@ fn in_store(error: &StoreError) -> CallError {
     actors::serving::error::TurnError::Unavailable(error.to_string()).into()
 }
 
-fn key(customer: &CustomerId) -> CustomerKey {
-    CustomerKey { hash: customer.hash64(), id: customer.to_arc() }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -224,6 +220,7 @@ mod tests {
     use actors::serving::options::Clock;
     use node_runtime::routing::test_node;
     use playbook::base::consent::{ConsentRecord, ConsentState};
+    use playbook::base::customer_id::CustomerId;
     use playbook::base::timestamp::DAY_MS;
     use std::sync::atomic::{AtomicI64, Ordering};
     use std::time::Duration;

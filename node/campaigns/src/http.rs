@@ -2,7 +2,6 @@
 
 use crate::budget::MoneyBudget;
 use crate::registry::RunError;
-use crate::rejects::RejectedCustomer;
 use crate::rounding::{round_answer, rounding_of};
 use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
@@ -17,8 +16,8 @@ use futures_util::future::try_join_all;
 use jiff::tz::TimeZone;
 use learning::active::Active;
 use node_api::campaign::{
-    CampaignAnswer, CampaignAsk, CampaignBody, CampaignCounts, CampaignQuery, CampaignReject,
-    CampaignRejects, CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule, part_cost,
+    CampaignAnswer, CampaignAsk, CampaignBody, CampaignCounts, CampaignQuery, CampaignRejects,
+    CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule, part_cost,
 };
 use node_api::cursor::read_place;
 use node_api::limits::FieldError;
@@ -160,8 +159,7 @@ pub async fn rejects(
         );
         return Err(Problem::forbidden("forbidden", detail));
     }
-    let told = |RejectedCustomer { customer, code, detail }| CampaignReject { customer, code, detail };
-    let rejects = crate::rejects::of_run(&core, &name).await?.into_iter().map(told).collect();
+    let rejects = crate::rejects::of_run(&core, &name).await?;
     Ok(reply::json(&CampaignRejects { rejects }))
 }
 

@@ -7,7 +7,7 @@ use super::asking::{AskOutcome, Asker, Recall};
 use super::audience::{BELOW_CUTOFF, Finding, Member, Selector, check_question};
 use super::budget::unread_sums;
 use super::ranking;
-use super::rejects::{self, RejectedCustomer};
+use super::rejects;
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
 use actors::serving::rate_limiter::RateLimiter;
@@ -15,6 +15,7 @@ use engine::command::campaign::{CHANNEL_BUSY, OVER_BUDGET};
 use engine::decision::holds;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::Active;
+use node_api::campaign::CampaignReject;
 use node_delivery::gateway::Gateway;
 use node_runtime::jobs::{JobContext, JobResult};
 use node_runtime::store::secret_key::{self, SecretKey};
@@ -311,7 +312,7 @@ impl<'a> Worker<'a> {
                 format!("the decision failed for all {} customers: {}", outcomes.len(), why.detail).into()
             );
         }
-        let rejected: Vec<RejectedCustomer> =
+        let rejected: Vec<CampaignReject> =
             outcomes.iter().filter_map(AskOutcome::rejected).cloned().collect();
         rejects::add(self.core, &run.run, &rejected).await?;
         let mut counts = RunCounts { walked: page.walked as u64, ..RunCounts::default() };
@@ -386,7 +387,7 @@ fn member(finding: &Finding) -> Option<&Member> {
 }
 
 /// Why nobody could be decided for, if it was so for enough customers.
-fn common_failure(outcomes: &[AskOutcome]) -> Option<&RejectedCustomer> {
+fn common_failure(outcomes: &[AskOutcome]) -> Option<&CampaignReject> {
     let failed = |outcome: &AskOutcome| matches!(outcome, AskOutcome::Failed(_));
     let is_hopeless = outcomes.len() >= HOPELESS && outcomes.iter().all(failed);
     outcomes.first().filter(|_| is_hopeless).and_then(AskOutcome::rejected)
@@ -400,7 +401,7 @@ mod tests {
     fn one_who_cannot_be_decided_for_is_named_and_only_many_mean_something_else() {
         let failed = |_| {
             let rejected =
-                RejectedCustomer { customer: "a".into(), code: "corrupt".into(), detail: String::new() };
+                CampaignReject { customer: "a".into(), code: "corrupt".into(), detail: String::new() };
             AskOutcome::Failed(rejected)
         };
         let many: Vec<AskOutcome> = (0..HOPELESS).map(failed).collect();

@@ -1,11 +1,11 @@
 //! The customers for whom a run decided nothing: one partition for each run, whose rows are erased with their customers.
 
+use node_api::campaign::CampaignReject;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, Upgrade, decode, digest, encode, shared, with_prefix};
 use playbook::base::customer_id::CustomerId;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use storage::StoreError;
 
@@ -16,22 +16,11 @@ const PREFIX: &str = "campaigns/rejects/";
 /// The same for the document in which earlier releases kept them.
 const OLD_PREFIX: &str = "campaign rejects:";
 
-/// A customer for whom nothing was decided, and why.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RejectedCustomer {
-    /// The customer's id.
-    pub customer: String,
-    /// For programs.
-    pub code: String,
-    /// For people.
-    pub detail: String,
-}
-
 /// The feature's state.
 pub struct RejectsUpgrade(pub Upgrade);
 
 /// Those of a run, batch by batch.
-pub async fn of_run(core: &Core, run: &str) -> Result<Vec<RejectedCustomer>, Problem> {
+pub async fn of_run(core: &Core, run: &str) -> Result<Vec<CampaignReject>, Problem> {
     ensure_upgraded(core).await?;
     let mut rows = with_prefix(core, &format!("{PREFIX}{run}"), "", REJECTS_MAX).await?;
     rows.sort_by_key(|row| row.version);
@@ -39,7 +28,7 @@ pub async fn of_run(core: &Core, run: &str) -> Result<Vec<RejectedCustomer>, Pro
 }
 
 /// Adds to them. The same customer and reason are listed once.
-pub async fn add(core: &Core, run: &str, more: &[RejectedCustomer]) -> Result<(), StoreError> {
+pub async fn add(core: &Core, run: &str, more: &[CampaignReject]) -> Result<(), StoreError> {
     if more.is_empty() {
         return Ok(());
     }
@@ -58,7 +47,7 @@ pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     ensure_upgraded(core).await?;
     let mut exported = Vec::new();
     for row in shared(core, ids, PREFIX).await? {
-        let RejectedCustomer { code, detail, .. } = decode(&row)?;
+        let CampaignReject { code, detail, .. } = decode(&row)?;
         exported.push(json!({"run": row.partition.strip_prefix(PREFIX), "code": code, "detail": detail}));
     }
     Ok(Json::Array(exported))
@@ -78,7 +67,7 @@ async fn upgrade(core: &Core) -> Result<(), Problem> {
             return Ok(());
         }
         for (key, run) in keys.iter().filter_map(|key| Some((key, key.strip_prefix(OLD_PREFIX)?))) {
-            let document = || Document::<Vec<RejectedCustomer>>::new(&*core.store, key);
+            let document = || Document::<Vec<CampaignReject>>::new(&*core.store, key);
             add(core, run, &document().get_or_default().await?).await?;
             document().delete().await?;
         }

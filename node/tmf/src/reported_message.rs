@@ -14,11 +14,11 @@ use node_web::personal_rows::digest;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::spelling::is_same_word;
+use playbook::base::timestamp::DAY_MS;
 use serde_json::Value as Json;
 
 /// Customers and addresses of one message: each is a turn.
 const RECEIVERS_MAX: usize = 100;
-const DAY_MS: i64 = 86_400_000;
 /// What may differ between two reports of one message.
 const LIFECYCLE: [&str; 8] =
     ["state", "status", "sendTime", "sendTimeComplete", "scheduledSendTime", "tryTimes", "href", "@type"];

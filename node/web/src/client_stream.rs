@@ -14,18 +14,13 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
 
 /// A connection to a client.
 pub struct ClientStream {
-    stream: ClientSocket,
+    stream: Either<TcpStream, Box<TlsStream<TcpStream>>>,
     node: HeaderValue,
     worded: Option<WordedRefusal>,
-}
-
-/// As it is, or encrypted.
-enum ClientSocket {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
 }
 
 /// An answer that is written in the place of a bare one.
@@ -45,8 +40,8 @@ impl ClientStream {
         // Else the last piece of a long answer waits until the one before is acknowledged, which clients put off for 40 ms.
         stream.set_nodelay(true)?;
         let stream = match tls {
-            None => ClientSocket::Plain(stream),
-            Some(tls) => ClientSocket::Tls(Box::new(tls.accept(stream).await?)),
+            None => Either::Left(stream),
+            Some(tls) => Either::Right(Box::new(tls.accept(stream).await?)),
         };
         Ok(ClientStream { stream, node, worded: None })
     }
@@ -54,40 +49,8 @@ impl ClientStream {
     /// The connection as the system knows it.
     pub fn tcp(&self) -> &TcpStream {
         match &self.stream {
-            ClientSocket::Plain(socket) => socket,
-            ClientSocket::Tls(stream) => stream.get_ref().0,
-        }
-    }
-}
-
-impl AsyncWrite for ClientSocket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            ClientSocket::Plain(socket) => Pin::new(socket).poll_write(cx, bytes),
-            ClientSocket::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            ClientSocket::Plain(socket) => Pin::new(socket).poll_flush(cx),
-            ClientSocket::Tls(stream) => Pin::new(stream).poll_flush(cx),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            ClientSocket::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
-            ClientSocket::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
-    }
-}
-
-impl AsyncRead for ClientSocket {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            ClientSocket::Plain(socket) => Pin::new(socket).poll_read(cx, into),
-            ClientSocket::Tls(stream) => Pin::new(stream).poll_read(cx, into),
+            Either::Left(socket) => socket,
+            Either::Right(stream) => stream.get_ref().0,
         }
     }
 }

@@ -52,7 +52,7 @@ use crate::error::Problem;
 use crate::feature::{Feature, States};
 use crate::limits::Limits;
 use crate::long_work::LongWork;
-use crate::metrics::{RouteMetrics, Stopwatch};
+use crate::metrics::RouteMetrics;
 use crate::page_session::PAGES;
 use crate::routes::RouteTable;
 use crate::slow_clients::WaitingBytes;
@@ -79,6 +79,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use storage::Store;
+use storage::metrics::Stopwatch;
 
 /// The console's pages, counted together.
 static PAGE_METRICS: RouteMetrics = RouteMetrics::of(PAGES);

@@ -45,20 +45,6 @@ impl RouteMetrics {
 /// Classes of status.
 const CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];
 
-/// Measures how long a request took.
-pub(crate) struct Stopwatch(std::time::Instant);
-
-impl Stopwatch {
-    #[allow(clippy::disallowed_methods, reason = "only measured: nothing is decided by it")]
-    pub(crate) fn start() -> Stopwatch {
-        Stopwatch(std::time::Instant::now())
-    }
-
-    pub(crate) fn elapsed(&self) -> Duration {
-        self.0.elapsed()
-    }
-}
-
 /// Whether everybody may do everything.
 pub fn set_access_open(is_open: bool) {
     gauge!(ACCESS_OPEN).set(f64::from(u8::from(is_open)));

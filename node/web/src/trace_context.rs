@@ -2,13 +2,13 @@
 //!
 //! Unless the node exports traces, the value stays as it came. An invalid one is ignored, as the standard asks.
 
-use crate::metrics::Stopwatch;
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::header::{HeaderName, HeaderValue};
 use actors::serving::span::{SpanKind, TRACER, TraceSpan, is_sampled};
 use futures_util::future::LocalBoxFuture;
 use node_runtime::routing::TRACEPARENT;
 use playbook::Name;
+use storage::metrics::Stopwatch;
 use tracing::{Instrument, debug, info, info_span};
 
 const HEADER: HeaderName = HeaderName::from_static("traceparent");

@@ -19,7 +19,7 @@ use playbook::dictionary::{tag_value, whole};
 use playbook::rules::PastResponse;
 use playbook::{
     Derived, EventChange, EventType, Facts, Folding, Formula, Playbook, Scalar, Tag, TagKind, TagNumber,
-    TagValue, Update,
+    TagValue, Update, affinity,
 };
 
 /// The field of an event's data in which an inventory says what the customer's other products of the same offering mean: `still_owned`,
@@ -253,7 +253,7 @@ impl Customer {
         }
         let entry = self.tags.get(number);
         let as_of = entry.map_or(heard.at, |entry| entry.as_of.max(heard.at));
-        let Some(folded) = step.after(entry.and_then(|entry| number_in(&entry.value))) else { return };
+        let Some(folded) = step.after(entry.and_then(|entry| affinity::number(&entry.value))) else { return };
         let value = match tag.kind {
             TagKind::Int => TagValue::Int(folded.round() as i64),
             _ => TagValue::Number(folded),
@@ -284,7 +284,7 @@ impl Customer {
     ) -> bool {
         let Some(derived) = &tag.derived else { return false };
         let there = self.tags.get(tag.number);
-        let known = there.and_then(|entry| Some((number_in(&entry.value)?, entry.as_of)));
+        let known = there.and_then(|entry| Some((affinity::number(&entry.value)?, entry.as_of)));
         self.derivations.record(tag.number, derived, said, at, || known, present)
             && self.refresh_derived(tag, present)
     }
@@ -292,15 +292,6 @@ impl Customer {
 
 fn plausible(amount: &f64) -> bool {
     amount.abs() <= AMOUNT_MAX
-}
-
-/// The number in a value, if it holds one.
-fn number_in(value: &TagValue) -> Option<f64> {
-    match value {
-        TagValue::Int(int) => Some(*int as f64),
-        TagValue::Number(number) => Some(*number),
-        _ => None,
-    }
 }
 
 /// The declared type with its name, if the event's data fits it.

@@ -201,8 +201,23 @@ impl Customer {
         let refusal = |one: &Suppressed| RefusalView {
             title: title(&one.id).filter(|_| one.scope == SuppressScope::Offer),
             after: self.refusals.cause(one),
-            ..RefusalView::from(one)
+            scope: one.scope,
+            id: Name::clone(&one.id),
+            channels: one.channels.clone(),
+            at: one.at,
+            until: one.until,
         };
+        let journey = |one: &JourneyInstance| JourneyView {
+            journey: Name::clone(&one.journey),
+            step: Name::clone(&one.step),
+            since: one.since,
+            version: Name::clone(&one.version),
+            offer: one.offer.clone(),
+            title: one.offer.as_deref().and_then(title),
+            next_at: [one.due_at, one.asks_at].into_iter().flatten().min(),
+        };
+        let merge =
+            |(id, from, at)| MergeView { merge_id: Name::clone(id), from: CustomerId::clone(from), at };
         CustomerView {
             customer: self.id.clone(),
             tags,
@@ -225,16 +240,9 @@ impl Customer {
             products: self.products.iter().cloned().collect(),
             audiences: self.lists(playbook),
             links,
-            merges: self.identity.merges().map(MergeView::from).collect(),
+            merges: self.identity.merges().map(merge).collect(),
             outbox: Outbox::clone(&self.outbox),
-            journeys: self
-                .journeys
-                .under_way()
-                .map(|one| JourneyView {
-                    title: one.offer.as_deref().and_then(title),
-                    ..JourneyView::from(one)
-                })
-                .collect(),
+            journeys: self.journeys.under_way().map(journey).collect(),
             turned_away: self.journeys.turned_away().cloned(),
             orders: self.orders().all().to_vec(),
         }
@@ -249,7 +257,11 @@ impl Customer {
         let open = |(standing, told): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
             title: title(&standing.offer),
             told,
-            ..OpenDecision::from(standing)
+            decision_id: standing.decision_id.clone(),
+            offer: Name::clone(&standing.offer),
+            at: standing.at,
+            expires_at: standing.expires_at,
+            channel: Name::clone(&standing.channel),
         };
         shown.chain(told).map(open).collect()
     }
@@ -306,52 +318,4 @@ fn is_answer(event: TraceEvent) -> bool {
         event,
         TraceEvent::Response(Accepted | Rejected | Ignored) | TraceEvent::AcceptedLate | TraceEvent::Stopped
     )
-}
-
-impl From<(&Name, &CustomerId, Timestamp)> for MergeView {
-    fn from((merge_id, from, at): (&Name, &CustomerId, Timestamp)) -> Self {
-        MergeView { merge_id: Name::clone(merge_id), from: from.clone(), at }
-    }
-}
-
-impl From<&JourneyInstance> for JourneyView {
-    fn from(instance: &JourneyInstance) -> Self {
-        JourneyView {
-            journey: Name::clone(&instance.journey),
-            step: Name::clone(&instance.step),
-            since: instance.since,
-            version: Name::clone(&instance.version),
-            offer: instance.offer.clone(),
-            title: None,
-            next_at: [instance.due_at, instance.asks_at].into_iter().flatten().min(),
-        }
-    }
-}
-
-impl From<&Suppressed> for RefusalView {
-    fn from(one: &Suppressed) -> Self {
-        RefusalView {
-            scope: one.scope,
-            id: Name::clone(&one.id),
-            channels: one.channels.clone(),
-            at: one.at,
-            until: one.until,
-            title: None,
-            after: None,
-        }
-    }
-}
-
-impl From<&StandingOffer> for OpenDecision {
-    fn from(standing: &StandingOffer) -> Self {
-        OpenDecision {
-            decision_id: standing.decision_id.clone(),
-            offer: Name::clone(&standing.offer),
-            at: standing.at,
-            expires_at: standing.expires_at,
-            channel: Name::clone(&standing.channel),
-            title: None,
-            told: Vec::new(),
-        }
-    }
 }

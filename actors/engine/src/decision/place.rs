@@ -6,7 +6,7 @@ use crate::decision::windows::{later, moment};
 use jiff::tz::TimeZone;
 use playbook::base::timestamp::Timestamp;
 use playbook::extras::OpenHours;
-use playbook::{Extras, Facts, Scalar};
+use playbook::{Extras, Facts};
 
 /// Whether the offer's place is in reach and open.
 ///
@@ -38,14 +38,8 @@ pub fn marks<'a>(facts: &'a CaseFacts<'a>) -> impl Iterator<Item = u8> + 'a {
 
 /// Where the customer is: `context.place` with `lat` and `lon` in degrees.
 fn here(facts: &CaseFacts<'_>) -> Option<(f64, f64)> {
-    let degrees = |path: &str, max: f64| {
-        match facts.context(path)? {
-            Scalar::Int(int) => Some(int as f64),
-            Scalar::Number(number) => Some(number),
-            _ => None,
-        }
-        .filter(|degrees| degrees.abs() <= max)
-    };
+    let degrees =
+        |path: &str, max: f64| facts.context(path)?.as_number().filter(|degrees| degrees.abs() <= max);
     Some((degrees("place.lat", 90.0)?, degrees("place.lon", 180.0)?))
 }
 

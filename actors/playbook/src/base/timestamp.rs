@@ -57,17 +57,6 @@ impl Timestamp {
         Timestamp::from_ms(self.0.saturating_add(ms))
     }
 
-    /// The moment `ms` later, where whole days are days of the calendar in `zone`: at the same time of day, whatever clocks do.
-    pub fn plus_in(self, ms: i64, zone: &jiff::tz::TimeZone) -> Self {
-        let by_clock = |days: i64| {
-            let later =
-                self.to_jiff().to_zoned(zone.clone()).checked_add(jiff::Span::new().try_days(days).ok()?);
-            Some(Timestamp::from(later.ok()?.timestamp()))
-        };
-        let days = (ms % DAY_MS == 0).then_some(ms / DAY_MS);
-        days.and_then(by_clock).unwrap_or_else(|| self.plus_ms(ms))
-    }
-
     /// Milliseconds from `earlier` to this; negative when `earlier` is later.
     #[inline]
     pub fn since_ms(self, earlier: Timestamp) -> i64 {
@@ -120,18 +109,6 @@ mod tests {
         check("2027-01-01T00:00:00Z", Some("2027-01-01T00:00:00Z"));
         check("2027-03-28T02:30", Some("2027-03-28T01:30:00Z"));
         check("midnight", None);
-    }
-
-    #[test]
-    fn days_are_as_long_as_clocks_make_them() {
-        let zone = crate::base::zones::find_zone("Europe/Berlin").expect("a zone");
-        let check = |from: &str, ms: i64, expected: &str| {
-            let later = Timestamp::parse(from).expect("a time").plus_in(ms, &zone);
-            assert_eq!(later.to_string(), expected, "{from} and {ms}");
-        };
-        check("2027-03-27T08:00:00Z", DAY_MS, "2027-03-28T07:00:00Z");
-        check("2027-03-27T08:00:00Z", 24 * HOUR_MS + HOUR_MS, "2027-03-28T09:00:00Z");
-        check("2027-03-27T08:00:00Z", 7 * DAY_MS, "2027-04-03T07:00:00Z");
     }
 
     #[test]

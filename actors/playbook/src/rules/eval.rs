@@ -18,8 +18,8 @@ impl Expr {
     /// Whether a condition holds; `None`: unknown.
     pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
         match self {
-            Expr::All(parts) => conjunction(parts, facts),
-            Expr::Any(parts) => disjunction(parts, facts),
+            Expr::All(parts) => junction::<false>(parts, facts),
+            Expr::Any(parts) => junction::<true>(parts, facts),
             Expr::Not(inner) => inner.holds(facts).map(|holds| !holds),
             Expr::HasTag(tag) => Some(facts.tag(*tag).is_some()),
             Expr::Listed(tag) => Some(*facts.tag(*tag)? != NOT_LISTED),
@@ -91,24 +91,13 @@ impl Literal {
     }
 }
 
-fn conjunction(parts: &[Expr], facts: &impl Facts) -> Option<bool> {
-    let mut answer = Some(true);
+/// Three-valued `||` if `DECISIVE` is true, and `&&` if not: one part with that value decides, even beside unknown ones.
+fn junction<const DECISIVE: bool>(parts: &[Expr], facts: &impl Facts) -> Option<bool> {
+    let mut answer = Some(!DECISIVE);
     for part in parts {
         match part.holds(facts) {
-            Some(true) => {}
-            Some(false) => return Some(false),
-            None => answer = None,
-        }
-    }
-    answer
-}
-
-fn disjunction(parts: &[Expr], facts: &impl Facts) -> Option<bool> {
-    let mut answer = Some(false);
-    for part in parts {
-        match part.holds(facts) {
-            Some(false) => {}
-            Some(true) => return Some(true),
+            Some(holds) if holds == DECISIVE => return Some(DECISIVE),
+            Some(_) => {}
             None => answer = None,
         }
     }
@@ -154,15 +143,19 @@ fn order(left: Scalar<'_>, right: Scalar<'_>) -> Option<Ordering> {
         }),
         (Scalar::Time(left), Scalar::Time(right)) => Some(left.cmp(&right)),
         (Scalar::Bool(left), Scalar::Bool(right)) => Some(left.cmp(&right)),
-        (left, right) => number(left)?.partial_cmp(&number(right)?),
+        (left, right) => left.as_number()?.partial_cmp(&right.as_number()?),
     }
 }
 
-fn number(value: Scalar<'_>) -> Option<f64> {
-    match value {
-        Scalar::Int(int) => Some(int as f64),
-        Scalar::Number(number) => Some(number),
-        _ => None,
+impl Scalar<'_> {
+    /// Its value, if it is numeric.
+    #[inline]
+    pub fn as_number(self) -> Option<f64> {
+        match self {
+            Scalar::Int(int) => Some(int as f64),
+            Scalar::Number(number) => Some(number),
+            _ => None,
+        }
     }
 }
 
@@ -178,7 +171,7 @@ fn computed<'a>(operation: Operation, left: Scalar<'_>, right: Scalar<'_>) -> Op
             return Some(Scalar::Int(whole));
         }
     }
-    let (left, right) = (number(left)?, number(right)?);
+    let (left, right) = (left.as_number()?, right.as_number()?);
     let result = match operation {
         Operation::Add => left + right,
         Operation::Subtract => left - right,

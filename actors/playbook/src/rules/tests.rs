@@ -299,13 +299,13 @@ fn a_rule_knows_what_it_reads_and_which_part_is_flat() {
         .unwrap();
     assert_eq!(rule.reads_tags().collect::<Vec<_>>(), [dictionary.number("age", TagKind::Int).unwrap()]);
     assert_eq!(rule.reads_context(), [Name::from("place.lat")]);
-    assert_eq!((rule.predicates().len(), rule.is_flat()), (2, false));
+    assert_eq!((rule.predicates().len(), rule.rest().is_none()), (2, false));
     let flat = Rule::compile(
         "t.age >= 18 && t.contract in ['prepaid'] && (!has(t.mb) || t.mb < 3)",
         &scope(&dictionary),
     )
     .unwrap();
-    assert!(flat.is_flat());
+    assert!(flat.rest().is_none());
     fn shared<T: std::fmt::Debug + Clone + Send + Sync>(_: &T) {}
     shared(&flat);
 }

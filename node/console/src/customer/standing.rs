@@ -10,9 +10,8 @@ use node_api::explanation::{CapAnswer, ExplanationAnswer};
 use node_api::plain_words::answer;
 use node_web::access::rights::Right;
 use playbook::Playbook;
+use playbook::base::timestamp::DAY_MS;
 use playbook::contact_rules::{CalendarUnit, CapWindow};
-
-const DAY_MS: i64 = 86_400_000;
 
 /// Journeys, messages that wait, and what becomes possible.
 pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> Markup {
