@@ -227,16 +227,42 @@ impl Faulty {
     }
 }
 
-fn of(operation: Operation, customer: &CustomerKey) -> Call<'_> {
-    Call { operation, customer: Some(customer), fence: None }
+/// Implements a store trait. Each listed method calls the inner store under the fault of its operation, with the fields of
+/// [`Call`] that follow it. Methods that do more come after the list.
+macro_rules! forward {
+    (
+        impl $store:ident {$(
+            fn $method:ident($($argument:ident: $type:ty),*) -> $output:ty => $operation:ident $(, $field:ident)*;
+        )+}
+        $($others:tt)*
+    ) => {
+        #[async_trait]
+        impl $store for Faulty {
+            $(async fn $method(&self, $($argument: $type),*) -> Result<$output, StoreError> {
+                let call = of_all(Operation::$operation);
+                $(let call = Call { $field: Some($field), ..call };)*
+                self.suffer(call, self.inner.$method($($argument),*)).await
+            })+
+
+            $($others)*
+        }
+    };
 }
 
-fn of_all(operation: Operation) -> Call<'static> {
+fn of_all<'a>(operation: Operation) -> Call<'a> {
     Call { operation, customer: None, fence: None }
 }
 
-#[async_trait]
-impl CustomerStore for Faulty {
+forward! {
+    impl CustomerStore {
+        fn load(customer: &CustomerKey) -> Option<StoredCustomer> => Load, customer;
+        fn take_over(customer: &CustomerKey, fence: Fence, stored: &StoredCustomer) -> ()
+            => TakeOver, customer, fence;
+        fn make_certain(customer: &CustomerKey, fence: Fence, stored: Option<&StoredCustomer>) -> ()
+            => MakeCertain, customer, fence;
+        fn erase(customer: &CustomerKey, fence: Fence, revision: u64) -> Erasure => Erase, customer, fence;
+    }
+
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         let call = Call { operation: Operation::Scan, customer: None, fence: None };
         let counted = async move {
@@ -245,10 +271,6 @@ impl CustomerStore for Faulty {
             Ok(page)
         };
         self.suffer(call, counted).await
-    }
-
-    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
-        self.suffer(of(Operation::Load, customer), self.inner.load(customer)).await
     }
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
@@ -262,157 +284,49 @@ impl CustomerStore for Faulty {
         let call = Call { operation: Operation::Restore, customer: Some(&customer), fence: Some(fence) };
         self.suffer(call, self.inner.restore(save)).await
     }
+}
 
-    async fn take_over(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        stored: &StoredCustomer,
-    ) -> Result<(), StoreError> {
-        let call = Call { operation: Operation::TakeOver, customer: Some(customer), fence: Some(fence) };
-        self.suffer(call, self.inner.take_over(customer, fence, stored)).await
-    }
-
-    async fn make_certain(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        stored: Option<&StoredCustomer>,
-    ) -> Result<(), StoreError> {
-        let call = Call { operation: Operation::MakeCertain, customer: Some(customer), fence: Some(fence) };
-        self.suffer(call, self.inner.make_certain(customer, fence, stored)).await
-    }
-
-    async fn erase(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        revision: u64,
-    ) -> Result<Erasure, StoreError> {
-        let call = Call { operation: Operation::Erase, customer: Some(customer), fence: Some(fence) };
-        self.suffer(call, self.inner.erase(customer, fence, revision)).await
+forward! {
+    impl DecisionLog {
+        fn contacts(customer: &CustomerKey, page: Page) -> Vec<ContactRow> => Contacts, customer;
+        fn stored_decisions(customer: &CustomerKey, page: Page) -> Vec<DecisionRow> => Decisions, customer;
+        fn decisions(customer: &CustomerKey, page: Page) -> Vec<DecisionRow> => Decisions, customer;
+        fn decision(customer: &CustomerKey, decision_id: &str) -> Option<DecisionRow> => Decision, customer;
+        fn plans(customer: &CustomerKey, page: Page) -> Vec<PlanRow> => Plans, customer;
+        fn forget(before: RowsBefore) -> Forgotten => Forget;
     }
 }
 
-#[async_trait]
-impl DecisionLog for Faulty {
-    async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
-        self.suffer(of(Operation::Contacts, customer), self.inner.contacts(customer, page)).await
-    }
-
-    async fn stored_decisions(
-        &self,
-        customer: &CustomerKey,
-        page: Page,
-    ) -> Result<Vec<DecisionRow>, StoreError> {
-        self.suffer(of(Operation::Decisions, customer), self.inner.stored_decisions(customer, page)).await
-    }
-
-    async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        self.suffer(of(Operation::Decisions, customer), self.inner.decisions(customer, page)).await
-    }
-
-    async fn decision(
-        &self,
-        customer: &CustomerKey,
-        decision_id: &str,
-    ) -> Result<Option<DecisionRow>, StoreError> {
-        self.suffer(of(Operation::Decision, customer), self.inner.decision(customer, decision_id)).await
-    }
-
-    async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
-        self.suffer(of(Operation::Plans, customer), self.inner.plans(customer, page)).await
-    }
-
-    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
-        self.suffer(of_all(Operation::Forget), self.inner.forget(before)).await
+forward! {
+    impl PlaybookStore {
+        fn put_playbook(row: PlaybookRow) -> () => PutPlaybook;
+        fn playbook(id: &str) -> Option<PlaybookRow> => Playbook;
+        fn playbooks() -> Vec<(String, i64)> => Playbooks;
+        fn activate(activation: Activation, expected_count: u64) -> () => Activate;
+        fn activations() -> Vec<Activation> => Activations;
+        fn put_dictionary(dictionary: StoredDictionary) -> () => PutDictionary;
+        fn dictionary() -> Option<StoredDictionary> => Dictionary;
     }
 }
 
-#[async_trait]
-impl PlaybookStore for Faulty {
-    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::PutPlaybook), self.inner.put_playbook(row)).await
-    }
-
-    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
-        self.suffer(of_all(Operation::Playbook), self.inner.playbook(id)).await
-    }
-
-    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
-        self.suffer(of_all(Operation::Playbooks), self.inner.playbooks()).await
-    }
-
-    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::Activate), self.inner.activate(activation, expected_count)).await
-    }
-
-    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
-        self.suffer(of_all(Operation::Activations), self.inner.activations()).await
-    }
-
-    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::PutDictionary), self.inner.put_dictionary(dictionary)).await
-    }
-
-    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
-        self.suffer(of_all(Operation::Dictionary), self.inner.dictionary()).await
+forward! {
+    impl EvidenceStore {
+        fn shard_evidence(part: u32) -> Vec<Vec<u8>> => ShardEvidence;
+        fn delete_shard_evidence() -> () => DeleteShardEvidence;
+        fn put_evidence_table(id: &str, body: Arc<[u8]>) -> () => PutEvidenceTable;
+        fn delete_evidence_table(id: &str) -> () => DeleteEvidenceTable;
+        fn evidence_tables() -> Vec<String> => EvidenceTables;
+        fn evidence_table(id: &str) -> Option<Arc<[u8]>> => EvidenceTable;
     }
 }
 
-#[async_trait]
-impl EvidenceStore for Faulty {
-    async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
-        self.suffer(of_all(Operation::ShardEvidence), self.inner.shard_evidence(part)).await
-    }
-
-    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::DeleteShardEvidence), self.inner.delete_shard_evidence()).await
-    }
-
-    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::PutEvidenceTable), self.inner.put_evidence_table(id, body)).await
-    }
-
-    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::DeleteEvidenceTable), self.inner.delete_evidence_table(id)).await
-    }
-
-    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
-        self.suffer(of_all(Operation::EvidenceTables), self.inner.evidence_tables()).await
-    }
-
-    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
-        self.suffer(of_all(Operation::EvidenceTable), self.inner.evidence_table(id)).await
-    }
-}
-
-#[async_trait]
-impl FactLog for Faulty {
-    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
-        self.suffer(of_all(Operation::Facts), self.inner.facts(after, turns_max)).await
-    }
-
-    async fn facts_of(
-        &self,
-        customer: &CustomerKey,
-        before: Option<FactPlace>,
-        turns_max: usize,
-    ) -> Result<Vec<StoredFacts>, StoreError> {
-        self.suffer(of(Operation::Facts, customer), self.inner.facts_of(customer, before, turns_max)).await
-    }
-
-    async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::RestoreFacts), self.inner.restore_facts(turns)).await
-    }
-
-    async fn facts_of_log(
-        &self,
-        log: u32,
-        after_us: Option<i64>,
-        turns_max: usize,
-    ) -> Result<FactPage, StoreError> {
-        self.suffer(of_all(Operation::Facts), self.inner.facts_of_log(log, after_us, turns_max)).await
+forward! {
+    impl FactLog {
+        fn facts(after: Option<FactPlace>, turns_max: usize) -> FactPage => Facts;
+        fn facts_of(customer: &CustomerKey, before: Option<FactPlace>, turns_max: usize) -> Vec<StoredFacts>
+            => Facts, customer;
+        fn restore_facts(turns: Vec<StoredFacts>) -> () => RestoreFacts;
+        fn facts_of_log(log: u32, after_us: Option<i64>, turns_max: usize) -> FactPage => Facts;
     }
 
     /// Never fails: a shared store answers it from memory.
@@ -425,10 +339,10 @@ impl FactLog for Faulty {
     }
 }
 
-#[async_trait]
-impl KeyValueStore for Faulty {
-    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError> {
-        self.suffer(of_all(Operation::Record), self.inner.record(key)).await
+forward! {
+    impl KeyValueStore {
+        fn record(key: &str) -> Option<Record> => Record;
+        fn scan_keys(prefix: &str, after: Option<&str>, limit: usize) -> Vec<String> => ScanKeys;
     }
 
     async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
@@ -436,80 +350,36 @@ impl KeyValueStore for Faulty {
         self.listener.notify(write.key, written.await)
     }
 
-    async fn scan_keys(
-        &self,
-        prefix: &str,
-        after: Option<&str>,
-        limit: usize,
-    ) -> Result<Vec<String>, StoreError> {
-        self.suffer(of_all(Operation::ScanKeys), self.inner.scan_keys(prefix, after, limit)).await
-    }
-
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
         self.listener.set(listener);
     }
 }
 
-#[async_trait]
-impl DueIndex for Faulty {
-    async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
-        let call = Call { operation: Operation::PutDue, customer: None, fence: Some(fence) };
-        self.suffer(call, self.inner.put_due(fence, rows)).await
-    }
-
-    async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
-        let call = Call { operation: Operation::RemoveDue, customer: None, fence: Some(fence) };
-        self.suffer(call, self.inner.remove_due(fence, rows)).await
-    }
-
-    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
-        self.suffer(of_all(Operation::Due), self.inner.due(shard, until_ms, rows_max)).await
-    }
-
-    async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
-        self.suffer(of_all(Operation::Due), self.inner.peek_due(shard)).await
-    }
-
-    async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
-        self.suffer(of_all(Operation::Due), self.inner.due_shards(after, limit)).await
+forward! {
+    impl DueIndex {
+        fn put_due(fence: Fence, rows: Vec<DueRow>) -> () => PutDue, fence;
+        fn remove_due(fence: Fence, rows: Vec<DueRow>) -> () => RemoveDue, fence;
+        fn due(shard: u32, until_ms: i64, rows_max: usize) -> Vec<DueRow> => Due;
+        fn peek_due(shard: u32) -> Vec<DueRow> => Due;
+        fn due_shards(after: Option<u32>, limit: usize) -> Vec<u32> => Due;
     }
 }
 
-#[async_trait]
-impl TotalStore for Faulty {
-    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
-        self.suffer(of_all(Operation::LeaseTotal), self.inner.lease_total(lease)).await
-    }
-
-    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::GiveBackTotal), self.inner.give_back_total(name, units)).await
-    }
-
-    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
-        self.suffer(of_all(Operation::GrantedTotal), self.inner.granted_total(name)).await
-    }
-
-    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
-        self.suffer(of_all(Operation::Totals), self.inner.totals()).await
+forward! {
+    impl TotalStore {
+        fn lease_total(lease: TotalLease) -> u64 => LeaseTotal;
+        fn give_back_total(name: &str, units: u64) -> () => GiveBackTotal;
+        fn granted_total(name: &str) -> u64 => GrantedTotal;
+        fn totals() -> Vec<(String, u64)> => Totals;
     }
 }
 
-#[async_trait]
-impl RowStore for Faulty {
-    async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
-        self.suffer(of_all(Operation::Rows), self.inner.rows(range, now_ms)).await
-    }
-
-    async fn write_rows(&self, rows: Vec<Row>, now_ms: i64) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::WriteRows), self.inner.write_rows(rows, now_ms)).await
-    }
-
-    async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::DeletePartition), self.inner.delete_partition(partition, version)).await
-    }
-
-    async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
-        self.suffer(of_all(Operation::ScanPartitions), self.inner.scan_partitions(after, limit)).await
+forward! {
+    impl RowStore {
+        fn rows(range: RowRange<'_>, now_ms: i64) -> Vec<Row> => Rows;
+        fn write_rows(rows: Vec<Row>, now_ms: i64) -> () => WriteRows;
+        fn delete_partition(partition: &str, version: i64) -> () => DeletePartition;
+        fn scan_partitions(after: Option<&str>, limit: usize) -> Vec<String> => ScanPartitions;
     }
 }
 

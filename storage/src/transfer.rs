@@ -5,8 +5,8 @@
 
 use crate::key_value::{Change, all_keys, update};
 use crate::{
-    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RowRange, Save, Store, StoreError,
-    StoredCustomer, StoredDictionary, TotalLease, Ttl,
+    CustomerKey, DueRow, Fence, Page, RowRange, Save, Store, StoreError, StoredCustomer, StoredDictionary,
+    TotalLease, Ttl,
 };
 use futures_util::future::try_join_all;
 use std::sync::Arc;
@@ -118,9 +118,12 @@ async fn copy_customer(
     stored: StoredCustomer,
     copied: &mut Copied,
 ) -> Result<(), StoreError> {
-    let contacts = all_contacts(from, &customer).await?;
-    let decisions = all_decisions(from, &customer).await?;
-    let plans = all_plans(from, &customer).await?;
+    let contacts =
+        all_rows(|page| from.contacts(&customer, page), |row| (row.at_ms, row.contact_id.clone())).await?;
+    let decisions =
+        all_rows(|page| from.stored_decisions(&customer, page), |row| (row.at_ms, row.decision_id.clone()))
+            .await?;
+    let plans = all_rows(|page| from.plans(&customer, page), |row| (row.at_ms, row.entry_id.clone())).await?;
     copied.customers += 1;
     copied.contacts += contacts.len() as u64;
     copied.decisions += decisions.len() as u64;
@@ -131,47 +134,20 @@ async fn copy_customer(
     to.restore(Save { customer, fence, revision, snapshot, before, contacts, decisions, plans, facts }).await
 }
 
-async fn all_contacts(from: &dyn Store, customer: &CustomerKey) -> Result<Vec<ContactRow>, StoreError> {
-    let (mut all, mut after) = (Vec::new(), None);
+/// Reads every page. `position` gives a row's time and id.
+async fn all_rows<R, F: Future<Output = Result<Vec<R>, StoreError>>>(
+    read: impl Fn(Page) -> F,
+    position: fn(&R) -> (i64, String),
+) -> Result<Vec<R>, StoreError> {
+    let mut all = Vec::new();
     loop {
-        let rows = from.contacts(customer, page(after)).await?;
-        let last = rows.last().map(|row| (row.at_ms, row.contact_id.clone()));
-        all.extend(rows);
-        match last {
-            Some(last) => after = Some(last),
-            None => return Ok(all),
+        let after = all.last().map(position);
+        let rows = read(Page { from_ms: i64::MIN, to_ms: i64::MAX, after, rows_max: ROWS_AT_ONCE }).await?;
+        if rows.is_empty() {
+            return Ok(all);
         }
-    }
-}
-
-async fn all_decisions(from: &dyn Store, customer: &CustomerKey) -> Result<Vec<DecisionRow>, StoreError> {
-    let (mut all, mut after) = (Vec::new(), None);
-    loop {
-        let rows = from.stored_decisions(customer, page(after)).await?;
-        let last = rows.last().map(|row| (row.at_ms, row.decision_id.clone()));
         all.extend(rows);
-        match last {
-            Some(last) => after = Some(last),
-            None => return Ok(all),
-        }
     }
-}
-
-async fn all_plans(from: &dyn Store, customer: &CustomerKey) -> Result<Vec<PlanRow>, StoreError> {
-    let (mut all, mut after) = (Vec::new(), None);
-    loop {
-        let rows = from.plans(customer, page(after)).await?;
-        let last = rows.last().map(|row| (row.at_ms, row.entry_id.clone()));
-        all.extend(rows);
-        match last {
-            Some(last) => after = Some(last),
-            None => return Ok(all),
-        }
-    }
-}
-
-fn page(after: Option<(i64, String)>) -> Page {
-    Page { from_ms: i64::MIN, to_ms: i64::MAX, after, rows_max: ROWS_AT_ONCE }
 }
 
 async fn copy_playbooks(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
