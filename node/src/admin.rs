@@ -11,8 +11,7 @@ use node_api::node_status::{
 use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::health::GatewayStatus;
-use node_ingest::sources::health::SourceHealth;
-use node_ingest::sources::health::SourceStatus;
+use node_ingest::sources::health::{SourceHealth, SourceStatus};
 use node_playbooks::editions::written_id;
 use node_runtime::consumer::lag;
 use node_runtime::metrics;

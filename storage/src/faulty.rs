@@ -18,7 +18,6 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[allow(missing_docs, reason = "each is the method of the same name")]
 pub enum Operation {
     Load,
     Save,

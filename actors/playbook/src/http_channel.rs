@@ -80,7 +80,6 @@ impl HttpChannel {
 
 /// A kind of authentication. The password, token or client secret is the channel's secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are keys of the playbook")]
 pub enum Auth {
     /// RFC 7617.
     Basic { user: Name },
@@ -123,7 +122,6 @@ pub enum IdSource {
 
 /// The fields of a gateway's receipt, by what they hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are keys of the playbook")]
 pub struct ReceiptMapping {
     /// The path of a list. The other paths are relative to its items.
     pub each: Option<Name>,
@@ -140,7 +138,6 @@ pub struct ReceiptMapping {
 
 /// The fields of a gateway's reply, by what they hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are keys of the playbook")]
 pub struct ReplyMapping {
     /// The path of a list. The other paths are relative to its items.
     pub each: Option<Name>,
@@ -157,7 +154,6 @@ pub struct Template(pub Vec<Segment>);
 
 /// A part of a template.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "as in a placeholder")]
 pub enum Segment {
     /// Sent as it is.
     Literal(Name),
@@ -167,7 +163,6 @@ pub enum Segment {
 
 /// What a template is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "well-known formats")]
 pub enum Syntax {
     Url,
     Header,

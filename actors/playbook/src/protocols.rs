@@ -44,7 +44,6 @@ pub enum Concatenation {
 
 /// An account at an SMSC.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are keys of the playbook, described in its reference")]
 pub struct SmppAccount {
     pub host: Name,
     pub port: u16,
@@ -108,7 +107,6 @@ pub fn smpp_number(written: &str) -> Option<u32> {
 
 /// A channel that sends mail through a relay.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are keys of the playbook, described in its reference")]
 pub struct Smtp {
     pub host: Name,
     pub port: u16,

@@ -8,8 +8,7 @@ mod fallback;
 
 use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::call::{Answer, CustomerCall, Urgency};
-use crate::serving::error::TurnError;
-use crate::serving::error::overloaded;
+use crate::serving::error::{TurnError, overloaded};
 pub(crate) use crate::serving::in_flight::Ticket;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};

@@ -113,7 +113,6 @@ pub struct TokenAnswer {
     /// The only channels for which it may request decisions and report responses; null: all.
     pub channels: Option<Vec<Name>>,
     /// The event types that a token of the role `channel` may send; null: none.
-    #[serde(default)]
     pub events: Option<Vec<Name>>,
     /// Its owner's team.
     pub team: Option<Name>,

@@ -22,10 +22,8 @@ pub struct AuditEntry {
     /// The name of the token that was shown; `anybody` where none was needed.
     pub who: Name,
     /// The token; null: none was needed.
-    #[serde(default)]
     pub token: Option<String>,
     /// The role; null: none was needed.
-    #[serde(default)]
     pub role: Option<Name>,
     /// The actor's team; null if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,19 +31,15 @@ pub struct AuditEntry {
     /// What was done: the name of the route in `/openapi.json`, such as `activatePlaybook`.
     pub what: Name,
     /// Whose data it was, as a keyed pseudonym; null if no customer's data was used.
-    #[serde(default)]
     pub customer: Option<String>,
     /// What it was done to: a playbook, a hold, a node, a token; null: nothing with a name.
-    #[serde(default)]
     pub about: Option<String>,
     /// The summary of the playbook version, or the name of the draft or campaign, at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// The previous value, if it is short; null: not recorded.
-    #[serde(default)]
     pub before: Option<String>,
     /// The new value, if it is short; null: not recorded.
-    #[serde(default)]
     pub after: Option<String>,
     /// Whether an operation that can make a change was only checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -53,12 +47,10 @@ pub struct AuditEntry {
     /// The HTTP status; 400 or above means that it was not done.
     pub status: u16,
     /// Why it was not done; null: it was.
-    #[serde(default)]
     pub code: Option<String>,
     /// The address that the request came from.
     pub from: String,
     /// For whom a proxy says that it sent the request; null: no proxy said so.
-    #[serde(default)]
     pub forwarded_for: Option<String>,
 }
 

@@ -17,10 +17,8 @@ pub struct BacktestQuestion {
     #[serde(deserialize_with = "strict::objects")]
     pub files: Vec<PlaybookFile>,
     /// Decisions from this moment on; default: 30 days ago.
-    #[serde(default)]
     pub from: Option<Time>,
     /// Decisions before this moment; default: until now.
-    #[serde(default)]
     pub to: Option<Time>,
     /// Maximum number of decisions, sampled uniformly; default: 20000.
     #[serde(default, deserialize_with = "strict::whole")]

@@ -13,7 +13,6 @@ pub struct JobsAnswer {
     /// Its jobs, by name and key.
     pub jobs: Vec<JobAnswer>,
     /// The partitioned scans of the cluster: those that are running, then the latest that have ended. Null if the store can't be read.
-    #[serde(default)]
     pub scans: Option<Vec<ScanAnswer>>,
 }
 
@@ -68,7 +67,6 @@ pub struct JobAnswer {
     /// For how long it has worked without catching up; null for a job that serves a queue.
     pub lag_ms: Option<u64>,
     /// For a consumer of facts: the age of the oldest fact that it may not have processed. Null for other jobs.
-    #[serde(default)]
     pub consumer_lag_ms: Option<u64>,
     /// Errors and panics on this node.
     pub failure_count: u64,

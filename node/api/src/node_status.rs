@@ -3,8 +3,7 @@
 use crate::cluster::AgreedAnswer;
 use crate::hold::HoldAnswer;
 use crate::time::Time;
-use crate::words::StatusWord;
-use crate::words::Word;
+use crate::words::{StatusWord, Word};
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -6,11 +6,10 @@
 use super::audience::Member;
 use super::run::{CampaignRun, RunCounts};
 use engine::command::{Command, Reply};
-use engine::decision::Decision;
-use engine::decision::best_hour;
 use engine::decision::blocklists::retry_after_ms;
 use engine::decision::log::LoggedDecision;
 use engine::decision::obstacle::main_reason;
+use engine::decision::{Decision, best_hour};
 use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;

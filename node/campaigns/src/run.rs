@@ -264,19 +264,15 @@ pub struct CampaignRun {
     #[serde(default)]
     pub asked_per_minute: u64,
     /// The planned start from which its rounds are counted. Earlier releases did not store it.
-    #[serde(default)]
     pub planned_at: Option<Timestamp>,
     /// The scan under way.
-    #[serde(default)]
     pub pass: Option<Pass>,
     /// How far its last pass had come when the run ended.
     #[serde(default)]
     pub progress: f64,
     /// Parts that were spent without a charge to the budget's total: before there was a budget, or by an earlier release.
-    #[serde(default)]
     pub uncharged_parts: Option<u64>,
     /// When somebody ended it.
-    #[serde(default)]
     pub stopped_at: Option<Timestamp>,
     /// Whether that cancelled its decided messages.
     #[serde(default)]
@@ -297,10 +293,8 @@ pub struct CampaignRun {
     #[serde(default)]
     pub has_origins: bool,
     /// The budget that ended it, if a higher one can continue it.
-    #[serde(default)]
     pub spent_budget: Option<u64>,
     /// The tokens that this round had not read when the budget ended it.
-    #[serde(default)]
     pub unread: Option<Vec<TokenRange>>,
     /// How often a higher budget has continued it.
     #[serde(default)]

@@ -4,9 +4,7 @@
 
 use crate::import_rows::ImportRows;
 use engine::decision::holds::keys_of_id;
-use node_delivery::gateway::holds::HeldPart;
-use node_delivery::gateway::holds::HoldRegistry;
-use node_delivery::gateway::holds::POLL_HOLDS_EVERY;
+use node_delivery::gateway::holds::{HeldPart, HoldRegistry, POLL_HOLDS_EVERY};
 use node_tables::words::bare_id;
 use node_web::Core;
 use node_web::error::Problem;

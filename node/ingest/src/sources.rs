@@ -42,8 +42,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::Store;
-use tokio::time::timeout;
-use tokio::time::{Duration, Instant, sleep};
+use tokio::time::{Duration, Instant, sleep, timeout};
 
 /// How often a node looks which sources there are, and whether it serves.
 const LOOK_EVERY: Duration = Duration::from_millis(250);

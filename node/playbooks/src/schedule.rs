@@ -6,8 +6,7 @@
 //! A playbook is scheduled with the active one as its base. If it lacks a later change, such as a corrected price, it is not
 //! activated. Scheduling it again confirms it.
 
-use super::compiling::check_build;
-use super::compiling::run_blocking;
+use super::compiling::{check_build, run_blocking};
 use super::difference::{Loss, undone};
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};

@@ -53,7 +53,6 @@ pub struct Condition {
 
 /// How an attribute is compared with a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "they are what they are called")]
 pub enum Comparison {
     Equal,
     Greater,

@@ -43,8 +43,7 @@ mod http;
 pub mod metrics;
 pub mod server;
 
-use crate::access::audit::AuditLog;
-use crate::access::audit::AuditWriter;
+use crate::access::audit::{AuditLog, AuditWriter};
 use crate::access::caller::Caller;
 use crate::access::sign_on::SignOn;
 use crate::access::token_registry::TokenRegistry;
@@ -132,7 +131,6 @@ pub struct Core {
 }
 
 /// What [`Core`] are made of.
-#[allow(missing_docs, reason = "as the fields of `Core`")]
 pub struct Parts {
     pub options: NodeOptions,
     pub node: Arc<NodeState>,

@@ -3,9 +3,8 @@
 //! Records are normalised by [`playbook::vocabulary`]. An opt-out is always recorded, regardless of its timestamp and the rest of
 //! the request.
 
-use crate::command::Reply;
-use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::consent::RECORDS_MAX;
 use crate::customer::fact::Fact;

@@ -1,9 +1,8 @@
 //! Handles a decision request: decides, reserves, records and logs in one turn.
 
-use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::PendingRequest;
-use crate::command::{facts, repeats};
+use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::ContactHistory;
 use crate::customer::dedupe::{IdHash, UsedFor};

@@ -10,8 +10,9 @@ use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias, Merged};
 use crate::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{Elsewhere, IdentityReply, IdentityStep, MergeRef, Pointer, Via};
-use playbook::base::identity::{Unfinished, UnfinishedStage};
+use playbook::base::identity::{
+    Elsewhere, IdentityReply, IdentityStep, MergeRef, Pointer, Unfinished, UnfinishedStage, Via,
+};
 use playbook::base::timestamp::Timestamp;
 use serde_bytes::ByteBuf;
 use std::sync::Arc;

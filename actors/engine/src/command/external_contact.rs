@@ -1,10 +1,9 @@
 //! Contacts reported by other tools. They count in caps at their own time and suspend our marketing for a while. Conversely, this
 //! module computes how long our own contacts keep a customer engaged.
 
-use crate::command::Reply;
-use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::plausible_time;
+use crate::command::{Reply, facts};
 use crate::customer::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
 use crate::customer::journey::JourneyInstance;
 use crate::customer::{Customer, contact_kept_ms};

@@ -3,14 +3,13 @@
 //! An order is not a contact, so consent, caps, quiet hours and holds do not apply. For how journeys use the result, see
 //! [`super::journey`].
 
-use crate::command::Reply;
-use crate::command::at_most_once;
 use crate::command::dispatch_report::{DispatchReport, DispatchResult, shortened};
 use crate::command::journey::steps::JourneyFacts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::ResponseTarget;
 use crate::command::send_and_retry::OutboundMessage;
 use crate::command::tags::plausible_time;
+use crate::command::{Reply, at_most_once};
 use crate::customer::Customer;
 use crate::customer::orders::{JourneyRef, Order, OrderState};
 use crate::customer::outbox::patience_ms;

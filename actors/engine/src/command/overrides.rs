@@ -1,8 +1,7 @@
 //! Manual pins and blocks of offers.
 
-use crate::command::Reply;
-use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::overrides::{OVERRIDE_LASTS_MS_MAX, OVERRIDES_MAX, Override};
 

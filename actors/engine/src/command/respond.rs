@@ -1,16 +1,14 @@
 //! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
 
-use crate::command::Reply;
 use crate::command::answer_time::{EXPIRED, Presentation, REPEATED};
 use crate::command::evidence::{change, learns_in, silent_at};
-use crate::command::facts;
 use crate::command::orders::OrderReceipt;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::repeats;
 use crate::command::results::REACHED;
 use crate::command::stock::OUT_OF_STOCK;
 use crate::command::tags::plausible_time;
 use crate::command::targets::NEEDS_EVENT;
+use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
 use crate::customer::dedupe::{IdHash, UsedFor};

@@ -6,16 +6,15 @@
 //! end. A held contact keeps its slot and polls for release ([`playbook::base::hold`]). A message for the preferred channel falls
 //! back to the next one on failure. For ordering, see `super::sending_order`.
 
-use crate::command::Reply;
 use crate::command::at_most_once::{self, DOUBTFUL};
 use crate::command::campaign::RUN_ENDED;
 use crate::command::dispatch_report::shortened;
-use crate::command::facts;
 use crate::command::not_sent::DECIDED_AGAIN;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::command::unit_reuse::unit_limits;
 use crate::command::waiting::KeptBack;
+use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::billing::Instruction;
 use crate::customer::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};

@@ -4,13 +4,12 @@
 
 mod opt_out;
 
-use crate::command::Reply;
 use crate::command::answer_time::REPEATED;
 use crate::command::event::{Event, EventOutcome};
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::repeats;
 use crate::command::respond::Response;
 use crate::command::tags::plausible_time;
+use crate::command::{Reply, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::dedupe::{IdHash, UsedFor};

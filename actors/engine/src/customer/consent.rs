@@ -7,8 +7,7 @@ use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::sort::SharedSort;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
-use playbook::lawful::DefaultBases;
-use playbook::lawful::needs_consent;
+use playbook::lawful::{DefaultBases, needs_consent};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 

@@ -4,8 +4,7 @@
 
 use crate::customer::overrides::Override;
 use crate::customer::plans::PlanTerms;
-use playbook::arms::Arm;
-use playbook::arms::AssignedArm;
+use playbook::arms::{Arm, AssignedArm};
 use playbook::base::decision_request::Direction;
 use playbook::base::hold::Hold;
 use playbook::base::timestamp::Timestamp;

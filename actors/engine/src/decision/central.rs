@@ -5,13 +5,14 @@
 
 use crate::customer::contact_history::ContactPressure;
 use crate::decision::arbitration::{ScoredOffer, value};
-use crate::decision::incremental;
 use crate::decision::kernel::Kernel;
 use crate::decision::log::LoggedDecision;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
-use crate::decision::{Basis, Decision, LeadingOffer, Moment, Ranker, Selection, explore_share, question};
+use crate::decision::{
+    Basis, Decision, LeadingOffer, Moment, Ranker, Selection, explore_share, incremental, question,
+};
 use learning::active::Active;
 use learning::binary_features::active_features;
 use learning::central::{BESIDE_TAGS, Occasion, Sendable};

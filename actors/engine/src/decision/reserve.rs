@@ -2,10 +2,9 @@
 
 use crate::customer::contact_history::{Contact, Reservation};
 use crate::decision::answer::Decision;
-use crate::decision::contact_policy;
 use crate::decision::offer_checks::Case;
 use crate::decision::totals::{TakenUnit, is_total};
-use crate::decision::{ListedOffer, ends_at};
+use crate::decision::{ListedOffer, contact_policy, ends_at};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::response::ResponseKind;

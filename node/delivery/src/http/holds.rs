@@ -1,7 +1,6 @@
 //! Routes that pause sending: globally, or for a channel, campaign, offer, journey or campaign run.
 
-use crate::gateway::holds::HoldRegistry;
-use crate::gateway::holds::{HeldPart, HoldError, run_key};
+use crate::gateway::holds::{HeldPart, HoldError, HoldRegistry, run_key};
 use actix_web::{HttpRequest, web};
 use compiler::text::or_nearest;
 use engine::decision::holds::keys_of_id;

@@ -3,8 +3,7 @@
 //! Positions and errors are in the store, so every node reports all feeds.
 
 use crate::feed_state;
-use crate::feed_state::reader_name;
-use crate::feed_state::{FeedFailure, FeedState, replay};
+use crate::feed_state::{FeedFailure, FeedState, reader_name, replay};
 use crate::http::facts::read_problem;
 use crate::reader::FactReader;
 use actix_web::web;

@@ -43,7 +43,6 @@ const SHAPES: [AttributeShape; 6] = [
 playbook::word_enum! {
     /// What a resource is. What others refer to comes first.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-    #[allow(missing_docs, reason = "the standard's own words")]
     pub enum ResourceKind {
         Category = "category",
         Specification = "productSpecification",

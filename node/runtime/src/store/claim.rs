@@ -19,8 +19,7 @@ use std::time::Duration;
 use storage::Scylla;
 use storage::scylla::{Claim, Claimant};
 use tokio::sync::Mutex;
-use tokio::time::timeout;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, warn};
 
 /// How long a node may act on a claim it has renewed, milliseconds: long enough for a server to restart.

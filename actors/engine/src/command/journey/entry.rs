@@ -4,11 +4,10 @@
 //! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
 //! describe the present.
 
-use crate::command::Reply;
 use crate::command::event::AppliedEvent;
-use crate::command::facts;
 use crate::command::journey::steps::JourneyFacts;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::journey::{INSTANCES_MAX, JourneyInstance, MissedJourney};
 use learning::active::Active;

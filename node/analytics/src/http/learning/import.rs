@@ -4,10 +4,9 @@ use crate::learner::model_files::{GivenFeatures, ModelPlace, ReadOptions, Traine
 use actix_web::{HttpRequest, web};
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
-use node_playbooks::PlaybookFiles;
-use node_playbooks::Playbooks;
 use node_playbooks::http::playbooks::{Upload, store};
 use node_playbooks::sent_files::SentFiles;
+use node_playbooks::{PlaybookFiles, Playbooks};
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
