@@ -48,7 +48,6 @@ const FINAL_CODES: [&str; 2] = ["no_leader", "unconfirmed"];
 pub struct Secret(String);
 
 impl Secret {
-    /// One line of text.
     pub fn new(text: &str) -> Self {
         Secret(text.trim().to_owned())
     }
@@ -277,7 +276,6 @@ impl Client {
         &self.server
     }
 
-    /// Reads `path`.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
         self.parse_answer(self.fetch_raw(&Method::GET, path, Body::None))
     }
@@ -333,12 +331,10 @@ impl Client {
         self.parse_answer(self.fetch_raw(&Method::PUT, path, Body::Json(&to_body(body))))
     }
 
-    /// Deletes `path`.
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
         self.parse_answer(self.fetch_raw(&Method::DELETE, path, Body::None))
     }
 
-    /// Posts one event.
     pub fn post_event(&self, event: &Value) -> Result<Answer<EventsAnswer>, CallError> {
         self.parse_answer(self.fetch_raw(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
     }

@@ -25,7 +25,6 @@ pub fn timestamp_of(at: SystemTime) -> Timestamp {
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {
-    /// Starts measuring.
     #[allow(clippy::disallowed_methods, reason = "measures what the operator waits for; decides nothing")]
     pub fn start() -> Self {
         Stopwatch(Instant::now())

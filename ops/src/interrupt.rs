@@ -14,7 +14,6 @@ pub struct Interrupt(Arc<(Mutex<bool>, Condvar)>);
 const AT_ONCE: i32 = 130;
 
 impl Interrupt {
-    /// Begins to listen.
     pub fn listen() -> Result<Self, Failure> {
         let refused = |error: std::io::Error| Failure::Failed(format!("can't listen for Ctrl-C: {error}"));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(refused)?;
@@ -73,7 +72,6 @@ impl Interrupt {
         if self.is_raised() { Err(Failure::Failed("stopped before the end".to_owned())) } else { Ok(()) }
     }
 
-    /// Waits until it is.
     pub fn wait(&self) {
         let (flag, changed) = &*self.0;
         changed.wait_while(&mut flag.lock(), |up| !*up);

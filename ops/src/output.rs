@@ -43,7 +43,6 @@ pub fn say(text: &dyn fmt::Display) {
     let _ = writeln!(std::io::stderr().lock(), "{text}");
 }
 
-/// Prints one JSON document.
 pub fn print_json(value: &Value) {
     print(&format_args!("{value:#}"));
 }

@@ -63,7 +63,6 @@ pub struct Save {
     pub facts: Option<FactRow>,
 }
 
-/// A stored contact.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContactRow {
     /// Unique within the customer.
@@ -74,7 +73,6 @@ pub struct ContactRow {
     pub body: Arc<[u8]>,
 }
 
-/// A stored decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecisionRow {
     /// Unique within the customer.
@@ -97,7 +95,6 @@ pub struct PlanRow {
     pub body: Arc<[u8]>,
 }
 
-/// What an erasure removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Erasure {
     /// Snapshots removed, 0 or 1.

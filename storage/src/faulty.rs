@@ -84,7 +84,6 @@ pub enum Fault {
     ApplyThenUnknown,
     /// Not applied, and answered with [`StoreError::MaybeApplied`]: the other half of not knowing.
     SkipThenUnknown,
-    /// Refused as busy.
     Busy,
     /// Waits at the gate, then is applied.
     HoldBefore(Gate),

@@ -61,7 +61,6 @@ pub struct RecordWrite<'a> {
     pub ttl: Option<Ttl>,
 }
 
-/// Stores key-value records.
 #[async_trait]
 pub trait KeyValueStore: Send + Sync {
     /// The record under a key. Linearizable: it also settles a write whose outcome was unknown.
@@ -119,7 +118,6 @@ pub enum Change {
     Keep,
     /// Stores this value.
     Set(String),
-    /// Deletes the record.
     Delete,
 }
 

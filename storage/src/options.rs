@@ -89,7 +89,6 @@ pub struct ScyllaOptions {
     pub keyspace: String,
     /// The role to log in as; none where the servers ask for none.
     pub user: Option<String>,
-    /// Its password.
     pub password: Option<String>,
     /// The data centre whose servers are asked, and whose quorum counts: the same for all nodes of a keyspace. That of the first
     /// server when left out.

@@ -74,7 +74,6 @@ impl<'a> RowRange<'a> {
     }
 }
 
-/// Stores plain rows.
 #[async_trait]
 pub trait RowStore: Send + Sync {
     /// The rows of a range that have not expired by `now_ms`.

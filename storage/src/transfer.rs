@@ -20,7 +20,6 @@ const PARTITIONS_AT_ONCE: usize = 64;
 /// Rows of a customer or a partition read at once.
 const ROWS_AT_ONCE: usize = 200;
 
-/// What was copied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Copied {
     /// Customers, aliases among them.

@@ -96,7 +96,6 @@ pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
     Some(((rank_sample(decision_id) * pool as f64) as usize).min(pool - 1))
 }
 
-/// Whether a decision explores.
 #[inline]
 pub fn explores(decision_id: &str, share: f64) -> bool {
     unit(decision_id, seed::EXPLORE) < share

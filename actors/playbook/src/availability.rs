@@ -27,7 +27,6 @@ pub enum Unavailable<'a> {
 }
 
 impl<'a> OfferUse<'a> {
-    /// Checks the offer with this id.
     pub fn check_id(self, id: &str, playbook: &Playbook) -> Result<(), Unavailable<'a>> {
         self.check(playbook.offer(id).ok_or(Unavailable::Missing)?, playbook)
     }

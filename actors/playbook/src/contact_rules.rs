@@ -5,7 +5,6 @@ use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use crate::rules::Rule;
 
-/// A frequency cap.
 #[derive(Debug)]
 pub struct Cap {
     pub id: Name,
@@ -80,7 +79,6 @@ pub struct Suppress {
     pub count: u32,
     /// Within this time; `None`: ever.
     pub within_ms: Option<i64>,
-    /// What is suppressed.
     pub scope: SuppressScope,
     /// In which channels; empty: all.
     pub channels: Vec<Name>,

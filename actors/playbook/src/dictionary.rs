@@ -18,7 +18,6 @@ use std::sync::Arc;
 pub struct TagNumber(pub u32);
 
 crate::word_enum! {
-    /// A tag's type.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
     pub enum TagKind {
         Int = "int",
@@ -107,7 +106,6 @@ impl Dictionary {
         Some(self.entry(tag)?.kind)
     }
 
-    /// The number of a value of an enum tag.
     pub fn enum_value(&self, tag: TagNumber, text: &str) -> Option<u16> {
         self.enums.get(&tag)?.get(text).copied()
     }
@@ -120,7 +118,6 @@ impl Dictionary {
         })
     }
 
-    /// The value of an enum tag with this number.
     #[inline]
     pub fn enum_text(&self, tag: TagNumber, value: u16) -> Option<&Name> {
         self.entry(tag)?.values.get(usize::from(value))

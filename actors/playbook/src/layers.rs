@@ -18,7 +18,6 @@ impl Layer {
     /// In the order in which they are asked.
     pub const ALL: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable];
 
-    /// The layer's rule for an offer.
     #[inline]
     pub fn rule(self, offer: &Offer) -> Option<&Rule> {
         match self {

@@ -110,13 +110,11 @@ pub struct Playbook {
     pub added: AddedOffers,
     /// Context weights (C), in the order of the files.
     pub context_weights: Vec<ContextWeight>,
-    /// Frequency caps.
     pub caps: Vec<Cap>,
     /// What a response suppresses.
     pub suppress: Vec<Suppress>,
     /// When not to contact.
     pub quiet_hours: Vec<QuietHours>,
-    /// Campaign calendar.
     pub calendar: Vec<CalendarEntry>,
     /// Control groups.
     pub holdouts: Vec<Holdout>,
@@ -172,7 +170,6 @@ pub struct Playbook {
     /// Conditions that suspend offers.
     pub pauses: Vec<Pause>,
     pub journeys: JourneyCatalogue,
-    /// Geofences.
     pub fences: Fences,
     /// Some tag is derived by months or other periods of the customer's calendar.
     pub goes_by_calendar: bool,
@@ -229,7 +226,6 @@ pub struct Tenant {
     pub bill_day_tag: Option<TagNumber>,
 }
 
-/// A declared tag.
 #[derive(Debug)]
 pub struct Tag {
     /// Its id in the playbook.

@@ -29,7 +29,6 @@ pub struct ImportedModel {
     pub since: Option<Timestamp>,
     /// The features, by index.
     pub inputs: Vec<ModelInput>,
-    /// The base score.
     pub base: f64,
     /// Scales the sum to log-odds; `None`: the sum is the score.
     pub sigmoid: Option<f64>,

@@ -15,7 +15,6 @@ pub struct OrderTemplate {
     pub done_when: DoneWhen,
 }
 
-/// What counts as done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DoneWhen {
     /// The system has taken the order.

@@ -75,7 +75,6 @@ impl SurveyScore {
 }
 
 impl ResultRules {
-    /// The outcome with this id.
     pub fn outcome(&self, id: &str) -> Option<&CountedEvent> {
         self.outcomes.iter().find(|outcome| *outcome.id == *id)
     }

@@ -86,9 +86,7 @@ crate::word_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Mechanism {
         Plain = "PLAIN",
-        /// SCRAM-SHA-256.
         Scram256 = "SCRAM-SHA-256",
-        /// SCRAM-SHA-512.
         Scram512 = "SCRAM-SHA-512",
     }
 }

@@ -70,7 +70,6 @@ pub enum MonthPick {
     MeanOf(u8),
 }
 
-/// A declared event.
 #[derive(Debug)]
 pub struct EventType {
     /// Declared fields of its data.

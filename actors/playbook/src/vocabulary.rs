@@ -65,7 +65,6 @@ impl WordList {
         list
     }
 
-    /// All words.
     pub fn iter(&self) -> impl Iterator<Item = &str> {
         self.words.values().flatten().map(|word| &**word)
     }

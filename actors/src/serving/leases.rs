@@ -38,7 +38,6 @@ const ATTEMPTS_MAX: u32 = 3;
 /// The pause before the second attempt. Grows with each.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// A node's leases.
 pub(crate) struct Leases {
     store: Arc<dyn Store>,
     ownership: cluster::Handle,

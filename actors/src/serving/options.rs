@@ -11,7 +11,6 @@ use tokio::time::Instant;
 /// The wall clock, injectable for tests.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
-/// Options of a region.
 #[derive(Clone, Debug)]
 pub struct RegionOptions {
     /// Threads that serve shards; 2 by default, usually one a core. 0: the thread that starts the region, as in a simulation.

@@ -46,7 +46,6 @@ pub enum RunError {
     Store(#[from] StoreError),
 }
 
-/// A run in the list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct ListedRun {
     run: String,
@@ -59,12 +58,10 @@ struct ListedRun {
 pub struct RunRegistry(Arc<dyn Store>);
 
 impl RunRegistry {
-    /// Those of this store.
     pub fn new(store: Arc<dyn Store>) -> Self {
         RunRegistry(store)
     }
 
-    /// A run.
     pub async fn get(&self, run: &str) -> Result<CampaignRun, RunError> {
         self.run(run).get().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }

@@ -95,7 +95,6 @@ impl Formatter {
         title.filter(|title| !title.is_empty()).map_or_else(|| self.offer(id), str::to_owned)
     }
 
-    /// A tag's value.
     pub fn value(&self, value: &Json) -> Markup {
         match value {
             Json::Null => html! { "unknown" },

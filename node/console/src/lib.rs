@@ -52,7 +52,6 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
                       frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 const FRAME_OPTIONS: HeaderName = HeaderName::from_static("x-frame-options");
 
-/// The console.
 pub const FEATURE: Feature = Feature { pages: configure, ..Feature::NONE };
 
 /// Registers every page.

@@ -41,7 +41,6 @@ const NOTICE_CHARS_MAX: usize = 300;
 pub struct Visit {
     /// The request for the page.
     pub request: HttpRequest,
-    /// What the node has.
     pub core: web::Data<Core>,
     /// Who reads.
     pub caller: Caller,

@@ -74,7 +74,6 @@ pub async fn decide(
 
 /// A customer's decision, taken now or for an earlier request with the same id.
 pub struct DecisionReply {
-    /// What was decided.
     pub decision: Arc<Decision>,
     /// Words of the question that the playbook spells in another way.
     understood: Vec<UnderstoodWord>,

@@ -112,7 +112,6 @@ impl Outgoing<'_> {
         Duration::from_millis(u64::try_from(self.adapter.timeout_ms).unwrap_or(1))
     }
 
-    /// The channel's secret.
     pub async fn secret(&self) -> Result<Option<Vec<u8>>, String> {
         self.transport.secret(&self.message.channel).await
     }

@@ -43,7 +43,6 @@ pub(crate) fn set_hold_ages(holds: &Holds, now: Timestamp) {
     }
 }
 
-/// What a pool of vouchers has left.
 pub(crate) fn set_vouchers_left(pool: &str, left: u64) {
     gauge!(VOUCHERS_LEFT, "pool" => pool.to_owned()).set(left as f64);
 }

@@ -74,7 +74,6 @@ pub fn event_types(api: &str) -> Vec<String> {
         .collect()
 }
 
-/// All hubs.
 pub async fn all(store: &dyn Store) -> Result<Vec<Hub>, StoreError> {
     Document::new(store, KEY).get_or_default().await
 }

@@ -71,7 +71,6 @@ impl RecentEvents {
         }
     }
 
-    /// An event was accepted.
     pub fn note_accepted(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) {
         let last = self.accepted_at_ms.load(Ordering::Relaxed);
         if now.ms() < last.saturating_add(ACCEPTED_EVERY_MS) {

@@ -36,7 +36,6 @@ pub struct RequestLimits {
 pub struct HttpResponse {
     /// Any final status: the client treats none as an error.
     pub status: StatusCode,
-    /// The response headers.
     pub headers: HeaderMap,
     /// The body, or its beginning if `body_error` is set.
     pub body: Vec<u8>,

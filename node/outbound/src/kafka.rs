@@ -30,7 +30,6 @@ pub const LACKING: &str = "this rapport was built without Kafka: build it with `
 pub struct Topic<'a> {
     /// How its brokers are reached.
     pub brokers: &'a BrokerAccess,
-    /// The topic's name.
     pub name: &'a str,
     /// How long one attempt may take.
     pub timeout: Duration,

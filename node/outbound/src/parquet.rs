@@ -25,7 +25,6 @@ pub struct Column {
     pub parent: Option<&'static str>,
     /// Its name, here and in the rows.
     pub name: String,
-    /// Its type.
     pub kind: ColumnKind,
 }
 

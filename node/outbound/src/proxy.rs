@@ -11,7 +11,6 @@ use std::net::IpAddr;
 use tracing::{info, warn};
 use ureq_proto::http::{HeaderValue, Uri};
 
-/// An HTTP proxy.
 #[derive(Clone, Debug)]
 pub(super) struct Proxy {
     pub endpoint: Endpoint,

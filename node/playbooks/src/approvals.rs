@@ -44,7 +44,6 @@ pub struct Approval {
 /// A playbook submitted for review.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Submission {
-    /// The playbook.
     pub id: String,
     /// The first who handed it in with a token; `None`: nobody did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -61,7 +60,6 @@ pub struct Submission {
     /// When it was last submitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
-    /// What the change is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// The playbook that it was made from.

@@ -185,7 +185,6 @@ pub enum PlaybookError {
     Unreadable(String),
 }
 
-/// A valid playbook.
 pub struct AcceptedPlaybook {
     pub playbook: Arc<Playbook>,
     /// Its canonical form, as it is stored.
@@ -213,7 +212,6 @@ pub struct Playbooks {
 }
 
 impl Playbooks {
-    /// The playbooks of a store.
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Playbooks {
             catalogue: Catalogue::new(Arc::clone(&store), Arc::clone(&clock)),

@@ -27,7 +27,6 @@ const TRIES_MAX: usize = 3;
 pub struct Draft {
     /// Chosen by the draft's creator.
     pub id: String,
-    /// For people.
     pub name: String,
     /// The playbook that the edits were applied to.
     pub base: String,
@@ -75,7 +74,6 @@ impl Draft {
 }
 
 impl Playbooks {
-    /// A draft by its id.
     pub async fn draft(&self, id: &str) -> Result<Draft, PlaybookError> {
         let detail = "there is no such draft; it may have been published or discarded";
         self.draft_document(id).get().await?.ok_or_else(|| Problem::missing("unknown_draft", detail).into())

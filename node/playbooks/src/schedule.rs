@@ -32,7 +32,6 @@ const PREPARED_MS: i64 = 5 * MINUTE_MS;
 /// A playbook and its time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledPlaybook {
-    /// The playbook's id.
     pub id: String,
     /// When it is to be activated.
     pub at: Timestamp,

@@ -66,7 +66,6 @@ pub(crate) fn count_purge_round() {
     counter!(PURGE_ROUNDS).increment(1);
 }
 
-/// One call was refused.
 pub(crate) fn count_refused_call() {
     static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(REFUSED));
     KEPT.increment(1);

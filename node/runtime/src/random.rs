@@ -2,7 +2,6 @@
 
 use tokio_rustls::rustls::crypto::ring;
 
-/// Random bytes.
 pub fn random<const N: usize>() -> Result<[u8; N], String> {
     let mut bytes = [0; N];
     let filled = ring::default_provider().secure_random.fill(&mut bytes);

@@ -76,7 +76,6 @@ impl Cells {
         self.ends.get(place).map_or("", |end| &self.text[begin..*end])
     }
 
-    /// All cells.
     pub fn iter(&self) -> impl Iterator<Item = &str> {
         (0..self.count()).map(|place| self.get(place))
     }

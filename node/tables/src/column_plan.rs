@@ -28,7 +28,6 @@ const ID_COLUMNS: [&str; 8] =
 /// What a table is about, and what its rows get that they don't say themselves.
 #[derive(Clone, Debug)]
 pub struct TableSubject {
-    /// What kind of rows it has.
     pub kind: RowKind,
     /// Fields that the playbook declares: tags, or the data of events.
     pub free_fields: FieldList,
@@ -105,7 +104,6 @@ enum Part {
     Data,
 }
 
-/// What a cell says.
 enum CellValue<'a> {
     Nothing,
     Unset,

@@ -4,7 +4,6 @@ use jiff::tz::TimeZone;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
 
-/// A time as it was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WrittenTime {
     /// The moment, with UTC in the place of a missing offset.

@@ -30,9 +30,7 @@ pub struct Evidence {
 /// What a column's cells leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The first way.
     First,
-    /// The second way.
     Second,
     /// Either: every cell is the same in both.
     Either,

@@ -27,7 +27,6 @@ pub enum RowKind {
     Addresses,
 }
 
-/// What a field holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldKind {
     /// Any text.

@@ -27,7 +27,6 @@ impl FileLine {
         !self.cut && self.bytes.iter().all(u8::is_ascii_whitespace)
     }
 
-    /// The line as text.
     pub fn text(&self) -> Result<&str, Reject> {
         let unreadable = |code, detail| {
             let written = String::from_utf8_lossy(&self.bytes).into_owned();

@@ -64,7 +64,6 @@ impl CatalogueView {
         filter::page(all.iter().map(|id| self.resource(id)), query)
     }
 
-    /// One resource.
     pub fn find(&self, id: &str) -> Option<Json> {
         (self.sent(id).is_some() || self.written_ids().any(|known| **known == *id)).then(|| self.resource(id))
     }
@@ -167,7 +166,6 @@ pub fn collection(kind: ResourceKind) -> String {
     format!("{}/v4/{}", ids::CATALOGUE, kind.word())
 }
 
-/// What a product costs.
 pub fn product_price(price: f64, currency: &str) -> Json {
     json!({
         "name": "price",

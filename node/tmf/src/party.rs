@@ -23,7 +23,6 @@ pub struct Party {
 }
 
 impl Party {
-    /// Asks the customer.
     pub async fn of(core: &Core, named: &CustomerId) -> Result<Party, Problem> {
         let (origin, view) = load_view(core, named).await?;
         let spelled = spelled(core, named);

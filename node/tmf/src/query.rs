@@ -14,7 +14,6 @@ const PAGE_MAX: usize = 1_000;
 /// Parties of one query, in all their spellings: each costs a turn and several reads.
 const PARTIES_MAX: usize = 100;
 
-/// A query, read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResourceQuery {
     /// Only these attributes, beside id and href; `None`: all.

@@ -26,7 +26,6 @@ pub const LATEST_MAX: usize = 1_000;
 /// Such a list is one partition, so a node adds at most this many entries a second to it, after a burst of 5,000.
 const LISTED_PER_SECOND: u32 = 10;
 const LISTED_BURST: Duration = Duration::from_secs(500);
-/// Resources read at once.
 const READS_AT_ONCE: usize = 32;
 const NOBODY: &str = "tmf-nobody:";
 
@@ -38,7 +37,6 @@ pub struct ResourceStore(pub &'static str);
 pub const RECOMMENDATIONS: ResourceStore = ResourceStore("recommendations");
 /// Messages that other tools have sent.
 pub const MESSAGES: ResourceStore = ResourceStore("messages");
-/// Privacy profiles.
 pub const PRIVACY: ResourceStore = ResourceStore("privacy");
 /// Customers as their masters know them.
 pub const CUSTOMERS: ResourceStore = ResourceStore("customers");
@@ -46,10 +44,8 @@ pub const CUSTOMERS: ResourceStore = ResourceStore("customers");
 pub const PRODUCTS: ResourceStore = ResourceStore("products");
 /// Imports of the catalogue.
 pub const IMPORT_JOBS: ResourceStore = ResourceStore("import-jobs");
-/// All kinds.
 pub const ALL: [ResourceStore; 6] = [RECOMMENDATIONS, MESSAGES, PRIVACY, CUSTOMERS, PRODUCTS, IMPORT_JOBS];
 
-/// A stored resource.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Resource {
     /// In whose partition it is.
@@ -214,7 +210,6 @@ impl ResourceStore {
         Ok(rows.iter().map(decode).collect::<Result<_, _>>()?)
     }
 
-    /// Those resources.
     pub async fn latest(self, core: &Core, limit: usize) -> Result<Vec<Resource>, Problem> {
         let mut all = Vec::new();
         for names in self.latest_names(core, limit).await?.chunks(READS_AT_ONCE) {

@@ -92,7 +92,6 @@ impl Problem {
         Problem { rejected, ..problem }
     }
 
-    /// Replaces the detail.
     #[must_use]
     pub fn with_detail(self, detail: String) -> Self {
         Problem { detail, ..self }
@@ -119,7 +118,6 @@ impl Problem {
         self
     }
 
-    /// Its HTTP status.
     pub fn status(&self) -> StatusCode {
         self.status
     }

@@ -106,7 +106,6 @@ pub struct Core {
     pub store: Arc<dyn Store>,
     /// The wall clock.
     pub clock: Clock,
-    /// The background jobs.
     pub jobs: Jobs,
     /// The settings for calls to other systems.
     pub outbound: Arc<TransportSettings>,

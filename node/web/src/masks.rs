@@ -43,7 +43,6 @@ impl TagAccess {
 }
 
 impl TagMask {
-    /// The mask for this caller.
     pub fn of(caller: Caller, playbook: Option<Arc<Playbook>>) -> Self {
         TagMask { playbook, caller }
     }

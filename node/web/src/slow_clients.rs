@@ -114,7 +114,6 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Begins.
     pub fn new(patience: Duration) -> Self {
         Pace { patience, waited: Duration::ZERO, bytes: 0 }
     }

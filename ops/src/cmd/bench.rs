@@ -74,7 +74,6 @@ pub enum BenchCommand {
     Run(LoadArgs),
 }
 
-/// Runs one verb.
 pub fn run(command: &BenchCommand) -> Result<(), Failure> {
     match command {
         BenchCommand::World { dir, offers, dictionary, seed } => {

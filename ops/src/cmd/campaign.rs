@@ -190,12 +190,10 @@ fn given<T: Clone>(words: &[T]) -> Option<Vec<T>> {
     (!words.is_empty()).then(|| words.to_vec())
 }
 
-/// Where a run is.
 fn path_of(run: &str) -> String {
     format!("/v1/campaigns/{}", encode(run))
 }
 
-/// Runs one verb.
 pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
     match command {
         CampaignCommand::Run(args) if args.dry_run => reach::run(args),

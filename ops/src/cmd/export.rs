@@ -37,7 +37,6 @@ pub enum ExportCommand {
     Outcomes(outcomes::ExportOutcomesArgs),
 }
 
-/// Runs one verb.
 pub fn run(command: &ExportCommand) -> Result<(), Failure> {
     match command {
         ExportCommand::Customers(args) => customers::run(args),

@@ -88,7 +88,6 @@ fn held_words(held: &HeldAnswer) -> String {
     format!("{}{in_flight}\n`rapport message release {}` undoes this", hold_line(&held.hold), held.hold.hold)
 }
 
-/// A hold in one line.
 pub fn hold_line(HoldAnswer { hold, scope, at, by, reason, .. }: &HoldAnswer) -> String {
     let state =
         if *scope == "experiment" { "A/B test stopped, sending continues" } else { "SENDING IS HELD" };

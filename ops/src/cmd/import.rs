@@ -64,7 +64,6 @@ pub enum ImportCommand {
     Offers(OffersArgs),
 }
 
-/// Runs one verb.
 pub fn run(command: &ImportCommand) -> Result<(), Failure> {
     match command {
         ImportCommand::Tags(args) => tags::run(args),

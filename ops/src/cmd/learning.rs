@@ -37,7 +37,6 @@ pub enum LearningCommand {
     Train(train::TrainArgs),
 }
 
-/// Runs one verb.
 pub fn run(command: &LearningCommand) -> Result<(), Failure> {
     match command {
         LearningCommand::Show { offer, limit, call } => show(offer.as_deref(), *limit, call),

@@ -84,7 +84,6 @@ struct PrintArgs {
     call: CallArgs,
 }
 
-/// Runs one verb.
 pub fn run(command: &ReportCommand) -> Result<(), Failure> {
     let (kind, args) = match command {
         ReportCommand::UseCase(args) => ("use_case", args),

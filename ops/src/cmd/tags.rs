@@ -40,7 +40,6 @@ pub struct QualityArgs {
     call: CallArgs,
 }
 
-/// Runs one verb.
 pub fn run(command: &TagsCommand) -> Result<(), Failure> {
     let TagsCommand::Quality(args) = command;
     let (client, shape) = args.call.open();

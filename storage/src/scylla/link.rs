@@ -171,7 +171,6 @@ impl Link {
         typed.collect::<Result<_, _>>().map_err(|error| outcome::of_shape(&error))
     }
 
-    /// Reads rows.
     pub async fn read(
         &self,
         statement: &PreparedStatement,

@@ -7,7 +7,6 @@ use futures_util::future::try_join_all;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Segments listed at once.
 const SEGMENTS_AT_ONCE: usize = 8;
 /// A merged page is read in about so many rounds. At most one and a half rounds' rows are read and not returned.
 const ROUNDS: usize = 12;

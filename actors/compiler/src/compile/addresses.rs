@@ -33,7 +33,6 @@ pub fn address_source(channel: &Channel, about: &str, look_up: &mut LookUp<'_>) 
     Some(AddressSource::Tag(tag.number))
 }
 
-/// All blocklists.
 pub fn blocklists(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Blocklist> {
     look_up.unique(source.blocklists.iter().map(|list| &list.id), "blocklist");
     if let Some(list) = source.blocklists.get(BLOCKLISTS_MAX) {

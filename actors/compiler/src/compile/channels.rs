@@ -73,7 +73,6 @@ const FEED_KINDS: [(&str, Kind); 4] =
 /// Kafka's limit on topic names.
 const TOPIC_CHARS_MAX: usize = 249;
 
-/// All channels.
 pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Channel> {
     let mut channels = BTreeMap::new();
     let for_orders = channels_for_orders(source);

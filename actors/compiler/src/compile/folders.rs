@@ -13,7 +13,6 @@ const SETTLE_DEFAULT_MS: i64 = 5_000;
 /// A daily file may be an hour late.
 const ALERT_AFTER_DEFAULT_MS: i64 = 25 * HOUR_MS;
 
-/// All folder sources.
 pub fn folders(source: &Source, look_up: &mut LookUp<'_>) -> Vec<FolderSource> {
     let mut folders: Vec<FolderSource> = Vec::new();
     for written in source.sources.iter().filter(|written| written.kind.value == KIND) {

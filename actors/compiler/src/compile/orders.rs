@@ -26,7 +26,6 @@ const REPORT_WITHIN_MS_MAX: i64 = 90 * DAY_MS;
 /// Orders by id.
 pub type OrderCatalogue = BTreeMap<Name, OrderTemplate>;
 
-/// All orders.
 pub fn orders(
     source: &Source,
     events: &HashMap<Name, EventType>,

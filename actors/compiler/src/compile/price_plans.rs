@@ -31,7 +31,6 @@ pub struct PlanCatalogue<'a> {
     sound: Vec<Arc<PricePlan>>,
 }
 
-/// All plans.
 pub fn price_plans<'a>(source: &'a Source, currency: &Name, look_up: &mut LookUp<'_>) -> PlanCatalogue<'a> {
     look_up.unique(source.price_plans.iter().map(|plan| &plan.id), "price plan");
     if let Some(over) = source.price_plans.get(PLANS_MAX) {

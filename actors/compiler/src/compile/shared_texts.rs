@@ -23,7 +23,6 @@ const KEYS_MAX: usize = 200;
 pub struct SharedTexts<'a>(BTreeMap<&'a str, &'a SharedText>);
 
 impl<'a> SharedTexts<'a> {
-    /// All that are declared.
     pub fn of(source: &'a Source, look_up: &mut LookUp<'_>) -> Self {
         look_up.unique(source.texts.iter().map(|text| &text.id), "text");
         let is_usable = |text: &&SharedText| text.content.len() <= KEYS_MAX;

@@ -17,7 +17,6 @@ const GROUP_BYTES_MAX: usize = 128;
 /// have to fit into an id.
 const TOPIC_CHARS_MAX: usize = 200;
 
-/// All Kafka sources.
 pub fn sources(source: &Source, look_up: &mut LookUp<'_>) -> Vec<EventSource> {
     look_up.unique(source.sources.iter().map(|written| &written.id), "source");
     let events: BTreeSet<&str> = source.events.iter().map(|event| event.id.value.as_str()).collect();

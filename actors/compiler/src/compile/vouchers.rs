@@ -30,7 +30,6 @@ const POOL_ADAPTER: Adapter = Adapter {
 /// Pools by id.
 pub type PoolCatalogue = BTreeMap<Name, VoucherPool>;
 
-/// All pools.
 pub fn vouchers(source: &Source, look_up: &mut LookUp<'_>) -> PoolCatalogue {
     look_up.unique(source.vouchers.iter().map(|pool| &pool.id), "voucher pool");
     if let Some(first) = source.vouchers.get(POOLS_MAX) {

@@ -332,7 +332,6 @@ fn fits(kind: TagKind, value: &Value) -> bool {
     }
 }
 
-/// An event being applied.
 pub(crate) struct AppliedEvent<'a> {
     pub(super) playbook: &'a Playbook,
     pub(super) data: &'a Value,

@@ -440,7 +440,6 @@ fn why_not(code: Word) -> String {
 pub(super) struct ResponseTarget {
     /// The contact, where there is one.
     pub contact: Option<String>,
-    /// The offer.
     pub subject: Subject,
 }
 
@@ -453,7 +452,6 @@ pub struct Response {
     pub decision_id: Option<String>,
     /// The offer it is about; the contact's offer when left out.
     pub offer: Option<String>,
-    /// What happened.
     pub kind: ResponseKind,
     /// When; the time of arrival when the sender gave none.
     pub at: Option<Timestamp>,
@@ -487,7 +485,6 @@ impl Response {
     }
 }
 
-/// What a response did.
 #[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
 pub struct ResponseOutcome {
     /// False for a duplicate or late response.

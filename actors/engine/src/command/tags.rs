@@ -232,7 +232,6 @@ pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), 
     Ok(())
 }
 
-/// A tag that the playbook has.
 pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
     playbook.tag(id).ok_or_else(|| unknown_tag(id))
 }
@@ -312,7 +311,6 @@ pub struct TagPatch {
 /// What a tag patch did.
 #[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
 pub struct PatchOutcome {
-    /// Tags changed.
     pub changed: usize,
     /// Tags left alone because a newer (or the same) value was there.
     pub kept: usize,

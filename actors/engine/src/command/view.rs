@@ -97,7 +97,6 @@ pub struct AnswerView {
 /// A journey under way.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct JourneyView {
-    /// Its id.
     pub journey: Name,
     /// The step it stands at.
     pub step: Name,

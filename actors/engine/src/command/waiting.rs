@@ -34,7 +34,6 @@ playbook::word_enum! {
         InFlight = "in_hand",
         /// More messages wait for the gateway than there is room for.
         QueueFull = "queue_full",
-        /// Quiet hours apply.
         QuietHours = "quiet_hours",
         /// It leaves at the hour at which the customer looks at messages.
         BestHour = "best_hour",
@@ -123,7 +122,6 @@ pub struct PendingDispatch {
     pub origin: Option<Origin>,
     /// When it was decided.
     pub since: Timestamp,
-    /// Why it waits.
     pub reason: WaitReason,
     /// How often it was handed to its gateway.
     pub attempts: u32,

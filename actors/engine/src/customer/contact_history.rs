@@ -368,7 +368,6 @@ fn proves_sent(kind: ResponseKind) -> bool {
 /// One unit of a global cap in one window.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Unit {
-    /// The cap's id.
     pub cap: Name,
     /// Start of the window; `None`: a lifetime cap.
     pub from: Option<Timestamp>,

@@ -71,7 +71,6 @@ pub enum TagInput {
     Seen(Sighting),
 }
 
-/// A derived tag's value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DerivedValue {
     Number(f64),

@@ -28,7 +28,6 @@ playbook::word_enum! {
         Consent = "consent",
         /// A journey was entered, went on, reached a goal or ended.
         Journey = "journey",
-        /// A manual override.
         Override = "override",
         /// A price plan was issued or cancelled.
         Plan = "plan",

@@ -35,7 +35,6 @@ pub struct Identity {
     pub(crate) anonymous: bool,
 }
 
-/// An alias on the list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ListedAlias {
     pub(crate) alias: CustomerId,

@@ -45,7 +45,6 @@ pub struct Order {
     /// Additional payload; cleared once the order is taken.
     #[serde(default)]
     pub data: Vec<(Name, Value)>,
-    /// When it was ordered.
     pub made_at: Timestamp,
     pub state: OrderState,
     /// When the state last changed, by the external system's clock.
@@ -89,7 +88,6 @@ playbook::word_enum! {
 /// Identifies a journey instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JourneyRef {
-    /// The journey's id.
     pub journey: Name,
     /// Distinguishes instances of the same journey.
     #[serde(default)]

@@ -31,7 +31,6 @@ pub struct Outbox {
 /// The open response window of a sent message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AwaitedAnswer {
-    /// The message's contact.
     pub contact_id: String,
     /// From then on the message counts as ignored.
     pub until: Timestamp,

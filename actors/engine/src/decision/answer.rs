@@ -55,9 +55,7 @@ pub struct Decision {
 /// An experiment and the customer's arm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Treatment {
-    /// The experiment's id.
     pub experiment: Name,
-    /// The arm's id.
     pub arm: Name,
 }
 
@@ -83,7 +81,6 @@ playbook::word_enum! {
 pub struct Item {
     /// 1 is the best.
     pub rank: usize,
-    /// The offer's id.
     pub offer: Name,
     /// offer, service, retention, info or survey.
     pub kind: Name,
@@ -139,7 +136,6 @@ pub struct ReasonText {
 /// Why some offers were held back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Withheld {
-    /// The reason's code.
     pub code: Name,
     /// How many offers it held back.
     pub offers: usize,
@@ -152,7 +148,6 @@ pub struct Withheld {
 /// How far a cap is used.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CapUse {
-    /// The cap's id.
     pub id: Name,
     /// Contacts that count.
     pub used: u32,

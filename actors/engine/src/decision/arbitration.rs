@@ -27,7 +27,6 @@ const CAPS: usize = 8;
 /// Offers of one decision, in order.
 pub type RankedList = SmallVec<[ScoredOffer; ITEMS_MAX]>;
 
-/// An offer with its score.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ScoredOffer {
     /// The offer's place in the playbook.

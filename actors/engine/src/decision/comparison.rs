@@ -22,7 +22,6 @@ pub struct PlaybookComparison {
     pub playbooks: [Arc<Playbook>; 2],
     /// Who is underserved under each.
     pub coverage: [Coverage; 2],
-    /// Customers counted.
     pub customers: u64,
     /// Decisions under each playbook.
     pub decisions: u64,

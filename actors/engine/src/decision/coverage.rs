@@ -50,7 +50,6 @@ pub struct Coverage {
     groups: Vec<(TagNumber, BTreeMap<Key, Group>)>,
 }
 
-/// What was found.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CoverageReport {
     /// Underserved customers, each under the reason of the offers that came furthest; the largest first.
@@ -64,9 +63,7 @@ pub struct CoverageReport {
 /// One reason that keeps one offer from underserved customers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Exclusion {
-    /// The offer's id.
     pub offer: Name,
-    /// The reason's code.
     pub code: &'static str,
     /// The rule's text, if the reason is one of the offer's rules.
     pub rule: Option<String>,
@@ -76,7 +73,6 @@ pub struct Exclusion {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct TagGroups {
-    /// The tag's id.
     pub tag: Name,
     /// By value or band; `None`: the tag is missing, or the customer has not consented to profiling.
     pub groups: Vec<(Option<String>, Group)>,
@@ -100,7 +96,6 @@ pub struct Group {
 /// An offer that one group gets far more rarely than another.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Disparity {
-    /// The offer's id.
     pub offer: Name,
     /// `shown` or `first`.
     pub measure: &'static str,

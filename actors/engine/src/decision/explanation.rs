@@ -55,7 +55,6 @@ pub struct TagGround {
 /// What became of one offer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fate {
-    /// The offer's id.
     pub offer: Name,
     /// Its title, in the customer's language.
     pub title: Name,

@@ -75,7 +75,6 @@ pub struct Case<'a> {
     /// The units that a contact takes of each total that binds.
     units: Vec<(&'a Cap, Vec<Unit>)>,
     quiet: Vec<(&'a QuietHours, Timestamp)>,
-    /// The customer's zone.
     zone: TimeZone,
     consents: RefCell<Vec<(&'a str, bool)>>,
     /// The customer's address, for an outbound request on a channel with `to`.

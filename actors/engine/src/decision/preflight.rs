@@ -43,7 +43,6 @@ pub struct Preflight {
     empty_decisions: u64,
 }
 
-/// What was counted of one offer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OfferCount {
     /// Customers whom its rules, relations and fit let through, whatever was consented to.
@@ -74,7 +73,6 @@ pub struct PreflightLimits {
 /// How far customers were looked at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// All there are.
     All,
     /// Some of them: what fits none of these may fit others.
     Some,

@@ -32,7 +32,6 @@ pub const CONTACT_CAPACITY: &str = "contacts";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TakenUnit {
     pub unit: Unit,
-    /// The cap's limit.
     pub limit: u32,
 }
 

@@ -30,10 +30,8 @@ crate::word_enum! {
 /// Which way is good: more purchases, or fewer complaints.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Wanted {
-    /// More is better.
     #[default]
     More,
-    /// Less is better.
     Less,
 }
 

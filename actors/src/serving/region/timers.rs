@@ -34,7 +34,6 @@ pub const TIMER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What one round did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimerRound {
     pub shards_read: usize,

@@ -31,7 +31,6 @@ const STEP_MIN: (usize, i64) = (2_000, 24);
 const WINDOW_MAX: [u64; STRATA.len()] = [30_000, 15_000, 15_000, 50_000, 15_000, 15_000];
 /// The window covers at least this many matured hours. It grows by whole days while it has room.
 const WINDOW_HOURS_MIN: i64 = 7 * 24;
-/// Rows written at once.
 const ROWS_AT_ONCE: usize = 500;
 
 /// A part of the sample with a probability of its own.

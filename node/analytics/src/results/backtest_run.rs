@@ -48,7 +48,6 @@ pub struct BacktestFindings {
     pub unreadable: u64,
     /// The KPI of the playbook that is tried.
     pub kpi: Name,
-    /// What was found.
     pub result: BacktestResult,
 }
 

@@ -32,7 +32,6 @@ const CONTROL_SHARE: f64 = 0.1;
 pub(super) struct Wizard<'a> {
     pub visit: &'a Visit,
     pub playbook: &'a Playbook,
-    /// The draft's id.
     pub id: String,
     /// `None` until a step is saved.
     pub draft: Option<CampaignDraft>,

@@ -21,7 +21,6 @@ use std::collections::BTreeSet;
 /// With more options, a choice is typed as its id.
 const OPTIONS_MAX: usize = 1_000;
 
-/// A kind of setting.
 pub(super) struct Setting {
     section: &'static str,
     pub(super) noun: &'static str,

@@ -13,7 +13,6 @@ use playbook::experiments::ExperimentArm;
 use playbook::{Playbook, Value};
 use serde_json::{Value as Json, json};
 
-/// One text of an arm.
 pub(super) struct ArmText<'a> {
     /// An offer, or `JOURNEY/STEP`.
     pub key: &'a str,

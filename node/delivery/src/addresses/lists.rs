@@ -92,7 +92,6 @@ impl Lists {
         }
     }
 
-    /// The states as stored.
     pub async fn read(&self) -> Result<Arc<States>, StoreError> {
         let began = Instant::now();
         let states = Arc::new(Document::<States>::new(&*self.store, RECORD).peek_or_default().await?);

@@ -26,7 +26,6 @@ pub enum Sender {
     Page(Option<SiteSecret>),
 }
 
-/// What a call does.
 #[derive(Default)]
 pub struct Call {
     /// Its place in the body.

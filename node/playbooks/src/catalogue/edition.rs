@@ -68,7 +68,6 @@ impl Edition {
         self.entries[kind as usize].values().map(|entry| &**entry)
     }
 
-    /// All entries.
     pub(super) fn all(&self) -> impl Iterator<Item = &Arc<CatalogueEntry>> {
         self.entries.iter().flat_map(BTreeMap::values)
     }

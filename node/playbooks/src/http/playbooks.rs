@@ -69,7 +69,6 @@ pub async fn post(
 /// Files, and what to do with them. The caller's right to do so was checked.
 pub struct Upload {
     pub sent: SentFiles,
-    /// What the change is.
     pub summary: Option<String>,
     /// Activate it now.
     pub activate: bool,

@@ -25,7 +25,6 @@ const UNKNOWN_STATUSES: [&str; 5] = ["5.1.1", "5.1.2", "5.1.3", "5.1.6", "5.1.10
 const CONTENT: &str = "spam, virus, content, too large, too big";
 const ONE_RECIPIENT: &str = "recipient address, mailbox, greylist, unrouteable";
 
-/// What a refusal means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The address does not exist.

@@ -36,7 +36,6 @@ const RETRY_PAUSE_MIN: Duration = Duration::from_millis(10);
 /// The longest of these pauses: a new owner is found within a sixth of a second after it begins to serve.
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(160);
 
-/// How calls are bounded.
 #[derive(Clone, Copy, Debug)]
 pub struct CallBounds {
     pub in_flight_max: usize,

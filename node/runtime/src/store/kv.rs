@@ -148,7 +148,6 @@ impl<'a, T> Document<'a, T> {
 
 /// For these methods the default value and a missing record are the same, so an empty list takes no record.
 impl<T: Default + PartialEq> Document<'_, T> {
-    /// The value.
     pub async fn get_or_default(self) -> Result<T, StoreError> {
         Ok(self.read().await?.0.unwrap_or_default())
     }

@@ -21,12 +21,10 @@ pub struct SecretKey {
 }
 
 impl SecretKey {
-    /// The key in this record.
     pub fn new(record: &'static str) -> Self {
         SecretKey { record, key: OnceCell::new() }
     }
 
-    /// Its bytes.
     pub async fn get(&self, store: &dyn Store) -> Result<&[u8], StoreError> {
         let read = async || {
             if let Some(known) = store.value(self.record).await? {

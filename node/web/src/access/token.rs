@@ -50,7 +50,6 @@ pub struct StoredToken {
     /// When it ends; `None`: when it is revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
-    /// When it was revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked_at: Option<Timestamp>,
     /// For the role `web`: the key of the proofs that its site signs.

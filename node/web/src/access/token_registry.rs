@@ -167,7 +167,6 @@ impl TokenRegistry {
         self.known().list.tokens.iter().any(|token| token.is_good_admin(now))
     }
 
-    /// Makes a token.
     pub async fn create(&self, wish: TokenWish, by: &str) -> Result<NewToken, AccessError> {
         let secret = new_secret().map_err(AccessError::NoRandomness)?;
         let stored = self.stored_token(wish, by, &hash_of(&secret))?;

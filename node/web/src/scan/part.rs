@@ -49,7 +49,6 @@ pub struct PartPage<T> {
     pub end: PageEnd,
 }
 
-/// Where a page ends.
 pub struct PageEnd {
     next: Option<String>,
     walked: usize,

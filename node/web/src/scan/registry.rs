@@ -34,7 +34,6 @@ const COUNTS_MAX: usize = 8;
 /// A result that adds up: counters, or the buckets of a histogram, by name.
 pub type Sums = BTreeMap<String, u64>;
 
-/// Adds `more` to `sums`.
 pub fn add(sums: &mut Sums, more: &Sums) {
     for (name, count) in more {
         let sum = sums.entry(name.clone()).or_default();
@@ -42,7 +41,6 @@ pub fn add(sums: &mut Sums, more: &Sums) {
     }
 }
 
-/// A scan to start.
 pub struct NewScan<'a> {
     /// Its id, which appears in URLs.
     pub id: &'a str,
@@ -64,9 +62,7 @@ pub struct Scan {
     pub params: Json,
     /// Whether it has ended, and how.
     pub state: ScanState,
-    /// When it was started.
     pub started_at_ms: i64,
-    /// When it ended.
     pub ended_at_ms: Option<i64>,
     /// The sums of all parts.
     pub sums: Sums,

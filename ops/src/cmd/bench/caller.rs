@@ -70,7 +70,6 @@ impl<'a> Caller<'a> {
         &mut self.rng
     }
 
-    /// Makes one call.
     pub fn make_call(&mut self, operation: Operation) -> CallOutcome {
         self.sent += 1;
         let operation = match operation {

@@ -62,7 +62,6 @@ pub fn is_yes_or_no(number: u64) -> bool {
     number % 5 == 4
 }
 
-/// The id of a customer.
 pub fn customer_id(number: u64) -> String {
     format!("bench-{number:09}")
 }

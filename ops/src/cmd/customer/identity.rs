@@ -64,7 +64,6 @@ pub fn merge(id: &str, from: &str, merge_id: &str, call: &CallArgs) -> Result<()
     Ok(())
 }
 
-/// Undoes a merge.
 pub fn unmerge(id: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
     let body = UnmergeBody { merge_id: merge_id.to_owned() };

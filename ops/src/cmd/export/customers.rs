@@ -35,7 +35,6 @@ pub struct ExportCustomersArgs {
 type Rows<'a> = &'a mut dyn Iterator<Item = Json>;
 type Writer = fn(&File, &[Column], Rows<'_>) -> io::Result<()>;
 
-/// Exports.
 pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
     let target = args.out.as_deref().map(|path| Ok::<_, Failure>((path, writer_for(path)?))).transpose()?;
     let client = args.call.open().0.surviving_restarts()?;

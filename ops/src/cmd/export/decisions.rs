@@ -95,7 +95,6 @@ struct ExportCounts {
     failed: u64,
 }
 
-/// Exports.
 pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     let progress_file = args.progress.clone().unwrap_or_else(|| beside(args, ".progress.json"));

@@ -44,7 +44,6 @@ pub struct ExportFactsArgs {
     pub call: CallArgs,
 }
 
-/// Exports.
 pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
     let (client, _) = args.call.open();
     let interrupt = Interrupt::listen()?;

@@ -47,7 +47,6 @@ struct Reactions {
     outcomes: BTreeMap<(u64, Timestamp), (u64, f64, f64)>,
 }
 
-/// Exports.
 pub fn run(args: &ExportOutcomesArgs) -> Result<(), Failure> {
     let client = args.call.open().0.surviving_restarts()?;
     let Some(path) = &args.out else {

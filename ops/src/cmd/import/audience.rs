@@ -30,7 +30,6 @@ pub struct AudienceArgs {
     list: ListArgs,
 }
 
-/// Runs the command.
 pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
     let (client, shape) = args.list.call.open();
     let path = format!("/v1/audiences/{}", encode(&args.id));

@@ -25,7 +25,6 @@ pub struct BlocklistArgs {
     list: ListArgs,
 }
 
-/// Runs the command.
 pub fn run(args: &BlocklistArgs) -> Result<(), Failure> {
     let (client, shape) = args.list.call.open();
     let path = format!("/v1/blocklists/{}", encode(&args.id));

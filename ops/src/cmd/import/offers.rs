@@ -49,7 +49,6 @@ pub struct OffersArgs {
     pub json: bool,
 }
 
-/// Writes the offers.
 pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     let mapping = args.table.read_mapping()?;
     let subject = || {

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 /// How many: enough to see a column that was read wrong.
 const SHOWN_MAX: usize = 10;
 
-/// Prints them.
 pub fn show_first(file: &mut OpenedFile, shape: Shape) -> Result<(), Failure> {
     let (rows, bar) = file.rows()?;
     let rows: Result<Vec<Row>, _> = rows.take(SHOWN_MAX).collect();

@@ -71,7 +71,6 @@ impl Rejects {
         Ok(rejects)
     }
 
-    /// Notes one row.
     pub fn note(&mut self, reject: &Reject) -> Result<(), Failure> {
         self.count += 1;
         let Reject { line, customer, code, detail, written, tag: _ } = reject;

@@ -50,7 +50,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// A drain of which nothing was seen for so many looks (two minutes) is given up; it goes on in the cluster.
 const STILL_MAX: u32 = 480;
 
-/// Runs one verb.
 pub fn run(command: &NodeCommand) -> Result<(), Failure> {
     match command {
         NodeCommand::List { call } => {

@@ -70,7 +70,6 @@ struct Replay<'a> {
     rejected: usize,
 }
 
-/// Runs the command.
 pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let ((client, shape), since) = (args.call.open(), optional_time("--since", args.since.as_deref())?);
     let options = options_without_flags(args.config.as_deref(), std::env::vars());

@@ -39,7 +39,6 @@ pub struct ContactPressure {
 /// How far one cap was used.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CapFinding {
-    /// The cap's id.
     pub cap: Name,
     /// Contacts that count.
     pub used: u32,

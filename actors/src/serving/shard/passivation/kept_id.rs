@@ -41,7 +41,6 @@ impl KeptId {
         CustomerId::hash_of(self.as_str())
     }
 
-    /// Heap bytes used.
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
             Kept::Short { .. } => 0,

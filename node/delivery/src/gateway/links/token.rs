@@ -32,7 +32,6 @@ pub enum LinkPurpose {
     Preferences,
 }
 
-/// What a link says.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SignedLink {
     /// Whose it is.
