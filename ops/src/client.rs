@@ -291,10 +291,10 @@ impl Client {
 
     /// Reads lines of `path`.
     pub fn get_lines(&self, path: &str) -> Result<Lines, CallError> {
-        let heard = self.fetch_raw(&Method::GET, path, Body::None)?;
-        match heard.status {
-            200 => Ok(Lines { lines: heard.body, position: heard.position }),
-            _ => Err(self.refusal(&heard)),
+        let response = self.fetch_raw(&Method::GET, path, Body::None)?;
+        match response.status {
+            200 => Ok(Lines { lines: response.body, position: response.position }),
+            _ => Err(self.refusal(&response)),
         }
     }
 
@@ -351,12 +351,12 @@ impl Client {
     /// The answer to one call, repeated while the node says that it has too much to do.
     fn fetch_raw(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawAnswer, CallError> {
         for attempt in 0.. {
-            let heard = self.call_despite_interruptions(method, path, body)?;
-            match heard.status {
-                429 | 503 if attempt < self.repeats_max && !heard.is_final() => {
-                    std::thread::sleep(wait_before(attempt, heard.retry_after));
+            let response = self.call_despite_interruptions(method, path, body)?;
+            match response.status {
+                429 | 503 if attempt < self.repeats_max && !response.is_final() => {
+                    std::thread::sleep(wait_before(attempt, response.retry_after));
                 }
-                _ => return Ok(heard),
+                _ => return Ok(response),
             }
         }
         unreachable!("the loop returns at the last attempt")
@@ -378,7 +378,7 @@ impl Client {
                     std::thread::sleep(wait_before(interruptions, None));
                     interruptions += 1;
                 }
-                heard => return heard,
+                response => return response,
             }
         }
     }
@@ -435,10 +435,10 @@ impl Client {
         }
     }
 
-    fn refusal(&self, heard: &RawAnswer) -> CallError {
-        match serde_json::from_slice::<ProblemAnswer>(&heard.body) {
-            Ok(problem) => CallError::Refused(Box::new(ProblemAnswer { status: heard.status, ..problem })),
-            Err(_) => self.foreign(format!("HTTP {} without a problem document", heard.status)),
+    fn refusal(&self, response: &RawAnswer) -> CallError {
+        match serde_json::from_slice::<ProblemAnswer>(&response.body) {
+            Ok(problem) => CallError::Refused(Box::new(ProblemAnswer { status: response.status, ..problem })),
+            Err(_) => self.foreign(format!("HTTP {} without a problem document", response.status)),
         }
     }
 
@@ -586,14 +586,14 @@ mod tests {
 
     #[test]
     fn a_problem_is_shown_with_its_code() {
-        let heard = RawAnswer {
+        let response = RawAnswer {
             status: 422,
             position: None,
             retry_after: None,
             body: br#"{"title":"Invalid","detail":"tag x is unknown","code":"unknown_tag","newer":[1]}"#
                 .to_vec(),
         };
-        let Err(CallError::Refused(problem)) = Client::new("http://h").parse_answer::<Value>(Ok(heard))
+        let Err(CallError::Refused(problem)) = Client::new("http://h").parse_answer::<Value>(Ok(response))
         else {
             panic!("a problem")
         };

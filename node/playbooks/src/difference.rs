@@ -52,11 +52,11 @@ pub enum Loss {
 
 /// Parts in which `next` loses what `newer` changed in `known`, each with its ids.
 pub fn undone(known: &Json, newer: &Json, next: &Json, loss: Loss) -> Vec<String> {
-    let told = |key: &str| {
+    let describe = |key: &str| {
         let part = [known, newer, next].map(|document| &document[key]);
         is_undone(part, loss).then(|| name(key, &items_undone(part, loss)))
     };
-    keys([known, newer]).into_iter().filter_map(told).collect()
+    keys([known, newer]).into_iter().filter_map(describe).collect()
 }
 
 fn is_undone([known, newer, next]: [&Json; 3], loss: Loss) -> bool {
@@ -103,9 +103,9 @@ mod tests {
             json!({"offers": [{"id": "a", "price": 1}, {"id": "b"}], "kpi": "clv", "caps": [{"id": "c"}]});
         let other =
             json!({"offers": [{"id": "a", "price": 2}, {"id": "d"}], "kpi": "cash", "caps": [{"id": "c"}]});
-        let mut told = difference(&one, &other);
-        told.sort();
-        assert_eq!(told, ["kpi", "offers: a, b, d"]);
+        let mut describe = difference(&one, &other);
+        describe.sort();
+        assert_eq!(describe, ["kpi", "offers: a, b, d"]);
         assert_eq!(difference(&one, &one), Vec::<String>::new());
     }
 

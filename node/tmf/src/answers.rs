@@ -43,18 +43,18 @@ pub fn created(resource: &Json) -> JsonResponse<Json> {
 
 /// The response to a change: the whole resource if the caller may read it, else only what the caller sent.
 pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> JsonResponse<Json> {
-    let is_told = |name: &String| may_read || name == "id" || name == "href" || patch.contains_key(name);
-    let attributes = resource.as_object().into_iter().flatten().filter(|(name, _)| is_told(name));
-    let told: Map<String, Json> = attributes.map(|(name, value)| (name.clone(), value.clone())).collect();
-    reply::json(&Json::Object(told))
+    let is_visible = |name: &String| may_read || name == "id" || name == "href" || patch.contains_key(name);
+    let attributes = resource.as_object().into_iter().flatten().filter(|(name, _)| is_visible(name));
+    let returned: Map<String, Json> = attributes.map(|(name, value)| (name.clone(), value.clone())).collect();
+    reply::json(&Json::Object(returned))
 }
 
 /// Those of the resources that the query asks for, each once.
 pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Json>) -> JsonResponse<[Json]> {
     let mut ids = HashSet::new();
     resources.retain(|one| ids.insert(one["id"].to_string()));
-    let (told, total) = filter::page(resources, query);
-    page(request, query, &told, total)
+    let (returned, total) = filter::page(resources, query);
+    page(request, query, &returned, total)
 }
 
 /// A page of a list that has so many resources. 206 says that there are more, to a client that asks for pages.
@@ -166,20 +166,20 @@ pub fn with_reason(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBod
         Ok(bytes) => bytes,
         Err(body) => return ServiceResponse::new(request, head.set_body(body)),
     };
-    let told =
-        serde_json::from_slice(&body).ok().and_then(|problem: Json| in_their_words(&problem, head.status()));
-    let body = match told {
-        Some(told) => {
+    let returned =
+        serde_json::from_slice(&body).ok().and_then(|problem: Json| tmf_error(&problem, head.status()));
+    let body = match returned {
+        Some(returned) => {
             head.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
             head.headers_mut().remove(CONTENT_LENGTH);
-            Bytes::from(told.to_string())
+            Bytes::from(returned.to_string())
         }
         None => body,
     };
     ServiceResponse::new(request, head.set_body(BoxBody::new(body)))
 }
 
-fn in_their_words(problem: &Json, status: StatusCode) -> Option<Json> {
+fn tmf_error(problem: &Json, status: StatusCode) -> Option<Json> {
     let (code, detail) = (problem.get("code")?, problem.get("detail")?);
     Some(json!({"code": code, "reason": detail, "status": status.as_u16().to_string(), "@type": "Error"}))
 }

@@ -142,8 +142,8 @@ pub async fn update(
     .await;
     match caller.may(Right::SeeCustomer) {
         true => {
-            let told = find(&request, &core, &caller, &id).await?.unwrap_or(after);
-            Ok(answers::changed(&told, &patch, true))
+            let current = find(&request, &core, &caller, &id).await?.unwrap_or(after);
+            Ok(answers::changed(&current, &patch, true))
         }
         false => Ok(answers::changed(&after, &patch, false)),
     }

@@ -49,14 +49,14 @@ pub async fn create(
     core: web::Data<Core>,
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
-    let said = body.read(&core).await?;
+    let submitted = body.read(&core).await?;
     for name in [CHARACTERISTICS, "partyPrivacyProfileSpecification"] {
-        if said.get(name).is_none_or(Json::is_null) {
+        if submitted.get(name).is_none_or(Json::is_null) {
             return Err(Problem::bad("bad_request", format!("{name} is missing")));
         }
     }
-    let customer = party_of(&said)?;
-    let profile = note(&request, &core, &customer, &said, said.clone()).await?;
+    let customer = party_of(&submitted)?;
+    let profile = note(&request, &core, &customer, &submitted, submitted.clone()).await?;
     Ok(answers::created(&profile))
 }
 
@@ -74,25 +74,26 @@ pub async fn update(
     };
     let kept = PRIVACY.first(&core, &Party::of(&core, &customer).await?.ids, NAME).await?;
     let kept = kept.map_or_else(|| json!({}), |kept| kept.body);
-    let mut said = patch.clone();
+    let mut submitted = patch.clone();
     if let Some(changed) = patch.get(CHARACTERISTICS).and_then(Json::as_array) {
         let is_named = |one: &&Json| changed.iter().any(|other| same_name(other, one));
         let others = kept[CHARACTERISTICS].as_array().into_iter().flatten().filter(|one| !is_named(one));
-        said.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
+        submitted.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
     }
-    let Json::Object(whole) = merged(kept, &said) else { return Err(answers::missing(KIND, &id)) };
-    let mut told = note(&request, &core, &customer, &patch, whole).await?;
+    let Json::Object(whole) = merged(kept, &submitted) else { return Err(answers::missing(KIND, &id)) };
+    let mut profile = note(&request, &core, &customer, &patch, whole).await?;
     if caller.may(Right::SeeCustomer) {
         return Ok(answers::one(
-            &find(&request, &core, &id).await?.unwrap_or(told),
+            &find(&request, &core, &id).await?.unwrap_or(profile),
             &ResourceQuery::default(),
         ));
     }
-    if let Some(characteristics) = told.get_mut(CHARACTERISTICS).and_then(Json::as_array_mut) {
-        let said = patch.get(CHARACTERISTICS).and_then(Json::as_array);
-        characteristics.retain(|one| said.into_iter().flatten().any(|other| other["name"] == one["name"]));
+    if let Some(characteristics) = profile.get_mut(CHARACTERISTICS).and_then(Json::as_array_mut) {
+        let submitted = patch.get(CHARACTERISTICS).and_then(Json::as_array);
+        characteristics
+            .retain(|one| submitted.into_iter().flatten().any(|other| other["name"] == one["name"]));
     }
-    Ok(answers::changed(&told, &patch, false))
+    Ok(answers::changed(&profile, &patch, false))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`
@@ -181,12 +182,12 @@ async fn withdrawals(
 pub(super) async fn record_profile(
     core: &Core,
     customer: &CustomerId,
-    said: &Map<String, Json>,
+    submitted: &Map<String, Json>,
     whole: &Map<String, Json>,
     at: Option<Timestamp>,
 ) -> Result<(), Problem> {
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
-    let mut records = records(core, &playbook.vocabulary, said)?;
+    let mut records = records(core, &playbook.vocabulary, submitted)?;
     for opt_out in records.iter_mut().filter(|record| record.state.is_opt_out()) {
         // Not from the start of the profile: a grant may have come in between.
         opt_out.at = at.unwrap_or(now);
@@ -271,10 +272,10 @@ fn specification(request: &HttpRequest, core: &Core) -> Result<Json, Problem> {
 }
 
 /// Whose consents a profile holds.
-pub(super) fn party_of(said: &Map<String, Json>) -> Result<CustomerId, Problem> {
-    let about = said.get("applicableForParty").filter(|party| party.get("id").is_some());
-    let party = ids::party(about.or(said.get("agreedByParty")), "agreedByParty")?;
-    let party = party.or_else(|| customer_of(said.get("id")?.as_str()?));
+pub(super) fn party_of(submitted: &Map<String, Json>) -> Result<CustomerId, Problem> {
+    let about = submitted.get("applicableForParty").filter(|party| party.get("id").is_some());
+    let party = ids::party(about.or(submitted.get("agreedByParty")), "agreedByParty")?;
+    let party = party.or_else(|| customer_of(submitted.get("id")?.as_str()?));
     party
         .ok_or_else(|| Problem::bad("bad_request", "agreedByParty.id is missing: it identifies the customer"))
 }
@@ -293,12 +294,12 @@ async fn note(
     request: &HttpRequest,
     core: &Core,
     customer: &CustomerId,
-    said: &Map<String, Json>,
+    submitted: &Map<String, Json>,
     mut whole: Map<String, Json>,
 ) -> Result<Json, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     check_size(&whole)?;
-    record_profile(core, customer, said, &whole, None).await?;
+    record_profile(core, customer, submitted, &whole, None).await?;
     let id = ids::of_customer(customer, NAME);
     whole.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     whole.insert("id".into(), json!(id));
@@ -348,11 +349,13 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
     let mut profile = as_it_stands(profile, words, &records);
     profile["id"] = json!(id);
     profile["href"] = json!(ids::href(request, COLLECTION, id));
-    let said: Vec<Json> = profile[CHARACTERISTICS].as_array().cloned().unwrap_or_default();
+    let submitted: Vec<Json> = profile[CHARACTERISTICS].as_array().cloned().unwrap_or_default();
     let is_said = |record: &&ConsentRecord| {
-        said.iter().any(|one| meaning(words, one) == Some((record.purpose.clone(), record.channel.clone())))
+        submitted
+            .iter()
+            .any(|one| meaning(words, one) == Some((record.purpose.clone(), record.channel.clone())))
     };
     let others = records.iter().filter(|record| !is_said(record)).map(characteristic);
-    profile[CHARACTERISTICS] = said.iter().cloned().chain(others).collect();
+    profile[CHARACTERISTICS] = submitted.iter().cloned().chain(others).collect();
     Ok(Some(profile))
 }

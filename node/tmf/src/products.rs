@@ -165,16 +165,16 @@ pub async fn listen(
         }
     };
     for (place, product) in products.into_iter().enumerate() {
-        let Json::Object(told) = product else {
+        let Json::Object(reported) = product else {
             return Err(Problem::bad("bad_request", format!("event.product[{place}] is not a product")));
         };
-        let known = match told.get("id").and_then(Json::as_str) {
+        let known = match reported.get("id").and_then(Json::as_str) {
             Some(id) => find(&request, &core, id).await?,
             None => None,
         };
         let before = known.as_ref().filter(|known| known.exists());
-        let mut product = merged(before.map_or_else(|| json!({}), |before| before.body.clone()), &told);
-        if let Some(id) = told.get("id") {
+        let mut product = merged(before.map_or_else(|| json!({}), |before| before.body.clone()), &reported);
+        if let Some(id) = reported.get("id") {
             product["id"] = id.clone();
         }
         let news =
@@ -255,8 +255,8 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
     ))
     .await?;
     let before = known.as_ref().filter(|known| known.exists()).map(|known| &known.body);
-    let (before, told) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
-    ResourceNews { collection: COLLECTION, customers: &[after.holder], before, after: told }
+    let (before, reported) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
+    ResourceNews { collection: COLLECTION, customers: &[after.holder], before, after: reported }
         .notify(core)
         .await;
     Ok(product)

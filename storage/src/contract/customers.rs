@@ -68,7 +68,7 @@ pub(super) async fn a_lower_fence_never_wins(store: SharedStore) {
         let mut late = save(&customer, 4, revision);
         late.contacts = vec![contact("c1", 1, "late")];
         late.decisions = vec![decision("d1", 1)];
-        let _told = store.save(late).await;
+        let _result = store.save(late).await;
         check_stored(&store, &customer, 5, 3).await;
     }
     assert_eq!(store.contacts(&customer, ALL).await, Ok(vec![]));
@@ -81,7 +81,7 @@ pub(super) async fn a_higher_fence_takes_over(store: SharedStore) {
     let customer = customer(1);
     saved_up_to(&store, &customer, 5, 2).await;
     assert_eq!(store.save(following(&store, &customer, 6, 3).await).await, Ok(()));
-    let _told = store.save(save(&customer, 5, 4)).await;
+    let _result = store.save(save(&customer, 5, 4)).await;
     check_stored(&store, &customer, 6, 3).await;
 }
 
@@ -129,19 +129,19 @@ pub(super) async fn a_former_owner_never_brings_back_the_erased(store: SharedSto
     for revision in [3, 1] {
         let mut late = save(&customer, 4, revision);
         late.contacts = vec![contact("c1", 1, "late")];
-        let _told = store.save(late).await;
+        let _result = store.save(late).await;
         assert_eq!(store.load(&customer).await, Ok(None));
         assert_eq!(store.contacts(&customer, ALL).await, Ok(vec![]));
     }
     assert_eq!(store.save(save(&customer, 5, 1)).await, Ok(()));
-    let _told = store.save(save(&customer, 4, 2)).await;
+    let _result = store.save(save(&customer, 4, 2)).await;
     check_stored(&store, &customer, 5, 1).await;
 }
 
 pub(super) async fn a_former_owner_never_erases_its_successors_customer(store: SharedStore) {
     let customer = customer(1);
     saved_up_to(&store, &customer, 5, 2).await;
-    let _told = store.erase(&customer, Fence(4), 2).await;
+    let _result = store.erase(&customer, Fence(4), 2).await;
     check_stored(&store, &customer, 5, 2).await;
 }
 

@@ -103,9 +103,9 @@ pub(super) async fn rows_belong_to_one_customer(store: SharedStore) {
 pub(super) async fn a_ledger_is_read_newest_first_in_pages(store: SharedStore) {
     let rows: Vec<_> =
         (0..9).map(|n| plan(&format!("p{n}"), i64::from(n / 2), &format!("entry {n}"))).collect();
-    for (revision, lot) in rows.chunks(4).enumerate() {
+    for (revision, batch) in rows.chunks(4).enumerate() {
         let mut turn = save(&customer(1), 1, revision as u64 + 1);
-        turn.plans = lot.to_vec();
+        turn.plans = batch.to_vec();
         // A row of another kind with the same place is another row.
         turn.contacts = vec![contact("p1", 0, "no plan")];
         assert_eq!(store.save(turn).await, Ok(()));

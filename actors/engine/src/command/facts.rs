@@ -37,7 +37,7 @@ pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFiel
         .with_some("round", run.filter(|of| of.round > 0).map(|of| f64::from(of.round)))
 }
 
-pub(crate) fn of_decision(decision: &Decision, question: &DecisionRequest) -> Fact {
+pub(crate) fn of_decision(decision: &Decision, request: &DecisionRequest) -> Fact {
     let offers = decision.items.iter().map(|item| {
         FactFields::new()
             .with("offer", &item.offer)
@@ -49,8 +49,8 @@ pub(crate) fn of_decision(decision: &Decision, question: &DecisionRequest) -> Fa
     let body = FactFields::new()
         .with("channel", &decision.channel)
         .with("direction", decision.direction.word())
-        .with_some("placement", question.placement.as_ref())
-        .with_some("purpose", question.purpose.as_ref())
+        .with_some("placement", request.placement.as_ref())
+        .with_some("purpose", request.purpose.as_ref())
         .with("playbook", &decision.playbook)
         .with("arm", decision.arm.word())
         .with("basis", decision.basis.word())
@@ -63,7 +63,7 @@ pub(crate) fn of_decision(decision: &Decision, question: &DecisionRequest) -> Fa
     let personal = FactFields::new()
         .with("decision_id", &decision.decision_id)
         .with_some("contact_id", first)
-        .with_some("request_id", question.request_id.as_ref())
+        .with_some("request_id", request.request_id.as_ref())
         .with_some("line", decision.line.as_ref());
     Fact { kind: FactKind::Decision, at: decision.at, body, personal }
 }

@@ -42,12 +42,12 @@ fn join_words(fields: &mut Map<String, Json>) {
     }
     let words: Vec<Json> =
         ways.iter().flat_map(|way| way["enum"].as_array().cloned().unwrap_or_default()).collect();
-    let told = ways.iter().filter_map(|way| {
+    let meanings = ways.iter().filter_map(|way| {
         let meaning = way["description"].as_str()?;
         Some(format!("\n* `{}`: {meaning}", way["enum"][0].as_str()?))
     });
     let description = fields.get("description").and_then(Json::as_str).unwrap_or_default();
-    let description = format!("{description}{}", told.collect::<String>());
+    let description = format!("{description}{}", meanings.collect::<String>());
     fields.remove("oneOf");
     fields.insert("type".into(), json!("string"));
     fields.insert("enum".into(), Json::Array(words));
