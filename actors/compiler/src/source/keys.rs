@@ -79,7 +79,7 @@ keys! {
         "context_weights": List(&Object(&CONTEXT_WEIGHT));
         /// Maximum number of offers of one family in a list.
         "family_max": Int => 3;
-        /// How many people besides its author have to approve the next playbook before it can be activated.
+        /// How many people besides its author must approve the next playbook.
         "approvals": Int, min(0), max(5) => 0;
         /// Exploration: the share of decisions that try an offer other than the best one. Default: 10 %.
         "explore": Object(&EXPLORE);
@@ -120,13 +120,13 @@ keys! {
     }
 
     TENANT {
-        /// Time zone for customers whose own is not known: an IANA name such as `Europe/Berlin`.
+        /// The default IANA time zone, such as `Europe/Berlin`.
         "zone": Text => "UTC";
         /// ISO 4217 code of all prices.
         "currency": Text => "EUR";
         /// A `string` tag with the customer's own time zone: `Asia/Tokyo`, `Tokyo Standard Time` or `+09:00`. Other values are refused.
         "zone_tag": Text, title("tag");
-        /// An `int` tag with the day on which the customer's billing month begins. Without it, months begin on the first.
+        /// An `int` tag with the first day of the customer's billing month, otherwise the 1st.
         "bill_day_tag": Text, title("tag");
     }
 
@@ -145,7 +145,7 @@ keys! {
         "values": List(&Expression), title("list of texts");
         /// A value older than this counts as missing.
         "max_age": Text, title("duration");
-        /// The smallest and the largest value of an `int` or `number`. Others are refused.
+        /// The bounds of an `int` or `number`.
         "range": Range, title("two numbers");
         /// The group that it is listed under.
         "group": Text;
@@ -162,7 +162,7 @@ keys! {
         "private": Flag => false;
         /// `false`: no model reads it, and no training set has it. Rules and affinities still do.
         "learn": Flag => true;
-        /// An amount in the tenant's currency: written as 58.70, not as 58.7.
+        /// An amount in the tenant's currency, written as 58.70.
         "money": Flag => false;
         /// Its display name. Default: the id with spaces for `_`.
         "text": Text;
@@ -184,7 +184,7 @@ keys! {
     ALIAS {
         /// What the ids are.
         "kind": OneOf(&["email", "phone"]), required;
-        /// With `phone`: the country of numbers without a calling code. Two capital letters (ISO 3166): `DE`.
+        /// With `phone`: the ISO 3166 country of national numbers, such as `DE`.
         "country": Text;
     }
 
@@ -192,7 +192,7 @@ keys! {
     EVENT {
         /// The `type` of the CloudEvent.
         "type": Text, required;
-        /// Fields and their types: `number`, `int`, `bool`, `string` or `time`. A `?` after the type makes a field optional.
+        /// Fields of type `number`, `int`, `bool`, `string` or `time`, followed by `?` if optional.
         "data": Map(&Expression), title("map of types");
         /// What the event changes, in this order.
         "updates": List(&Object(&UPDATE));
@@ -220,15 +220,15 @@ keys! {
         "sum": Expression, title("formula");
         /// The mean amount over `window`.
         "avg": Expression, title("formula");
-        /// An exponentially decaying sum, which halves after each `half_life`.
+        /// An exponentially decaying sum.
         "ewma": Expression, title("formula");
         /// Counts different values, ever or over `window`. Exact up to 128, then within about 7 %.
         "distinct": Expression, title("formula");
-        /// The highest threshold of `at` that the sum of these amounts has passed in the day, week, month or quarter of `per`.
+        /// The highest threshold of `at` that the sum of these amounts has passed in the period `per`.
         "crosses": Expression, title("formula");
         /// Counts events that come `within` some time of an event of this other type, over `window`.
         "near": Expression, title("event type");
-        /// The customer has been in one geofence for this long. What the tag then holds depends on its type: see below.
+        /// The customer has been in one geofence for this long.
         "dwell": Expression, title("duration");
         /// The tag loses its value. An older value that arrives later does not come back.
         "unset": Expression, title("`true`");
@@ -236,7 +236,7 @@ keys! {
         "own": Expression, title("formula");
         /// The customer no longer owns the product.
         "disown": Expression, title("formula");
-        /// Length of the sliding window, with `sum`, `count`, `avg`, `max`, `min`, `distinct` and `near`.
+        /// Length of the sliding window.
         "window": Expression, title("duration");
         /// With `ewma`: the time in which the sum halves.
         "half_life": Expression, title("duration");
@@ -266,11 +266,11 @@ keys! {
 
     /// A source of events.
     SOURCE {
-        /// Its name in logs, in metrics and in the name of its password.
+        /// Its name.
         "id": Text, required;
         /// Where the events are.
         "kind": OneOf(&["kafka", "folder"]), required;
-        /// Required with `kafka`: `host:port`, with commas between several.
+        /// Required with `kafka`: `host:port`, comma-separated.
         "brokers": Text;
         /// Required with `kafka`: the topic.
         "topic": Text;
@@ -278,7 +278,7 @@ keys! {
         "group": Text;
         /// What the fields of plain JSON or the columns of a file mean. Default: records are CloudEvents, and columns are named like their fields.
         "mapping": Object(&RECORD_MAPPING);
-        /// Whether an event for an id that is neither a customer nor an alias creates a customer, or is rejected.
+        /// Whether an event for an unknown id creates a customer.
         "unknown_subjects": OneOf(&["create", "reject"]) => "create";
         /// The dead-letter topic for invalid records. Default: they are counted and logged.
         "dead_letter": Text;
@@ -296,11 +296,11 @@ keys! {
         "node": Text;
         /// With `folder`: how long a file has to be unchanged before it is read.
         "settle": Text, title("duration") => "5s";
-        /// With `folder`: a suffix such as `.done`. A file is read once there is another with that suffix after its name.
+        /// With `folder`: a suffix. With `.done`, `a.csv` waits for `a.csv.done`.
         "marker": Text;
         /// With `folder`: each file's last line, with `{count}` for its number of rows, and wildcards: `TRL;{count};*`.
         "trailer": Text;
-        /// With `folder`: lines at the top of each file that are not rows, such as a header record.
+        /// With `folder`: leading lines that are not rows.
         "skip_lines": Int, min(0) => 0;
         /// With `folder`: an alert fires when no file arrives for this long.
         "alert_after": Text, title("duration") => "25h";
@@ -382,7 +382,7 @@ keys! {
 
     /// An offer, or any other thing to say to a customer.
     OFFER {
-        /// Its name in other sections, API responses and reports.
+        /// Its name.
         "id": Text, required;
         /// Display name. Default: the id.
         "title": Text;
@@ -392,11 +392,11 @@ keys! {
         "family": Text;
         /// A wider grouping, for weights, levers and suppression.
         "group": Text;
-        /// What the offer is. `nothing` is never shown: an offer that ranks below it is not shown either.
+        /// `nothing` hides itself and all offers that rank below it.
         "kind": OneOf(&["offer", "service", "retention", "info", "survey", "nothing"]) => "offer";
         /// Purpose of a contact. `service` and `regulatory` need no consent; nothing that sells may carry them.
         "purpose": Text => "marketing";
-        /// The entry of `calendar` that the offer belongs to.
+        /// Its entry in `calendar`.
         "campaign": Text;
         /// When the offer is available. Default: always.
         "valid": Object(&VALIDITY);
@@ -423,7 +423,7 @@ keys! {
         "excludes": List(&Expression), title("list of offers");
         /// The customer owns one of these, or accepted one.
         "follows": List(&Expression), title("list of offers");
-        /// The parts of a bundle. Owners of a part are not offered the bundle, and owners of the bundle are not offered a part.
+        /// The parts of a bundle. Owning a part excludes the bundle, and vice versa.
         "components": List(&Expression), title("list of offers");
         /// How much the offer holds, in the unit of the `fit` rule.
         "volume": Number;
@@ -431,7 +431,7 @@ keys! {
         "place": Object(&PLACE);
         /// When the offer is available. Default: at any hour.
         "hours": List(&Object(&HOURS));
-        /// A recent trigger. The offer is available for a limited time after it.
+        /// Limits the offer to a time after something happened.
         "trigger": Object(&TRIGGER);
         /// What the partner pays. Shown beside the offer of a partner.
         "partner_pays": Number;
@@ -441,18 +441,18 @@ keys! {
         "audience_min": Int => 0;
         /// Alternative texts for some customers. The most specific matching variant is used.
         "variants": List(&Object(&VARIANT));
-        /// The entry of `price_plans` that computes volume and price for each customer.
+        /// The entry of `price_plans` that personalises it.
         "price_plan": Text;
         /// Only customers whose journey offers it get the offer.
         "journey_only": Flag => false;
-        /// The entry of `use_cases` with which the offer is rolled out.
+        /// Its entry in `use_cases`.
         "use_case": Text;
         /// The response window, 90 days at most: `14d`, or `{default: 14d, app: 24h}`. Default: 14 days for outbound messages, 24 hours
         /// for inbound impressions.
         "answer_within": Either(&Text, &Map(&Text)), title("duration or map by channel");
-        /// The entry of `orders` that is sent when the offer is accepted.
+        /// The order that an acceptance places.
         "order": Text, title("order");
-        /// Events accept the offer in place of a reply, as in "recharge 15 within 3 days and get a bonus".
+        /// Events accept the offer in place of a reply.
         "accepted_by": Object(&ACCEPTED_BY);
     }
 
@@ -469,7 +469,7 @@ keys! {
         "within": Text, required, title("duration");
         /// An event type that takes its amount back. `when` and `sum` read it too.
         "reversed_by": Text;
-        /// The entry of `orders` that is sent, once, when reversals take an accepted sum below its target.
+        /// Placed once when reversals take an accepted sum below its target.
         "on_reversal": Text, title("order");
     }
 
@@ -648,7 +648,7 @@ keys! {
 
     /// A frequency cap.
     CAP {
-        /// Its name in API responses.
+        /// Its name.
         "id": Text, required;
         /// Which contacts count, such as `c.purpose == 'marketing'`.
         "match": Expression, required, title("rule");
@@ -671,9 +671,9 @@ keys! {
     }
 
     CAP_WINDOW {
-        /// Counts in each unit of the calendar, in the customer's zone; where several customers are counted together, in the tenant's.
+        /// A calendar unit in the customer's zone; for several customers, in the tenant's.
         "calendar": OneOf(&["day", "week", "month", "quarter"]);
-        /// Counts in a rolling window of this length. Not for `offer_total`.
+        /// A rolling window. Not for `offer_total`.
         "rolling": Text, title("duration");
     }
 
@@ -687,7 +687,7 @@ keys! {
         "count": Int => 1;
         /// They came within this time, 366 days at most. Default: ever.
         "within": Text, title("duration");
-        /// What is suppressed: the offer, its family, its group, all of its `partner` (owner), or every offer.
+        /// Which offers are suppressed. `partner` means those of the same owner.
         "scope": OneOf(&["offer", "family", "group", "partner", "all"]), required;
         /// Where it is suppressed. Default: everywhere.
         "channels": List(&Expression), title("list of channels");
@@ -747,7 +747,7 @@ keys! {
 
     /// A pause.
     PAUSE {
-        /// Its name in API responses.
+        /// Its name.
         "id": Text, required;
         /// It lasts while this holds.
         "when": Expression, required, title("rule");
@@ -781,12 +781,12 @@ keys! {
     LEARNING {
         /// `false` keeps the priors as they are written.
         "enabled": Flag => true;
-        /// The weight of a prior, in impressions. The larger it is, the more slowly the prior changes.
+        /// The weight of a prior, in impressions.
         "strength": Number => 200;
-        /// Which [model tier](../decisions.md#what-is-learned) scores the offers. `auto`: the highest healthy tier. `central`: the same, and a policy [may hold
-        /// marketing back](../decisions.md#now-later-or-never).
+        /// Which [model tier](../models.md#model-tiers) scores the offers. `auto`: the highest healthy tier. `central`: the same, and a policy [may hold
+        /// marketing back](../models.md#now-later-or-never).
         "model": OneOf(&["auto", "bayes", "interactions", "touchpoint", "central", "trees"]) => "auto";
-        /// What offers are ranked by. `acceptance`: propensity times value. `incremental`: the [effect of a contact](../decisions.md#incremental-value) on the
+        /// What offers are ranked by. `acceptance`: propensity times value. `incremental`: the [effect of a contact](../models.md#incremental-value) on the
         /// `worth` of the outcomes, less its cost.
         "objective": OneOf(&["acceptance", "incremental"]) => "acceptance";
     }
@@ -815,7 +815,7 @@ keys! {
 
     /// A control group.
     HOLDOUT {
-        /// Its name in API responses and reports.
+        /// Its name.
         "id": Text, required;
         /// Share of all customers, 0 to 1.
         "share": Number, required;
@@ -829,11 +829,11 @@ keys! {
 
     /// An experiment. Each customer stays in one arm.
     EXPERIMENT {
-        /// Its name in API responses and reports.
+        /// Its name.
         "id": Text, required;
         /// Seeds the assignment of customers to arms. A new salt reassigns them.
         "salt": Expression, required, title("text");
-        /// Share of customers who take part, 0 to 1. Raising it only adds customers. Default: all.
+        /// Share of customers who take part. Raising it only adds customers. Default: all.
         "share": Number;
         /// The same in percent. Give only one of the two.
         "ramp": Number;
@@ -841,7 +841,7 @@ keys! {
         "enabled": Flag => true;
         /// Only customers for whom this holds take part. Default: everybody may.
         "segment": Expression, title("rule");
-        /// Last day. After it, all customers are treated as if the experiment did not exist.
+        /// The last day on which it applies.
         "until": Text, title("date");
         /// The experiment stops after this many contacts.
         "contacts_max": Int;
@@ -857,7 +857,7 @@ keys! {
         "margin": Number;
         /// Outcomes that must not get worse, in rate or in amount.
         "guardrails": List(&Expression), title("list of outcomes");
-        /// When it stops automatically: when an arm is worse than the first one in `kpi` or a guardrail (`harmful`), or also when every arm is better or within `margin` (`decided`).
+        /// Its [stop rule](../results.md#stop-rules).
         "stop": OneOf(&["never", "harmful", "decided"]) => "never";
         /// The arms that are compared. Their shares add up to 1.
         "arms": List(&Object(&ARM));
@@ -865,7 +865,7 @@ keys! {
 
     /// An arm of an experiment.
     ARM {
-        /// Its name in API responses and reports.
+        /// Its name.
         "id": Text, required;
         /// Share of the customers who take part, 0 to 1.
         "share": Number, required;
@@ -904,7 +904,7 @@ keys! {
 
     /// An event that counts as an outcome.
     OUTCOME {
-        /// Its name in reports.
+        /// Its name.
         "id": Text, required;
         /// The event.
         "on": Text, required, title("event type");
@@ -924,7 +924,7 @@ keys! {
 
     /// A segment.
     SEGMENT {
-        /// Its name in reports.
+        /// Its name.
         "id": Text, required;
         /// Its members. Customers who do not consent to profiling are in no segment.
         "match": Expression, required, title("rule");
@@ -946,7 +946,7 @@ keys! {
 
     /// A journey.
     JOURNEY {
-        /// Its name in API responses and commands.
+        /// Its name.
         "id": Text, required;
         /// Who enters, and how often.
         "entry": Object(&ENTRY), required;
@@ -960,9 +960,9 @@ keys! {
         "worth": Expression, title("formula");
         /// Moves customers who are on another version of the journey: from its step to a step of this one.
         "migrate": Map(&Text), title("map of steps");
-        /// The entry of `use_cases` with which the journey is rolled out.
+        /// Its entry in `use_cases`.
         "use_case": Text;
-        /// Closes the journey to new entries. Customers already in it continue to its end.
+        /// Closes the journey to new entries only.
         "archived": Flag => false;
     }
 
@@ -981,7 +981,7 @@ keys! {
 
     /// A step: one action, and the step that follows.
     STEP {
-        /// Its name in this journey. `end` is reserved for the end of the journey.
+        /// Its name. `end` is reserved.
         "id": Text, required;
         /// Makes an offer a candidate until the customer answers.
         "offer": Text, title("offer");
@@ -1069,7 +1069,7 @@ keys! {
 
     /// A channel.
     CHANNEL {
-        /// `inbound` channels request decisions and display them. All other kinds receive outbound messages.
+        /// `inbound` channels request decisions. The others send messages.
         "kind": OneOf(&["inbound", "webhook", "file", "kafka", "http", "smpp", "smtp"]), required;
         /// Where the customer's address is: `t.TAG`, `{alias: phone}` or `{alias: email}`. Default: the gateway looks it up.
         "to": Either(&Text, &Object(&ADDRESS_ALIAS));
@@ -1089,21 +1089,21 @@ keys! {
         "retry": Object(&HTTP_RULE);
         /// With `http`: the responses that mean "this address does not exist", which blocklist it. Checked before `retry`.
         "bounce": Object(&HTTP_RULE);
-        /// With `http`: where the response has the gateway's id of the message, for `receipts`.
+        /// With `http`: where the response has the gateway's message id, for `receipts`.
         "message_id": Object(&HTTP_MESSAGE_ID);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/receipts`.
         "receipts": Object(&HTTP_RECEIPTS);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/replies`.
         "replies": Object(&HTTP_REPLIES);
-        /// `at_most_once` never repeats an attempt that may have been sent, and lists it as unsent. Default: `at_least_once`.
+        /// `at_most_once` never repeats an attempt that may have been sent, and lists it as unsent. It is the default for `smpp` and `smtp` only, and not available for `kafka`.
         "delivery": OneOf(&["at_least_once", "at_most_once"]);
         /// Who carries the messages. Rules read it as `c.provider`. Default: the channel's name.
         "provider": Text;
-        /// With `file`: the file that gets a line of JSON for each message.
+        /// With `file`: the file, in JSON lines.
         "path": Text;
-        /// With `kafka`: `host:port`, with commas between several.
+        /// With `kafka`: `host:port`, comma-separated.
         "brokers": Text;
-        /// With `kafka`: the topic that gets the messages.
+        /// With `kafka`: the topic.
         "topic": Text;
         /// With `kafka` and `smpp`: `true` or `false` (the default). With `smtp`: `starttls` (the default), `implicit` or `none`.
         "tls": Expression, title("text");
@@ -1119,15 +1119,15 @@ keys! {
         "connections": Int, min(1), max(100000);
         /// The share of hard bounces above which the channel is [paused](../../how-to/opt-outs-and-blocklists.md#bounce-surges). 1 never pauses it. Default: 0.3.
         "bounces_max": Number;
-        /// Rate limit in messages per second, across all nodes. Default: as many as the gateway takes.
+        /// Messages per second, across all nodes. Default: unlimited.
         "rate": Int, min(1), max(100000);
         /// From the first attempt to the second: at least twice `timeout`.
         "retry_first": Text, title("duration") => "30s";
         /// Longest time between two attempts.
         "retry_most": Text, title("duration") => "15m";
-        /// A message that has not been sent by then is given up, 24h at most.
+        /// When an unsent message is abandoned, 24h at most.
         "give_up_after": Text, title("duration") => "24h";
-        /// What a message costs, in the tenant's currency; for SMS, each part. Used by experiment budgets and reports.
+        /// What a message costs, in the tenant's currency; for SMS, each part.
         "cost": Number;
         /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
         "sms": Flag;
@@ -1159,7 +1159,7 @@ keys! {
         "destination_npi": Int, min(0), max(18) => 1;
         /// With `smpp`: a long text is submitted in parts with a user data header or SAR parameters, or whole.
         "concatenation": OneOf(&["udh", "sar", "message_payload"]) => "udh";
-        /// With `smpp`: for how many parts of a long text the SMSC sends a receipt. The text is delivered when all of these are.
+        /// With `smpp`: how many parts of a long text get a receipt.
         "part_receipts": OneOf(&["all", "one"]) => "all";
         /// With `smpp`: further statuses that blame the recipient, such as `["0x410"]`. Such a text is not retried.
         "permanent_statuses": List(&Expression), title("list of statuses");
@@ -1194,7 +1194,7 @@ keys! {
         "client_id": Text;
         /// With `oauth2`: how the client secret is sent.
         "client_auth": OneOf(&["client_secret_basic", "client_secret_post"]) => "client_secret_basic";
-        /// With `oauth2` and `oauth2_jwt`: the scopes, with spaces between them.
+        /// With `oauth2` and `oauth2_jwt`: space-separated scopes.
         "scope": Text;
     }
 
@@ -1215,13 +1215,13 @@ keys! {
     }
 
     HTTP_RECEIPTS {
-        /// The path of a list of receipts. The other fields are then those of its items.
+        /// The path of a list whose items have the other fields.
         "each": Text;
         /// The field with the gateway's status.
         "status": Text, required;
         /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced` or `complained`. Other statuses are acknowledged and ignored.
         "statuses": Map(&Expression), required, title("map of responses");
-        /// The field with the gateway's id of the message.
+        /// The field with the gateway's message id.
         "message_id": Text;
         /// The field with the customer's id.
         "customer": Text;
@@ -1229,20 +1229,20 @@ keys! {
         "contact_id": Text;
         /// The field with the address. Without `contact_id`, the receipt is for the last message to it.
         "address": Text;
-        /// The body that acknowledges a call. Default: an empty one.
+        /// The body that acknowledges a call. Default: empty.
         "response": Text;
     }
 
     HTTP_REPLIES {
-        /// The path of a list of replies. The other fields are then those of its items.
+        /// The path of a list whose items have the other fields.
         "each": Text;
         /// The field with the sender's address.
         "address": Text, required;
         /// The field with the text.
         "text": Text, required;
-        /// The field with the reply's id, by which a repeated call has one effect.
+        /// The field with the reply's id, for deduplication.
         "id": Text;
-        /// The body that acknowledges a call. Default: an empty one.
+        /// The body that acknowledges a call. Default: empty.
         "response": Text;
     }
 
@@ -1252,11 +1252,11 @@ keys! {
     }
 
     BLOCKLIST {
-        /// Its name, as `rapport import blocklist` takes it.
+        /// Its name.
         "id": Text, required;
         /// What its addresses are.
         "kind": OneOf(&["phone", "email"]), required;
-        /// With `phone`: the country of numbers without a calling code. Two capital letters (ISO 3166): `DE`.
+        /// With `phone`: the ISO 3166 country of national numbers, such as `DE`.
         "country": Text;
         /// The channels that it applies to. Each needs `to`.
         "channels": List(&Text), required_later;
@@ -1278,11 +1278,11 @@ keys! {
         "url": Text;
         /// Not for billing.
         "provider": Text;
-        /// With `file`: the file that gets a line of JSON for each message.
+        /// With `file`: the file, in JSON lines.
         "path": Text;
-        /// With `kafka`: `host:port`, with commas between several.
+        /// With `kafka`: `host:port`, comma-separated.
         "brokers": Text;
-        /// With `kafka`: the topic that gets the messages.
+        /// With `kafka`: the topic.
         "topic": Text;
         /// With `kafka`: whether the brokers use TLS.
         "tls": Expression, title("true or false");
@@ -1311,15 +1311,15 @@ keys! {
         "id": Text, required;
         /// How facts are delivered.
         "kind": OneOf(&["webhook", "file", "kafka", "parquet"]), required;
-        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`, `erasure_request`, and for a [journal](../../how-to/back-up-and-restore.md#keep-a-journal) `erasure`, `revocation`, `blocklist`, `voucher`. Default: all.
+        /// Only these [types](../facts.md#fact-types), such as `decision`. Default: all.
         "types": List(&Text), title("list of kinds of facts");
         /// With `webhook`: address of the receiver.
         "url": Text;
-        /// With `file`: the file that gets a line of JSON for each fact. With `parquet`: the directory for [the files](../../how-to/query-with-sql.md).
+        /// With `file`: the file, in JSON lines. With `parquet`: the directory for [the files](../../how-to/query-with-sql.md).
         "path": Text;
-        /// With `kafka`: `host:port`, with commas between several.
+        /// With `kafka`: `host:port`, comma-separated.
         "brokers": Text;
-        /// With `kafka`: the topic that gets a record for each fact.
+        /// With `kafka`: the topic.
         "topic": Text;
         /// With `kafka`: whether the brokers use TLS.
         "tls": Expression, title("true or false");
@@ -1333,7 +1333,7 @@ keys! {
         "retry_first": Text, title("duration") => "1s";
         /// Longest time between two attempts, 1h at most.
         "retry_most": Text, title("duration") => "1m";
-        /// Every node sends the facts that it writes, in no common order, and facts carry the customer's `revision`.
+        /// Every node sends its own facts, in no common order.
         "parallel": Flag => false;
         /// With `parquet`: how long a fact waits for others to share its file, 10m at most.
         "every": Text, title("duration") => "30s";
@@ -1341,23 +1341,23 @@ keys! {
 
     /// An order.
     ORDER {
-        /// Its name. Offers and steps name it with `order`.
+        /// Offers and steps name it with `order`.
         "id": Text, required;
-        /// The channel that leads to the system: of kind `http`, `webhook`, `file` or `kafka`. Required without `voucher`.
+        /// A channel of kind `http`, `webhook`, `file` or `kafka`. Required without `voucher`.
         "to": Text, title("channel");
         /// Instead of `to`: the customer gets a code of this entry of `vouchers`.
         "voucher": Text, title("pool");
-        /// Fields that the system gets beside those of every order. Unknown values are omitted.
+        /// Additional fields. Unknown values are omitted.
         "data": Map(&Expression), title("map of formulas");
-        /// What counts as done: that the system reports so, or already that it has taken the order.
+        /// Whether the system has to report success, or only take the order.
         "done_when": OneOf(&["reported", "taken"]) => "reported";
-        /// How long the report may take from then on, 90 days at most. Without one the order counts as failed.
+        /// A taken order fails without a report in this time, 90 days at most.
         "report_within": Text, title("duration") => "7d";
     }
 
     /// A pool of codes.
     VOUCHER {
-        /// Its name. Orders name it with `voucher`.
+        /// Orders name it with `voucher`.
         "id": Text, required;
         /// With fewer codes left, operators are warned.
         "warn_below": Int, min(0) => 100;
@@ -1379,7 +1379,7 @@ keys! {
 
     /// Words of one language. Case, accents and punctuation around them do not matter.
     REPLIES {
-        /// Opt-out keywords: withdraw consent to the message's purpose on its channel. The usual keywords are built in.
+        /// Opt-out keywords, beside the built-in ones.
         "stop": List(&Expression), title("list of texts");
         /// Opt-in keywords: restore the consent that an opt-out keyword withdrew.
         "start": List(&Expression), title("list of texts");
