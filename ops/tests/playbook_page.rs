@@ -18,6 +18,12 @@ const BEGIN: &str = "<!-- keys of ";
 const END: &str = "<!-- end of keys -->";
 /// The marker name of the table that lists all sections.
 const WHOLE: &str = "the playbook";
+const HEAD: &str = "| Key | Type | Meaning |\n|---|---|---|\n";
+/// A map refers to an earlier one if they have this many keys in common. Fewer are easier to read in place.
+const SHARED_KEYS_MIN: usize = 3;
+
+/// The rows that a page has so far, each with the path of the first map that has it.
+type Described = BTreeMap<String, String>;
 
 /// The text of each page, by file name.
 type Pages = BTreeMap<String, String>;
@@ -160,8 +166,6 @@ impl Schema {
         }
         match self.kind.as_str() {
             Some("string") => "text",
-            Some("integer") => "whole number",
-            Some("boolean") => "`true`, `false`",
             Some("array") => "list",
             Some("object") => "map",
             Some(other) => other,
@@ -175,56 +179,77 @@ impl Schema {
 fn with_tables(page: &str, schema: &Schema, pages: &Pages) -> String {
     let mut parts = page.split(BEGIN);
     let mut fresh = parts.next().unwrap().to_owned();
+    let mut described = Described::new();
     for part in parts {
         let (path, rest) = part.split_once(" -->").unwrap();
         let (_, after) = rest.split_once(END).unwrap_or_else(|| panic!("the keys of {path} have no end"));
-        let table = if path == WHOLE { sections(schema, pages) } else { table(path, schema, pages) };
+        let table =
+            if path == WHOLE { sections(schema, pages) } else { table(path, schema, pages, &mut described) };
         let _ = write!(fresh, "{BEGIN}{path} -->\n{table}{END}{after}");
     }
     fresh
 }
 
+/// Links to the sections that have keys, by page, and a table of the other sections.
 fn sections(schema: &Schema, pages: &Pages) -> String {
-    let mut table = "| Section | Type | Default | Meaning |\n|---|---|---|---|\n".to_owned();
+    let mut links: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut table = HEAD.to_owned();
     for (name, section) in &schema.properties.0 {
-        let name = match section.inner() {
-            Some(_) => {
-                let page = page_of(name, pages).unwrap_or_else(|| panic!("no page has a table for {name}"));
-                format!("[`{name}`]({page}#{name})")
-            }
-            None => format!("`{name}`"),
-        };
-        row(&name, section, false, &mut table);
+        if section.inner().is_some() {
+            let page = page_of(name, pages).unwrap_or_else(|| panic!("no page has a table for {name}"));
+            links.entry(page).or_default().push(format!("[`{name}`]({page}#{name})"));
+        } else {
+            table += &row(name, section, false);
+        }
     }
-    table
+    let mut list = String::new();
+    for (page, links) in links {
+        let title = pages[page].lines().next().unwrap().trim_start_matches("# ");
+        let _ = writeln!(list, "* [{title}]({page}): {}", links.join(", "));
+    }
+    format!("{list}\n{table}")
 }
 
-fn table(path: &str, schema: &Schema, pages: &Pages) -> String {
-    let mut table = "| Key | Type | Default | Meaning |\n|---|---|---|---|\n".to_owned();
-    rows(path, "", schema.at(path), pages, &mut table);
-    table
+fn table(path: &str, schema: &Schema, pages: &Pages, described: &mut Described) -> String {
+    HEAD.to_owned() + &rows(path, "", schema.at(path), pages, described)
 }
 
 /// A row for each key, followed by the keys inside it unless these have a table of their own.
-fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, table: &mut String) {
+/// Keys that the page has already described in the same words share a last row.
+fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, described: &mut Described) -> String {
+    let mut repeated: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+    for (key, schema) in map.properties.0.iter().filter(|(_, schema)| schema.inner().is_none()) {
+        let first =
+            described.entry(row(key, schema, map.required.contains(key))).or_insert_with(|| path.to_owned());
+        repeated.entry(first.clone()).or_default().push(key);
+    }
+    repeated.retain(|first, keys| first != path && keys.len() >= SHARED_KEYS_MIN);
+    let mut table = String::new();
     for (key, schema) in &map.properties.0 {
-        row(&format!("`{prefix}{key}`"), schema, map.required.contains(key), table);
+        if !repeated.values().any(|keys| keys.contains(&key)) {
+            table += &row(&format!("{prefix}{key}"), schema, map.required.contains(key));
+        }
         let path = format!("{path}.{key}");
         if let Some((joint, inner)) = schema.inner().filter(|_| page_of(&path, pages).is_none()) {
-            rows(&path, &format!("{prefix}{key}{joint}"), inner, pages, table);
+            table += &rows(&path, &format!("{prefix}{key}{joint}"), inner, pages, described);
         }
     }
+    for (first, keys) in repeated {
+        let keys = Vec::from_iter(keys.iter().map(|key| format!("`{prefix}{key}`")));
+        let _ = writeln!(table, "| {} | | As in `{first}`. |", keys.join(", "));
+    }
+    table
 }
 
-fn row(name: &str, schema: &Schema, is_required: bool, table: &mut String) {
+fn row(name: &str, schema: &Schema, is_required: bool) -> String {
     assert!(!schema.description.is_empty(), "the schema does not describe {name}");
-    let default = match &schema.default {
-        _ if is_required => "required".to_owned(),
-        Some(value) => format!("`{}`", as_written(value)),
-        None => String::new(),
+    let (required, default) = match &schema.default {
+        _ if is_required => (", required", String::new()),
+        Some(value) => ("", format!(" Default: `{}`.", as_written(value))),
+        None => ("", String::new()),
     };
     let meaning = schema.description.replace('|', "\\|");
-    let _ = writeln!(table, "| {name} | {} | {default} | {meaning} |", schema.type_in_words());
+    format!("| `{name}` | {}{required} | {meaning}{default} |\n", schema.type_in_words())
 }
 
 /// A value as one writes it in YAML.
