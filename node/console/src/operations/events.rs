@@ -64,6 +64,9 @@ fn tables(visit: &Visit, answer: &RecentEventsAnswer) -> Markup {
 }
 
 fn remedy(code: &str) -> &'static str {
+    if remedies::SELF_EXPLANATORY.contains(&code) {
+        return "Correct the event. Recent rejections appear below with their reasons.";
+    }
     let all =
         [remedies::REQUEST, remedies::DATA, remedies::DECISION, remedies::IDENTITY, remedies::OPERATION];
     let found = all.into_iter().flatten().find(|(own, _)| *own == code);

@@ -5,10 +5,12 @@ use super::variants::each;
 use super::{Tables, table};
 use actix_web::http::header::RETRY_AFTER;
 use actors::serving::error::TurnError;
-use node_api::remedies::{DATA, DECISION, FAULT, IDENTITY, OPERATION, PLAN, REQUEST, Remedies, all_codes};
+use node_api::remedies::{
+    DATA, DECISION, FAULT, IDENTITY, OPERATION, PLAN, REQUEST, Remedies, SELF_EXPLANATORY, all_codes,
+};
 use node_runtime::call_error::{Applied, CallError};
 use node_web::error::Problem;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const KINDS: &[(&str, Remedies)] = &[
     ("requests", REQUEST),
@@ -25,7 +27,10 @@ pub fn tables() -> Tables {
     let calls = calls();
     compare_with_sources(&codes, &calls);
     let refused = KINDS.iter().map(|(name, remedies)| (*name, refused_requests(remedies, &codes)));
-    refused.chain([("calls", unanswered_calls(&calls, &codes)), ("changes", refused_changes())]).collect()
+    let plain = by_status(SELF_EXPLANATORY.iter().map(|code| (listed(&codes[*code]), quoted(code))));
+    let others =
+        [("calls", unanswered_calls(&calls, &codes)), ("changes", refused_changes()), ("others", plain)];
+    refused.chain(others).collect()
 }
 
 /// One of each kind, by code.
@@ -36,10 +41,10 @@ fn calls() -> Vec<CallError> {
     calls
 }
 
-/// Every code in the sources has a remedy, and every remedy a code.
+/// Every code in the sources is listed, and every listed code is in the sources.
 fn compare_with_sources(codes: &CodeStatuses, calls: &[CallError]) {
-    let listed: Vec<&str> =
-        KINDS.iter().flat_map(|(_, remedies)| remedies.iter().map(|(code, _)| *code)).collect();
+    let with_remedy = KINDS.iter().flat_map(|(_, remedies)| remedies.iter().map(|(code, _)| *code));
+    let listed: Vec<&str> = with_remedy.chain(SELF_EXPLANATORY.iter().copied()).collect();
     let once: BTreeSet<&str> = listed.iter().copied().collect();
     assert_eq!(once.len(), listed.len(), "a code stands in one list, once");
     let is_of_call = |code: &&str| calls.iter().any(|call| call.code() == *code);
@@ -54,9 +59,17 @@ fn compare_with_sources(codes: &CodeStatuses, calls: &[CallError]) {
     assert!(difference.is_empty(), "node/api/src/remedies.rs and the sources differ in {difference:?}");
 }
 
+/// Codes with the same remedy share a row.
 fn refused_requests(remedies: Remedies, codes: &CodeStatuses) -> String {
-    let row = |(code, remedy): &(&str, &str)| [quoted(code), listed(&codes[*code]), (*remedy).to_owned()];
-    table(["Code", "Status", "Remedy"], remedies.iter().map(row))
+    let mut rows: Vec<[String; 2]> = Vec::new();
+    for &(code, remedy) in remedies {
+        let code = format!("{} ({})", quoted(code), listed(&codes[code]));
+        match rows.iter_mut().find(|row| row[1] == remedy) {
+            Some(row) => row[0] = format!("{}, {code}", row[0]),
+            None => rows.push([code, remedy.to_owned()]),
+        }
+    }
+    table(["Code (status)", "Remedy"], rows)
 }
 
 fn unanswered_calls(calls: &[CallError], codes: &CodeStatuses) -> String {
@@ -64,10 +77,10 @@ fn unanswered_calls(calls: &[CallError], codes: &CodeStatuses) -> String {
         let answer = Problem::from(call.clone()).response();
         let has_time = answer.headers().contains_key(RETRY_AFTER);
         let again = match call.applied() {
-            _ if call.needs_operator() => "no",
-            Applied::Maybe => "yes, with the same ids",
-            Applied::No if has_time => "yes, after `Retry-After`",
-            Applied::No => "yes, at once",
+            _ if call.needs_operator() => "never",
+            Applied::Maybe => "with the same ids",
+            Applied::No if has_time => "after `Retry-After`",
+            Applied::No => "at once",
         };
         // Requests that are no call of a customer can end with the same code and another status.
         let mut statuses = codes.get(call.code()).cloned().unwrap_or_default();
@@ -75,16 +88,24 @@ fn unanswered_calls(calls: &[CallError], codes: &CodeStatuses) -> String {
         let (text, remedy) = (call.to_string(), call.remedy().to_owned());
         [quoted(call.code()), listed(&statuses), text, again.to_owned(), remedy]
     };
-    let head = ["Code", "Status", "`detail` begins, for example", "Retry", "If it persists"];
+    let head = ["Code", "Status", "`detail` begins", "Retry", "If it persists"];
     table(head, calls.iter().map(row))
 }
 
 fn refused_changes() -> String {
-    let row = |refusal: cluster::state::Refusal| {
-        let (code, text) = (quoted(refusal.kind()), refusal.to_string());
-        [code, Problem::from(refusal).response().status().as_u16().to_string(), text]
+    let status_and_code = |refusal: cluster::state::Refusal| {
+        let code = quoted(refusal.kind());
+        (Problem::from(refusal).response().status().as_u16().to_string(), code)
     };
-    table(["Code", "Status", "`detail`, for example"], each(&[]).into_iter().map(row))
+    by_status(each(&[]).into_iter().map(status_and_code))
+}
+
+fn by_status(codes: impl Iterator<Item = (String, String)>) -> String {
+    let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (status, code) in codes {
+        rows.entry(status).or_default().push(code);
+    }
+    table(["Status", "Codes"], rows.into_iter().map(|(status, codes)| [status, codes.join(", ")]))
 }
 
 fn quoted(code: &str) -> String {
