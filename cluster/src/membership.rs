@@ -54,6 +54,11 @@ pub struct Member {
 }
 
 impl Member {
+    /// The part of its zone before the first slash: `a` of `a/machine-1`.
+    fn outer_zone(&self) -> &str {
+        self.zone.split_once('/').map_or(self.zone.as_str(), |(outer, _)| outer)
+    }
+
     /// Whether shards may be given to it.
     pub fn takes_shards(&self) -> bool {
         self.phase == Phase::Active && !self.cordoned
@@ -116,10 +121,19 @@ impl Membership {
     }
 }
 
-/// Chooses five, three or one voters; the other members are learners.
+/// How many of so many members vote. An even count would add no fault tolerance.
+pub fn voter_count(member_count: usize) -> usize {
+    match member_count {
+        5.. => 5,
+        3 | 4 => 3,
+        _ => 1,
+    }
+}
+
+/// Chooses the voters; the other members are learners.
 ///
-/// An even count would add no fault tolerance. Current voters are kept, the leader first. A lost voter is replaced as soon as
-/// another member is up. New voters come from zones without one, then by seniority.
+/// The leader keeps its vote. Another voter hands over when it is lost, or when an active member is in a less crowded zone.
+/// Ties go to current voters, then by seniority.
 pub fn voters_wanted(
     members: &Membership,
     voting: &BTreeSet<PeerId>,
@@ -132,18 +146,20 @@ pub fn voters_wanted(
         Phase::Active | Phase::Draining | Phase::Lost => true,
     };
     let all: Vec<&Member> = members.members.values().filter(stays).collect();
-    let wanted = match all.len().min(voters_max.max(1)) {
-        5.. => 5,
-        3 | 4 => 3,
-        _ => 1,
-    };
+    let wanted = voter_count(all.len().min(voters_max));
     let mut chosen: Vec<&Member> = Vec::new();
     let mut left: Vec<&Member> = all;
     while chosen.len() < wanted {
         let rank = |member: &&Member| {
-            let crowded = chosen.iter().any(|other| other.zone == member.zone);
             let votes = voting.contains(&member.peer);
-            (!member.phase.is_up(), member.peer != leader, !votes, crowded, member.peer)
+            let crowding = if votes || member.phase == Phase::Active {
+                let near = chosen.iter().filter(|other| other.outer_zone() == member.outer_zone());
+                (near.clone().count(), near.filter(|other| other.zone == member.zone).count())
+            } else {
+                // A member that is down or about to stop gains no vote by its zone.
+                (chosen.len(), chosen.len())
+            };
+            (!member.phase.is_up(), member.peer != leader, crowding, !votes, member.peer)
         };
         let Some(at) = (0..left.len()).min_by_key(|at| rank(&left[*at])) else { break };
         let next = left.remove(at);
@@ -203,9 +219,32 @@ mod tests {
 
     #[test]
     fn voters_are_spread_over_zones() {
-        let active = |zone| (Phase::Active, zone);
-        let members = members(&[active("a"), active("a"), active("a"), active("b"), active("c")]);
-        let wanted = voters_wanted(&members, &[PeerId(1)].into(), PeerId(1), 3);
-        assert_eq!(wanted, [PeerId(1), PeerId(4), PeerId(5)].into());
+        let check = |zones: &str, last: Phase, voting: &[u64], expected: &[u64]| {
+            let mut phases = Vec::from_iter(zones.split(' ').map(|zone| (Phase::Active, zone)));
+            phases.last_mut().expect("a member").0 = last;
+            let voting = voting.iter().copied().map(PeerId).collect();
+            let wanted = voters_wanted(&members(&phases), &voting, PeerId(1), 5);
+            assert_eq!(Vec::from_iter(wanted.iter().map(|peer| peer.0)), expected, "{phases:?}");
+        };
+        check("a a b c", Phase::Active, &[1], &[1, 3, 4]);
+        check("a a b c", Phase::Active, &[1, 2, 3], &[1, 3, 4]);
+        check("a a b b", Phase::Active, &[1, 2, 3], &[1, 2, 3]);
+        check("a a a b c b", Phase::Active, &[1, 2, 3, 4, 5], &[1, 2, 4, 5, 6]);
+        check("a/1 a/2 b/3 c/4", Phase::Active, &[1, 2, 3], &[1, 3, 4]);
+        check("/1 /1 /2 /3", Phase::Active, &[1, 2, 3], &[1, 3, 4]);
+        for unfit in [Phase::Joining, Phase::Draining, Phase::Lost] {
+            check("a a b c", unfit, &[1, 2, 3], &[1, 2, 3]);
+        }
+    }
+
+    #[test]
+    fn votes_are_handed_over_once_in_any_layout_of_zones() {
+        let zones = ["a/1", "a/2", "b/3", "c/4"];
+        for layout in 0..1usize << 12 {
+            let members =
+                members(&[0, 2, 4, 6, 8, 10].map(|shift| (Phase::Active, zones[(layout >> shift) & 3])));
+            let wanted = voters_wanted(&members, &(2..=6).map(PeerId).collect(), PeerId(3), 5);
+            assert_eq!(voters_wanted(&members, &wanted, PeerId(3), 5), wanted, "{members:?}");
+        }
     }
 }
