@@ -3,13 +3,14 @@
 //!
 //! The same code runs in a node ([`crate::member`]) and in the simulator. This file applies committed entries, handles messages
 //! and publishes views. See `leader` for leader duties, `follower` for joining and lease renewal, `asks` for operator requests,
-//! and `reach` for failure detection.
+//! `reach` for failure detection, and `rejoin` for the replacement of members.
 
 mod asks;
 mod follower;
 mod leader;
 mod node_record;
 mod reach;
+mod rejoin;
 
 use crate::command::{Ask, Command, decode, encode};
 use crate::handle::Done;
@@ -23,10 +24,11 @@ use crate::view::{Reach, Standing, View};
 use crate::wire::{Body, Envelope};
 use asks::PendingAsks;
 use follower::FollowerState;
-use leader::LeaderState;
+use leader::{JoinKind, LeaderState};
 use node_record::NodeRecord;
 pub use node_record::OpenError;
 use reach::FailureDetector;
+use rejoin::RejoinState;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tracing::{info, warn};
@@ -49,6 +51,7 @@ pub struct Driver {
     /// The latest sender address of each member since its admission.
     peer_addresses: BTreeMap<PeerId, String>,
     following: FollowerState,
+    rejoin: RejoinState,
     leading: Option<LeaderState>,
     asks: PendingAsks,
     detector: FailureDetector,
@@ -106,6 +109,7 @@ impl Driver {
             standing: Standing::Joining,
             peer_addresses: BTreeMap::new(),
             following: FollowerState::default(),
+            rejoin: RejoinState::default(),
             leading: None,
             asks: PendingAsks::default(),
             detector: FailureDetector::default(),
@@ -203,6 +207,7 @@ impl Driver {
     pub fn pump(&mut self, now_ms: u64) -> Result<Effects, DiskError> {
         self.now_ms = now_ms;
         for _ in 0..ROUNDS_MAX {
+            self.reset_if_removed()?;
             self.change_lead();
             self.follow()?;
             self.lead();
@@ -325,13 +330,16 @@ impl Driver {
     fn handle_message(&mut self, envelope: Envelope) {
         let belongs = self.own.belongs.as_ref().map(|belongs| belongs.cluster);
         let foreign = envelope.cluster.zip(belongs).is_some_and(|(theirs, ours)| theirs != ours);
-        if foreign && !matches!(envelope.body, Body::Admit(_) | Body::Refused { .. }) {
+        if foreign && !matches!(envelope.body, Body::Admit(_) | Body::Rejoin(_) | Body::Refused { .. }) {
             return;
         }
         if let Some(peer) = envelope.peer.filter(|peer| !foreign && self.may_record_address(*peer)) {
             self.peer_addresses.insert(peer, envelope.address.clone());
         }
-        if !foreign {
+        // A process with a member's name and another Raft id says nothing about that member's health.
+        let is_namesake =
+            self.state.members.get(&envelope.from).is_some_and(|member| Some(member.peer) != envelope.peer);
+        if !foreign && !is_namesake {
             self.record_seen(&envelope.from);
         }
         let mine = |incarnation: Incarnation| incarnation == self.own.incarnation;
@@ -341,12 +349,14 @@ impl Driver {
                     replica.receive(&bytes);
                 }
             }
-            Body::Admit(admission) => self.on_admit(admission, envelope.address),
+            Body::Admit(admission) => self.on_admit(admission, envelope.address, JoinKind::Join),
+            Body::Rejoin(admission) => self.on_admit(admission, envelope.address, JoinKind::Rejoin),
             Body::Welcome { disk, cluster, peer, shard_count } if disk == self.own.disk => {
                 self.on_welcome(cluster, peer, shard_count);
             }
             Body::Elsewhere { leader, ticket } => self.on_elsewhere(leader, ticket),
             Body::Refused { incarnation, refusal } if mine(incarnation) => self.on_refused(refusal),
+            Body::Renew { .. } if is_namesake => {}
             Body::Renew { sent_at_ms } => {
                 self.on_renew(envelope.from, envelope.incarnation, envelope.address, sent_at_ms);
             }

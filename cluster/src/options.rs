@@ -30,6 +30,8 @@ pub struct MemberOptions {
     pub zone: String,
     /// Seed nodes. Without any, a node with an empty directory bootstraps a new cluster.
     pub join: Vec<String>,
+    /// Whether a node that was removed or lost its disk joins as a new member, in place of the old one.
+    pub auto_rejoin: bool,
     /// A unique random number, used as the id of a new directory.
     pub random: u64,
     /// Intervals and timeouts.

@@ -38,6 +38,8 @@ pub(crate) enum Body {
     Raft(#[serde(with = "serde_bytes")] Vec<u8>),
     /// A join request, sent to any member.
     Admit(Admission),
+    /// A join request that may replace a lost member of the same name. Its sender discards its log if it is refused as removed.
+    Rejoin(Admission),
     /// Accepts a join request, for the requesting disk only. A wiped node is a new member with a new Raft id.
     Welcome { disk: DiskId, cluster: ClusterId, peer: PeerId, shard_count: ShardCount },
     /// A "not leader" reply, with the leader's address if known.

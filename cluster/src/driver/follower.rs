@@ -64,7 +64,8 @@ impl Driver {
         self.following.admit_at_ms = self.now_ms + self.options.timings.retry_ms;
         let Some(address) = leader.or_else(|| self.address_to_ask()) else { return };
         let admission = self.own.admission(&self.options);
-        self.send(&address, Body::Admit(admission));
+        let request = if self.may_rejoin() { Body::Rejoin(admission) } else { Body::Admit(admission) };
+        self.send(&address, request);
     }
 
     /// The leader hint, or else the next known address.
@@ -89,6 +90,10 @@ impl Driver {
 
     fn join_cluster(&mut self, record: ClusterRecord) -> Result<(), DiskError> {
         info!(cluster = %record.cluster, peer = record.peer.0, "joined the cluster");
+        if !self.disk.read_log()?.is_empty() {
+            // It is that of a removed member.
+            self.disk.replace_log(&[])?;
+        }
         self.own.belongs = Some(record);
         self.own.save(&mut *self.disk)?;
         self.open_replica()
@@ -103,7 +108,8 @@ impl Driver {
 
     pub(super) fn on_refused(&mut self, refusal: Refusal) {
         let over = matches!(refusal, Refusal::Removed { .. } | Refusal::OldStart { .. });
-        if self.standing == Standing::Member && !over {
+        let is_ignored = if self.standing == Standing::Member { !over } else { self.rejoins_after(&refusal) };
+        if is_ignored {
             return;
         }
         warn!(%refusal, "the join request was refused");

@@ -45,6 +45,13 @@ pub(super) struct LeaderState {
     moved: BTreeSet<(ShardId, Epoch)>,
 }
 
+/// Which message carried a join request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum JoinKind {
+    Join,
+    Rejoin,
+}
+
 /// Who waits for a proposal.
 enum PendingProposal {
     Admission { address: String, admission: Admission },
@@ -125,7 +132,7 @@ impl Driver {
     }
 
     /// Proposes a command and returns the ticket in its context; `None` if it is refused.
-    fn propose(&mut self, command: &Command) -> Option<u64> {
+    pub(super) fn propose(&mut self, command: &Command) -> Option<u64> {
         let (replica, leading) = (self.replica.as_mut()?, self.leading.as_mut()?);
         leading.tickets += 1;
         let ticket = leading.tickets;
@@ -167,9 +174,8 @@ impl Driver {
             }
             PendingProposal::Admission { address, admission } => match outcome {
                 Ok(()) => self.welcome(&address, &admission.node),
-                Err(refusal) => {
-                    self.send(&address, Body::Refused { incarnation: admission.incarnation, refusal });
-                }
+                Err(_) if self.is_leaving_voter(&admission.node) => {}
+                Err(refusal) => self.refuse(&address, admission, refusal),
             },
         }
     }
@@ -182,15 +188,31 @@ impl Driver {
         self.send(address, Body::Welcome { disk, cluster, peer, shard_count });
     }
 
-    pub(super) fn on_admit(&mut self, admission: Admission, address: String) {
+    fn refuse(&mut self, address: &str, admission: Admission, refusal: Refusal) {
+        let refusal = match refusal {
+            // It was a member, and its name has gone to a successor.
+            Refusal::UsedId { .. } | Refusal::WipedDisk { .. } if admission.cluster.is_some() => {
+                Refusal::Removed { node: admission.node }
+            }
+            refusal => refusal,
+        };
+        self.send(address, Body::Refused { incarnation: admission.incarnation, refusal });
+    }
+
+    /// Whether a member was removed, and the quorum may still depend on it.
+    pub(super) fn is_leaving_voter(&self, node: &NodeId) -> bool {
+        let member = self.state.members.get(node);
+        member.is_some_and(|member| member.phase == Phase::Left && self.state.voters.contains(&member.peer))
+    }
+
+    pub(super) fn on_admit(&mut self, admission: Admission, address: String, kind: JoinKind) {
         let knows = self.replica.as_ref().is_some_and(Replica::is_ready_leader);
         let Some(leading) = self.leading.as_ref().filter(|_| knows) else {
             let leader = self.leader_address();
             return self.send(&address, Body::Elsewhere { leader, ticket: None });
         };
         let known = self.state.members.get(&admission.node).filter(|member| member.disk == admission.disk);
-        if known.is_some_and(|member| member.phase == Phase::Left && self.state.voters.contains(&member.peer))
-        {
+        if known.is_some() && self.is_leaving_voter(&admission.node) {
             // It will retry, and is refused once it is no longer a voter.
             return;
         }
@@ -202,14 +224,16 @@ impl Driver {
         if waits || leading.pending.len() >= PENDING_MAX {
             return;
         }
+        if kind == JoinKind::Rejoin && self.remove_predecessor(&admission) {
+            return;
+        }
+        // A refusal that makes a node discard its log has to be committed, because this leader may have been deposed.
+        let needs_majority = kind == JoinKind::Rejoin && admission.cluster == Some(self.state.cluster);
         let mut tried = State::clone(&self.state);
         match tried.apply(&Command::Admit(admission.clone())) {
             Ok(()) if tried.version == self.state.version => self.welcome(&address, &admission.node),
-            // What would be refused now need not be agreed on.
-            Err(refusal) => {
-                self.send(&address, Body::Refused { incarnation: admission.incarnation, refusal });
-            }
-            Ok(()) => {
+            Err(refusal) if !needs_majority => self.refuse(&address, admission, refusal),
+            Ok(()) | Err(_) => {
                 if let Some(ticket) = self.propose(&Command::Admit(admission.clone()))
                     && let Some(leading) = &mut self.leading
                 {

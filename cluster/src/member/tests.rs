@@ -48,6 +48,7 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
         address: format!("{name}:1"),
         zone: String::new(),
         join: join.iter().map(|name| format!("{name}:1")).collect(),
+        auto_rejoin: false,
         random: xxhash_rust::xxh3::xxh3_64(name.as_bytes()),
         timings,
         policy: Policy::default(),

@@ -124,7 +124,10 @@ pub struct NodeOptions {
     /// keyspace has no cluster yet, the first node in the list creates it and the others wait; a node without
     /// a list also creates it. Members discover each other afterwards. Default empty.
     pub join: String,
-    /// This node's failure domain, such as a rack. Default none.
+    /// Lets a starting node that was removed, or lost its data directory, join as a new member in place of the old one, once a
+    /// majority has declared that one lost. Default false.
+    pub auto_rejoin: bool,
+    /// This node's failure domain, such as a rack, or two levels as `zone/machine`. Voters are spread over them. Default none.
     pub zone: Option<String>,
     /// The authorities that sign the nodes' certificates, a PEM file. With it nodes talk to each other by
     /// mutual TLS, all or none. Default none: plaintext, for a private network.
@@ -327,6 +330,7 @@ impl Default for NodeOptions {
             peer: None,
             peer_address: None,
             join: String::new(),
+            auto_rejoin: false,
             zone: None,
             peer_tls_authority: None,
             peer_tls_certificate: None,

@@ -122,6 +122,7 @@ impl Membership {
             address,
             zone: options.zone.clone().unwrap_or_default(),
             join: claim.join,
+            auto_rejoin: options.auto_rejoin,
             random: random_number().map_err(|error| NodeError::system("random bytes", &error))?,
             timings: Timings::default(),
             policy: Policy::default(),

@@ -1,0 +1,78 @@
+//! Automatic rejoining: a node that lost its disk or was removed joins as a new member under its old name.
+//!
+//! The steps are an operator's: remove the lost member, wait until it has no vote, and join with an empty log. Each depends on
+//! a committed entry, so a minority replaces nobody. The new member has a new Raft id, so the old one's votes are never cast twice.
+
+use super::Driver;
+use crate::command::{Admission, Ask, Command};
+use crate::id::DiskId;
+use crate::membership::Phase;
+use crate::raft::DiskError;
+use crate::state::{Refusal, State};
+use crate::view::Standing;
+use tracing::{info, warn};
+
+/// For how many lease periods a node waits for the member of its name to be removed. A dead member is lost after one.
+const WAIT_LEASES_MAX: u64 = 30;
+
+#[derive(Default)]
+pub(super) struct RejoinState {
+    /// A process that is removed while it runs stays out, or no node could be decommissioned.
+    has_been_member: bool,
+    waits_since_ms: Option<u64>,
+    must_reset: bool,
+}
+
+impl Driver {
+    /// Without seed nodes, a reset directory would bootstrap a second cluster.
+    pub(super) fn may_rejoin(&self) -> bool {
+        self.options.auto_rejoin && !self.options.join.is_empty() && !self.rejoin.has_been_member
+    }
+
+    /// Returns whether the node keeps asking for admission after this refusal.
+    pub(super) fn rejoins_after(&mut self, refusal: &Refusal) -> bool {
+        match refusal {
+            _ if !self.may_rejoin() => false,
+            Refusal::Removed { .. } => {
+                self.rejoin.must_reset = true;
+                true
+            }
+            Refusal::UsedId { .. } | Refusal::WipedDisk { .. } => {
+                let since_ms = *self.rejoin.waits_since_ms.get_or_insert_with(|| {
+                    info!("waiting for the cluster to remove the former member of this name");
+                    self.now_ms
+                });
+                self.now_ms < since_ms + WAIT_LEASES_MAX * self.options.timings.lease_ms
+            }
+            _ => false,
+        }
+    }
+
+    /// Gives the directory of a removed member a new identity. Its log is discarded when the node is admitted.
+    pub(super) fn reset_if_removed(&mut self) -> Result<(), DiskError> {
+        self.rejoin.has_been_member |= self.standing == Standing::Member;
+        if !std::mem::take(&mut self.rejoin.must_reset) || !self.may_rejoin() {
+            return Ok(());
+        }
+        warn!("this node was removed from the cluster, and joins as a new member");
+        self.own.disk = DiskId(self.own.disk.0.wrapping_add(self.options.random));
+        // Replies to the old identity are ignored from now on.
+        self.own.incarnation.0 += 1;
+        self.own.belongs = None;
+        self.replica = None;
+        self.own.save(&mut *self.disk)
+    }
+
+    /// On the leader: proposes to remove the lost member that has a new node's name. Returns whether its removal is in progress.
+    pub(super) fn remove_predecessor(&mut self, new: &Admission) -> bool {
+        let is_new_here = new.cluster.is_none() && new.wants == self.state.cluster;
+        let known = self.state.members.get(&new.node);
+        if is_new_here && known.is_some_and(|old| old.disk != new.disk && old.phase == Phase::Lost) {
+            // Bound to this version, so that it fails if the member returns first.
+            let (ask, seen) = (Ask::Remove { node: new.node.clone() }, Some(self.state.version));
+            let removal = Command::Operator { ask, seen };
+            return State::clone(&self.state).apply(&removal).is_ok() && self.propose(&removal).is_some();
+        }
+        self.is_leaving_voter(&new.node)
+    }
+}
