@@ -49,9 +49,25 @@ const NARROW: std::ops::Range<u64> = 200..320;
 
 /// Set: a seed names a run over replicas that seldom agree.
 const STRAGGLING: &str = "RAPPORT_SIM_STRAGGLING";
+/// Set: a seed names a run with zones and automatic rejoining.
+const REJOINING: &str = "RAPPORT_SIM_REJOINING";
+
+/// The run that a seed names under these variables.
+fn scenario_asked_for(seed: u64) -> Scenario {
+    match [STRAGGLING, REJOINING].map(|name| std::env::var_os(name).is_some()) {
+        [true, _] => Scenario::of_stragglers(seed),
+        [_, true] => Scenario::of_rejoins(seed),
+        _ => Scenario::of(seed),
+    }
+}
 
 fn check(seed: u64) -> Report {
     repeatable(&Scenario::of(seed), "")
+}
+
+fn check_rejoining(seeds: std::ops::Range<u64>) {
+    let reports = seeds.map(|seed| repeatable(&Scenario::of_rejoins(seed), &format!("{REJOINING}=1 ")));
+    assert!(reports.map(|report| report.wiped).sum::<u64>() > 0, "no disk was lost");
 }
 
 fn check_straggling(seed: u64) -> Report {
@@ -90,6 +106,17 @@ fn nothing_acknowledged_is_lost_over_replicas_that_seldom_agree() {
 }
 
 #[test]
+fn nothing_acknowledged_is_lost_with_zones_and_rejoins() {
+    check_rejoining(0..6);
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn nothing_acknowledged_is_lost_in_many_runs_with_zones_and_rejoins() {
+    check_rejoining(6..200);
+}
+
+#[test]
 fn nothing_acknowledged_is_lost_under_fresh_seeds() {
     for _ in 0..FRESH_COUNT {
         check(RandomState::new().build_hasher().finish() >> 16);
@@ -110,7 +137,7 @@ fn many_seeds() {
     let seeds = seeds_asked_for().expect("RAPPORT_SIM_SEEDS is set");
     let failed: Vec<String> = seeds
         .filter_map(|seed| {
-            run(&Scenario::of(seed), Breaks::default()).err().map(|why| format!("seed {seed}: {why}"))
+            run(&scenario_asked_for(seed), Breaks::default()).err().map(|why| format!("seed {seed}: {why}"))
         })
         .collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
@@ -121,10 +148,9 @@ fn many_seeds() {
 fn one_seed() {
     let seed = std::env::var("RAPPORT_SIM_SEED").expect("RAPPORT_SIM_SEED is set");
     let seed = seed.parse().expect("RAPPORT_SIM_SEED is a whole number");
-    match std::env::var_os(STRAGGLING) {
-        Some(_) => println!("{:#?}\n{:?}", Scenario::of_stragglers(seed), check_straggling(seed)),
-        None => println!("{:#?}\n{:?}", Scenario::of(seed), check(seed)),
-    }
+    let scenario = scenario_asked_for(seed);
+    println!("{scenario:#?}");
+    println!("{:?}", run(&scenario, Breaks::default()).unwrap_or_else(|violation| panic!("{violation}")));
 }
 
 #[test]

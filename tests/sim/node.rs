@@ -102,8 +102,9 @@ impl Node {
             cluster: cluster::ClusterId(scenario.seed + 1),
             first_epoch: cluster::Epoch(1),
             address: number.to_string(),
-            zone: String::new(),
-            join: if number == 0 && self.disks == 1 {
+            zone: scenario.zones[number % scenario.zones.len()].to_owned(),
+            auto_rejoin: scenario.auto_rejoin,
+            join: if number == 0 && self.disks == 1 && (self.starts == 1 || !scenario.auto_rejoin) {
                 Vec::new()
             } else {
                 others.map(|other| other.to_string()).collect()

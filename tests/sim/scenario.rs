@@ -36,12 +36,17 @@ pub struct Scenario {
     pub handovers_max: usize,
     /// Which faults may happen.
     pub faults: Faults,
+    /// The nodes' zones, repeated as needed.
+    pub zones: &'static [&'static str],
+    /// Whether nodes rejoin without an operator.
+    pub auto_rejoin: bool,
 }
 
 /// Which faults may happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Faults {
     All,
+    None,
     /// Crashes without a return before the end.
     CrashesOfThree,
 }
@@ -98,12 +103,23 @@ impl Scenario {
             passivated_percent: dice.below(60),
             handovers_max: 6,
             faults: Faults::All,
+            zones: &[""],
+            auto_rejoin: false,
         }
     }
 
     /// The run that a seed names, over a store whose replicas seldom agree: many messages take long.
     pub fn of_stragglers(seed: u64) -> Scenario {
         Scenario { straggler_percent: 30, passivated_percent: 60, ..Scenario::of(seed) }
+    }
+
+    /// The run that a seed names, with uneven zones and nodes that rejoin by themselves.
+    pub fn of_rejoins(seed: u64) -> Scenario {
+        Scenario {
+            zones: &["a/1", "a/2", "b/3", "c/4", "a/1", "b/5"],
+            auto_rejoin: true,
+            ..Scenario::of(seed)
+        }
     }
 
     /// Five nodes with the timings of a real cluster, on a calm network.
@@ -151,6 +167,8 @@ impl Scenario {
             passivated_percent: 10,
             handovers_max: 6,
             faults: Faults::CrashesOfThree,
+            zones: &[""],
+            auto_rejoin: false,
         }
     }
 }

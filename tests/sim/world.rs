@@ -1,6 +1,7 @@
 //! The discrete-event loop.
 
 mod faults;
+mod membership;
 
 use crate::actors::{CallOutcome, Keeps, hash_of};
 use crate::callers::{Call, Caller, Reply};
@@ -425,7 +426,8 @@ impl<'a> World<'a> {
     }
 
     fn forward(&mut self, from: usize, mut call: Call, route: &Route) {
-        let known = self.nodes.iter().position(|node| node.name == route.node);
+        // Of two nodes with one name, the later is the successor.
+        let known = self.nodes.iter().rposition(|node| node.name == route.node);
         match known.filter(|to| call.hops < 2 && *to != from) {
             Some(to) => {
                 call.hops += 1;

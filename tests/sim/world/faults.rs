@@ -50,6 +50,9 @@ pub(super) enum Fault {
 impl World<'_> {
     /// Draws all faults of the run.
     pub(super) fn plan_faults(&mut self) {
+        if self.scenario.faults == Faults::None {
+            return;
+        }
         let nodes = self.scenario.node_count as u64;
         let end_us = self.scenario.faults_end_ms * MS;
         if self.scenario.faults == Faults::CrashesOfThree {
@@ -208,6 +211,9 @@ impl World<'_> {
     pub(super) fn not_let_in(&mut self, node: usize, refusal: &Refusal) -> Result<(), String> {
         self.crash(node);
         match refusal {
+            // A restart is enough.
+            Refusal::Removed { .. } | Refusal::UsedId { .. } | Refusal::WipedDisk { .. }
+                if self.scenario.auto_rejoin => {}
             Refusal::Removed { .. } => {
                 self.report.wiped += 1;
                 self.nodes[node].wipe();
