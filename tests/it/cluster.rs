@@ -16,6 +16,7 @@ mod outage;
 mod stops;
 mod five;
 mod operators;
+mod scaling;
 mod refusals;
 mod copies;
 mod recovery;

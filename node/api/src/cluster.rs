@@ -13,6 +13,8 @@ use playbook::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use cluster::membership::voter_count;
+
 /// The cluster's replicated state, as one node sees it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AgreedAnswer {

@@ -1,5 +1,7 @@
 //! `rapport cluster`: which nodes there are, what they own and what should move, as the node asked sees it.
 
+mod rollout;
+
 use crate::client::{Answer, CallError, Client};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::hold_line;
@@ -25,6 +27,13 @@ pub enum ClusterCommand {
     },
     /// Show the rebalancing plan: which shards should move, where and why
     Plan {
+        #[command(flatten)]
+        call: CallArgs,
+    },
+    /// Check that a rolling restart keeps the quorum, then drain and remove surplus nodes
+    PrepareRollout {
+        #[command(flatten)]
+        args: rollout::RolloutArgs,
         #[command(flatten)]
         call: CallArgs,
     },
@@ -69,6 +78,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
             let plan = client.get::<MovePlanAnswer>("/v1/cluster/plan")?;
             plan.print(shape, &render_plan(&plan, client.server()));
         }
+        ClusterCommand::PrepareRollout { args, call } => rollout::run(args, call)?,
         ClusterCommand::Freeze { call } => {
             request_change(call, "freeze", "frozen: only shards without a running owner move")?;
         }

@@ -1,0 +1,215 @@
+//! `rapport cluster prepare-rollout`: the check and the scale-in that precede a rolling restart. The Helm chart runs it as a hook.
+//!
+//! Each step follows from the cluster's current state, so an interrupted run can be repeated. It starts and stops no process.
+
+use crate::client::CallError;
+use crate::cmd::flags::CallArgs;
+use crate::error::Failure;
+use crate::output::{print, print_json, say};
+use clap::Args;
+use node_api::cluster::{AgreedAnswer, MemberAnswer, voter_count};
+use node_api::node_status::ClusterAnswer;
+use node_api::url::encode;
+use serde_json::json;
+use std::time::Duration;
+
+const POLL_EVERY: Duration = Duration::from_millis(250);
+/// Polls without a change of the cluster's state before the command gives up: at least a minute.
+const IDLE_POLLS_MAX: u32 = 240;
+/// The smallest cluster that tolerates a restart.
+const TOLERANT_SIZE_MIN: usize = 3;
+
+/// `rapport cluster prepare-rollout`.
+#[derive(Debug, Args)]
+pub struct RolloutArgs {
+    /// The start of the nodes' names, before their number: `rapport-` for rapport-0, rapport-1 and so on
+    #[arg(long)]
+    prefix: String,
+    /// The new number of nodes; members with this number or a higher one are drained and removed
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: u16,
+    /// Succeed even if the quorum is at risk, no node answers, or members can't be removed
+    #[arg(long)]
+    force: bool,
+}
+
+enum Step<'a> {
+    Change { verb: &'static str, node: &'a str },
+    Wait(String),
+    Done,
+}
+
+/// Checks the quorum, and removes the surplus members.
+pub fn run(args: &RolloutArgs, call: &CallArgs) -> Result<(), Failure> {
+    let mut removed = Vec::new();
+    match prepare(args, call, &mut removed) {
+        Err(error) if args.force => say(&format_args!("ignored because of --force: {error}")),
+        Err(error) => {
+            return Err(Failure::Failed(format!(
+                "{error}\nTo roll out anyway, pass --force (with Helm: --set rollout.force=true)"
+            )));
+        }
+        Ok(()) => {}
+    }
+    match (call.json, removed.is_empty()) {
+        (true, _) => print_json(&json!({"removed": removed})),
+        (false, true) => print(&"the rollout can start"),
+        (false, false) => print(&format_args!("removed {}; the rollout can start", removed.join(", "))),
+    }
+    Ok(())
+}
+
+fn prepare(args: &RolloutArgs, call: &CallArgs, removed: &mut Vec<String>) -> Result<(), Failure> {
+    let (mut version, mut idle_polls) = (None, 0);
+    loop {
+        // A new connection each time: a load balancer may have led to a node that has since been removed.
+        let (client, _) = call.open();
+        let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
+        let waits_for = match args.next_step(&cluster.agreed).map_err(Failure::Failed)? {
+            Step::Done => return Ok(()),
+            Step::Wait(what) => what,
+            Step::Change { verb, node } => {
+                match super::change(&client, &format!("nodes/{}/{verb}", encode(node)), &cluster) {
+                    Ok(_) => {
+                        say(&format_args!("{verb} {node}"));
+                        removed.extend((verb == "remove").then(|| node.to_owned()));
+                    }
+                    Err(CallError::Refused(problem))
+                        if problem.status == 503 || problem.code == "outdated" => {}
+                    Err(error) => return Err(error.into()),
+                }
+                format!("the cluster to {verb} {node}")
+            }
+        };
+        let seen = Some(cluster.agreed.state_version);
+        idle_polls = if seen > version { 0 } else { idle_polls + 1 };
+        version = version.max(seen);
+        if idle_polls > IDLE_POLLS_MAX {
+            return Err(Failure::Failed(format!(
+                "timed out waiting for {waits_for}; see `rapport cluster status` and `rapport cluster plan`"
+            )));
+        }
+        std::thread::sleep(POLL_EVERY);
+    }
+}
+
+impl RolloutArgs {
+    /// All surplus members are drained before the first is removed. Shards then move once, and a removed node still knows their
+    /// owners when it forwards its last requests.
+    fn next_step<'a>(&self, agreed: &'a AgreedAnswer) -> Result<Step<'a>, String> {
+        if agreed.standing != "member" {
+            return Ok(Step::Wait("--server to lead to a member of the cluster".to_owned()));
+        }
+        if !agreed.majority {
+            return Err(super::majority(agreed));
+        }
+        if agreed.leader.is_none() {
+            return Ok(Step::Wait("a leader".to_owned()));
+        }
+        if agreed.members.iter().all(|one| self.number(one).is_none()) {
+            return Err(format!("no member is named {}NUMBER; check --prefix and --server", self.prefix));
+        }
+        let (surplus, kept): (Vec<_>, Vec<_>) =
+            agreed.members.iter().partition(|one| self.number(one) >= Some(self.replicas.into()));
+        if !self.force {
+            self.check_quorum(&kept)?;
+        }
+        let find = |matches: fn(&MemberAnswer) -> bool| {
+            surplus.iter().copied().find(|one| matches(one)).map(|one| one.node.as_str())
+        };
+        Ok(if let Some(node) = find(|one| one.phase == "active") {
+            Step::Change { verb: "drain", node }
+        } else if let Some(node) = find(|one| one.owned_count + one.incoming_count > 0) {
+            Step::Wait(format!("the shards of {node} to move"))
+        } else if let Some(node) = find(|one| one.phase == "left" && one.votes) {
+            Step::Wait(format!("{node} to hand over its vote"))
+        } else if let Some(node) = find(|one| one.down).or_else(|| find(|one| one.phase != "left")) {
+            Step::Change { verb: "remove", node }
+        } else {
+            Step::Done
+        })
+    }
+
+    /// Fails unless a majority of the future voters remains while one more member restarts.
+    fn check_quorum(&self, kept: &[&MemberAnswer]) -> Result<(), String> {
+        let is_needed = |one: &&MemberAnswer| {
+            one.phase != "left" || self.number(one).is_some_and(|number| number < TOLERANT_SIZE_MIN)
+        };
+        let is_up = |one: &&MemberAnswer| !one.down && matches!(&*one.phase, "active" | "draining");
+        let (up, down): (Vec<_>, Vec<_>) = kept.iter().copied().filter(is_needed).partition(is_up);
+        let voters = voter_count(up.len() + down.len());
+        // A complete cluster of one or two nodes has nothing to wait for.
+        if down.is_empty() || up.len() > voters / 2 + 1 {
+            return Ok(());
+        }
+        let names = Vec::from_iter(down.iter().map(|one| one.node.as_str())).join(", ");
+        Err(format!(
+            "restarting a node would lose the quorum: only {} of {} members serve. Start or replace {names} first",
+            up.len(),
+            up.len() + down.len()
+        ))
+    }
+
+    fn number(&self, member: &MemberAnswer) -> Option<usize> {
+        member.node.strip_prefix(&self.prefix)?.parse().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::fixture;
+
+    /// One letter per member: active, joining, lost (x), draining with and without shards, removed with and without a vote.
+    fn step(members: &str, prefix: &str, replicas: u16, force: bool) -> String {
+        let member = |(number, letter): (usize, char)| {
+            let phase = match letter {
+                'a' => "active",
+                'j' => "joining",
+                'x' => "lost",
+                'D' | 'd' => "draining",
+                _ => "left",
+            };
+            json!({"node": format!("n{number}"), "phase": phase, "down": letter == 'x', "votes": letter != 'r',
+                   "owned_count": u8::from("aD".contains(letter))})
+        };
+        let members = Vec::from_iter(members.chars().enumerate().map(member));
+        let agreed: AgreedAnswer =
+            fixture(json!({"standing": "member", "leader": "n0", "majority": true, "members": members}));
+        let args = RolloutArgs { prefix: prefix.to_owned(), replicas, force };
+        match args.next_step(&agreed) {
+            Ok(Step::Change { verb, node }) => format!("{verb} {node}"),
+            Ok(Step::Wait(text)) | Err(text) => text,
+            Ok(Step::Done) => "done".to_owned(),
+        }
+    }
+
+    #[test]
+    fn surplus_members_leave_in_order_unless_the_quorum_is_at_risk() {
+        for (members, replicas, expected) in [
+            ("a", 1, "done"),
+            ("aaarr", 5, "done"),
+            ("aaaaa", 3, "drain n3"),
+            ("aaada", 3, "drain n4"),
+            ("aaadD", 3, "the shards of n4"),
+            ("aaadx", 3, "remove n4"),
+            ("aaaRd", 3, "n3 to hand over its vote"),
+            ("aaarj", 3, "remove n4"),
+            ("aaarr", 3, "done"),
+            ("aaaaaaaaaaa", 10, "drain n10"),
+            ("axa", 3, "only 2 of 3 members serve. Start or replace n1"),
+            ("axa", 5, "lose the quorum"),
+            ("aja", 3, "lose the quorum"),
+            ("ara", 3, "lose the quorum"),
+            ("axaa", 4, "done"),
+            ("axaaa", 5, "done"),
+            ("axaaa", 3, "lose the quorum"),
+            ("axxaa", 5, "replace n1, n2"),
+        ] {
+            let found = step(members, "n", replicas, false);
+            assert!(found.contains(expected), "{members} to {replicas}: {found}");
+        }
+        assert_eq!(step("axaaa", "n", 3, true), "drain n3");
+        assert!(step("aaa", "rapport-", 1, false).contains("check --prefix"));
+    }
+}
