@@ -136,6 +136,9 @@ pub struct Source {
     pub audiences: Vec<Audience>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub layouts: Vec<Layout>,
+    /// Since `ClusterVersion::TEST`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test_release: Option<Located<i64>>,
 }
 
 impl Source {

@@ -120,6 +120,8 @@ pub struct Customer {
     pub targets: Section<targets::Targets>,
     /// What the next logged decision can refer to.
     pub(crate) log_chain: Section<log_chain::LogChain>,
+    /// Since `ClusterVersion::TEST`.
+    pub(crate) test_release: Section<bool>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) stirred: ChangedTags,
 }

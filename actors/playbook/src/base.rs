@@ -13,6 +13,7 @@ pub mod nearest;
 pub mod sort;
 pub mod msgpack;
 pub mod varint;
+pub mod version;
 pub mod customer_id;
 pub mod day;
 pub mod word;

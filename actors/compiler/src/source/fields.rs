@@ -81,7 +81,9 @@ impl<'a> Fields<'a> {
             }
         }
         for (key, node) in self.entries {
-            if !self.is_open && self.declared.get(key).is_none() {
+            if let Some(declared) = self.declared.get(key) {
+                declared.check_version(node.at, self.findings);
+            } else if !self.is_open {
                 let known = self.declared.names();
                 let fix =
                     suggest(key, known.iter().copied(), &format!("known keys are {}", known.join(", ")));

@@ -11,6 +11,7 @@ use super::shape::Shape::{
     Any, Either, Expression, Flag, Int, List, Map, Number, Object, OneOf, OpenObject, Range, Text,
 };
 use super::shape::{Key, Keys};
+use playbook::base::version::ClusterVersion;
 
 /// `"key": shape, options => default as JSON;` where the options are methods of [`Key`].
 macro_rules! keys {
@@ -81,6 +82,8 @@ keys! {
         "family_max": Int => 3;
         /// How many people besides its author must approve the next playbook.
         "approvals": Int, min(0), max(5) => 0;
+        /// Has no effect.
+        "test_release": Int, since(ClusterVersion::TEST);
         /// Exploration: the share of decisions that try an offer other than the best one. Default: 10 %.
         "explore": Object(&EXPLORE);
         /// How responses update the offers' priors.

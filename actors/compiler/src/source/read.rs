@@ -29,6 +29,9 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
             }
         };
         for (name, node) in sections {
+            if let Some(key) = PLAYBOOK.get(name) {
+                key.check_version(node.at, findings);
+            }
             // Lists may be spread over files; every other section stands in one place.
             if PLAYBOOK.get(name).is_some_and(|section| !matches!(section.shape, Shape::List(_)))
                 && let Some(before) = seen.insert(name, node.at)
@@ -93,6 +96,9 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         }
         "family_max" => source.family_max = whole_number(name, node, findings),
         "approvals" => source.approvals = whole_number(name, node, findings),
+        "test_release" if PLAYBOOK.get(name).is_some() => {
+            source.test_release = whole_number(name, node, findings)
+        }
         "channels" => source.channels = channels::channels(node, findings),
         "blocklists" => source.blocklists.extend(list("blocklist").read(channels::blocklist)),
         "purposes" => source.default_bases = channels::default_bases(node, findings),

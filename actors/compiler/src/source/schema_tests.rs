@@ -95,8 +95,8 @@ fn schema_of(shape: Shape) -> Entries {
 }
 
 fn schema_of_object(keys: &Keys, others: Value) -> Entries {
-    let properties = keys.keys.iter().map(|key| (key.name, Json::Object(schema_of_key(key))));
-    let required = keys.keys.iter().filter(|key| key.presence != Presence::Optional);
+    let properties = keys.supported().map(|key| (key.name, Json::Object(schema_of_key(key))));
+    let required = keys.supported().filter(|key| key.presence != Presence::Optional);
     let required: Vec<&str> = required.map(|key| key.name).collect();
     let mut schema = Entries::from_iter(description(keys.description));
     schema.push(entry("type", json!("object")));
@@ -120,7 +120,7 @@ fn schema_of_key(key: &Key) -> Entries {
 fn example(shape: Shape, takes_first: bool) -> Node {
     let of = |shape: &Shape| example(*shape, takes_first);
     let entries =
-        |keys: &Keys| keys.keys.iter().map(|key| (key.name.to_owned(), of(&key.shape))).collect::<Vec<_>>();
+        |keys: &Keys| keys.supported().map(|key| (key.name.to_owned(), of(&key.shape))).collect::<Vec<_>>();
     let kind = match shape {
         Shape::Text | Shape::Any => NodeKind::Text("a".to_owned()),
         Shape::OneOf(words) => NodeKind::Text(words[0].to_owned()),

@@ -5,6 +5,10 @@
     allow(dead_code, reason = "descriptions, defaults and bounds are read by the schema generator, a test")
 )]
 
+use crate::text::{FilePosition, Findings};
+use playbook::base::version::ClusterVersion;
+use std::cell::RefCell;
+
 /// What the value of a key looks like.
 #[derive(Clone, Copy)]
 pub(super) enum Shape {
@@ -56,8 +60,12 @@ pub(super) struct Keys {
 }
 
 impl Keys {
+    pub(super) fn supported(&self) -> impl Iterator<Item = &'static Key> {
+        self.keys.iter().filter(|key| key.since.is_supported())
+    }
+
     pub(super) fn get(&self, name: &str) -> Option<&'static Key> {
-        self.keys.iter().find(|key| key.name == name)
+        self.keys.iter().find(|key| key.name == name && key.since.is_supported())
     }
 
     /// The keys of the map or maps under the key `name`.
@@ -66,7 +74,7 @@ impl Keys {
     }
 
     pub(super) fn names(&self) -> Vec<&'static str> {
-        self.keys.iter().map(|key| key.name).collect()
+        self.supported().map(|key| key.name).collect()
     }
 }
 
@@ -91,6 +99,7 @@ pub(super) struct Key {
     pub(super) default: Option<&'static str>,
     pub(super) min: Option<i64>,
     pub(super) max: Option<i64>,
+    since: ClusterVersion,
 }
 
 impl Key {
@@ -104,7 +113,20 @@ impl Key {
             default: None,
             min: None,
             max: None,
+            since: ClusterVersion::V1,
         }
+    }
+
+    /// Reports a key that nodes of the previous release would ignore.
+    pub(super) fn check_version(&self, at: FilePosition, findings: &RefCell<Findings>) {
+        if !self.since.is_active() {
+            let what = format!("{} needs cluster version {}", self.name, self.since.0);
+            findings.borrow_mut().error(at, what, "finish the upgrade with `rapport cluster finalize`");
+        }
+    }
+
+    pub(super) const fn since(self, since: ClusterVersion) -> Key {
+        Key { since, ..self }
     }
 
     pub(super) const fn required(self) -> Key {

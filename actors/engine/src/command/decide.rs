@@ -16,6 +16,7 @@ use crate::decision::trial::Trial;
 use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
+use playbook::base::version::ClusterVersion;
 use playbook::base::zones::zones_in_use;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
@@ -139,6 +140,9 @@ impl Customer {
         let trial = Trial::of(self, playbook, &request, &moment, &decided);
         let counts = self.count_decision(&decided.decision, asked, &moment, turn);
         *self.decision_count += 1;
+        if ClusterVersion::TEST.is_active() {
+            *self.test_release = true;
+        }
         for contact in &decided.contacts {
             self.contacts.add(contact.clone());
         }

@@ -144,6 +144,7 @@ impl Customer {
             addresses,
             targets,
             log_chain: _,
+            test_release: _,
             stirred: _,
         } = self;
         let undeclared = tags.iter().filter(|entry| {

@@ -6,7 +6,8 @@
 //! To add a section, add a field `Section<YourState>` to [`Customer`] and a line with the next free number to the table below.
 //! Never reuse a number. An absent section, whether empty or in older data, reads as `YourState::default()`. Fields may be
 //! appended to a MessagePack section with `#[serde(default)]`. Then populate the section in `tests/rules/golden_sample.rs` and
-//! regenerate the golden file; a test fails with instructions until both are done.
+//! regenerate the golden file; a test fails with instructions until both are done. Write either only when its
+//! [`ClusterVersion`] is active.
 //!
 //! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
 //! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
@@ -22,6 +23,7 @@ use crate::customer::section::{Section, SectionBytes};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
+use playbook::base::version::ClusterVersion;
 use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -85,6 +87,8 @@ sections! {
     28 => addresses,
     31 => targets,
     40 => log_chain,
+    // Since `ClusterVersion::TEST`.
+    255 => test_release,
 }
 
 const WHAT: &str = "customer snapshot";
@@ -215,6 +219,9 @@ fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
             check_checksum(bytes)?;
             let customer = with_sections(id, &SectionPlaces::read(bytes)?);
             check_sections(&customer)?;
+            if *customer.test_release && !ClusterVersion::TEST.is_supported() {
+                return Err(newer_section(255));
+            }
             Ok(customer)
         }
         Some(version) => Err(Unreadable::new(
@@ -313,8 +320,7 @@ fn places_in(snapshot: &[u8]) -> Result<[Range<usize>; NUMBERS.len()], Unreadabl
     let mut start = end - input.len();
     for (number, length) in table {
         let Ok(ix) = NUMBERS.binary_search(number) else {
-            let detail = format!("section {number} is of a newer version; upgrade this node");
-            return Err(Unreadable::new(WHAT, detail));
+            return Err(newer_section(*number));
         };
         let stop = start.checked_add(*length).filter(|stop| *stop <= end).ok_or_else(cut_off)?;
         if !places[ix].is_empty() || *length == 0 {
@@ -346,6 +352,10 @@ fn take_length(input: &mut &[u8]) -> Result<usize, Unreadable> {
         }
     }
     Err(Unreadable::new(WHAT, "a length does not end"))
+}
+
+fn newer_section(number: u8) -> Unreadable {
+    Unreadable::new(WHAT, format!("section {number} is of a newer version; upgrade this node"))
 }
 
 fn cut_off() -> Unreadable {

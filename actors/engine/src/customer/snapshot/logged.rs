@@ -3,7 +3,7 @@
 //! Recent ids, queued messages and issued plans do not affect decisions and are omitted. A long contact history is replaced by
 //! the decision's findings, so busy customers do not have larger rows.
 
-use super::{NUMBERS, SECTIONS, VERSION, WHAT, places_in, sealed};
+use super::{NUMBERS, SECTIONS, VERSION, newer_section, places_in, sealed};
 use crate::customer::contact_history::ContactHistory;
 use crate::customer::section::SectionFormat;
 use playbook::base::unreadable::Unreadable;
@@ -68,10 +68,7 @@ pub fn join_sections(sections: &[(u8, &[u8])]) -> Result<Vec<u8>, Unreadable> {
         return Ok(snapshot.to_vec());
     }
     if let Some((number, _)) = sections.iter().find(|(number, _)| !NUMBERS.contains(number)) {
-        return Err(Unreadable::new(
-            WHAT,
-            format!("section {number} is of a newer version; upgrade this node"),
-        ));
+        return Err(newer_section(*number));
     }
     let write = |bytes: &mut Vec<u8>| {
         std::array::from_fn(|ix| {
