@@ -27,6 +27,7 @@ fn admission(n: usize) -> Admission {
         address: format!("h{n}:7080"),
         zone: String::new(),
         protocol: PROTOCOL,
+        release: cluster::Release::first(),
         cluster: None,
         wants: ClusterId(1),
     }

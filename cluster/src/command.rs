@@ -4,11 +4,12 @@
 //! and the disk format ([`FORMAT`]) are versioned separately, so a data directory survives a protocol change.
 
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, ShardId};
+use crate::release::Release;
 use serde::{Deserialize, Serialize};
 
-/// The version of all traffic between nodes, including calls. The handshake refuses other versions, so raise it only for
-/// incompatible changes.
-pub const PROTOCOL: u16 = 2;
+/// The version of all traffic between nodes, including calls. The handshake refuses other versions, so raising it
+/// forces a full stop. New messages wait for their cluster version instead.
+pub const PROTOCOL: u16 = 3;
 /// The version of the replicated state on disk. Older versions must remain readable.
 pub const FORMAT: u16 = 1;
 
@@ -77,6 +78,8 @@ pub struct Admission {
     pub cluster: Option<ClusterId>,
     /// The cluster whose customers its store has.
     pub wants: ClusterId,
+    #[serde(default = "Release::unreported")]
+    pub release: Release,
 }
 
 /// What an operator, or a node on an operator's behalf, may ask for.
@@ -109,6 +112,8 @@ pub enum Ask {
     },
     /// A read barrier: returns once the calling node has applied everything committed before.
     Confirm,
+    /// Raises the cluster version to that of the members, which must all have the same.
+    Finalize,
 }
 
 /// Bytes that can't be read as what they should be.

@@ -159,6 +159,7 @@ mod tests {
             incarnation: crate::id::Incarnation(1),
             phase,
             cordoned: false,
+            release: crate::Release::first(),
             address: String::new(),
             zone: String::new(),
         };

@@ -153,6 +153,7 @@ mod tests {
             incarnation: Incarnation(1),
             phase,
             cordoned: false,
+            release: crate::Release::first(),
             address: String::new(),
             zone: String::new(),
         };

@@ -1,11 +1,12 @@
 //! Shard ownership: nodes, shards, epochs and leases. Keys are opaque numbers.
 //!
-//! Reading order: basic types ([`id`], [`membership`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`handoff`], the
+//! Reading order: basic types ([`id`], [`membership`], [`release`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`handoff`], the
 //! replicated state machine ([`command`], [`state`], [`raft`]), member logic and its thread ([`driver`], [`member`]), the local
 //! view ([`view`], [`router`], [`handle`]), and standalone mode ([`solo`]).
 
 pub mod id;
 pub mod membership;
+pub mod release;
 pub mod ring;
 pub mod placement;
 pub mod lease;
@@ -31,6 +32,7 @@ pub use id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, 
 pub use lease::Lease;
 pub use options::{ClusterOptions, MemberOptions};
 pub use placement::{Owner, Placement};
+pub use release::Release;
 pub use router::Route;
 pub use state::Refusal;
 pub use view::{Standing, Status, View};

@@ -3,6 +3,7 @@
 //! For transitions, see [`crate::state`]; for failure detection, [`crate::lease`].
 
 use crate::id::{DiskId, Incarnation, NodeId, PeerId};
+use crate::release::Release;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,6 +52,9 @@ pub struct Member {
     pub address: String,
     /// Its failure domain, such as a rack or data centre; may be empty.
     pub zone: String,
+    /// As of its last start.
+    #[serde(default = "Release::unreported")]
+    pub release: Release,
 }
 
 impl Member {
@@ -185,6 +189,7 @@ mod tests {
                 incarnation: Incarnation(1),
                 phase: *phase,
                 cordoned: false,
+                release: crate::Release::first(),
                 address: format!("h{}:1", peer.0),
                 zone: (*zone).to_owned(),
             };

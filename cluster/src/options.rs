@@ -3,6 +3,7 @@
 use crate::id::{ClusterId, Epoch, NodeId, ShardCount};
 use crate::lease::LeaseTerms;
 use crate::placement::policy::Policy;
+use crate::release::Release;
 
 /// Options of a standalone node.
 #[derive(Clone, Debug)]
@@ -24,6 +25,10 @@ pub struct MemberOptions {
     pub cluster: ClusterId,
     /// The epoch of every shard at bootstrap. Must exceed all epochs ever used in the keyspace.
     pub first_epoch: Epoch,
+    /// This node's release.
+    pub release: Release,
+    /// The release that the cluster is finalised at, if this node bootstraps it.
+    pub finalized: Release,
     /// Where other members reach this node, `HOST:PORT`.
     pub address: String,
     /// The failure domain, such as a rack or data centre. May be empty.

@@ -12,6 +12,7 @@ use crate::command::{Admission, Command, Move};
 use crate::id::{ClusterId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
+use crate::release::Release;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,6 +35,9 @@ pub struct State {
     pub frozen: bool,
     /// The id of the active playbook, if set.
     pub playbook: Option<String>,
+    /// The cluster version, and the release that raised it.
+    #[serde(default = "Release::first")]
+    pub finalized: Release,
 }
 
 impl State {
@@ -49,6 +53,7 @@ impl State {
             members: Arc::new(members),
             placement: Arc::new(Placement::all_on(&first.node, Epoch(1), shard_count)),
             voters: [peer].into(),
+            finalized: first.release.clone(),
             frozen: false,
             playbook: None,
         }
@@ -64,6 +69,7 @@ impl State {
             members: Arc::default(),
             placement: Arc::new(Placement::all_on(&nobody, Epoch(0), shard_count)),
             voters: BTreeSet::new(),
+            finalized: Release::first(),
             frozen: false,
             playbook: None,
         }
@@ -109,6 +115,7 @@ impl State {
         if new.wants != self.cluster {
             return Err(Refusal::OtherCluster { theirs: new.wants, ours: self.cluster });
         }
+        new.release.check_serves(&self.finalized)?;
         let Some(known) = self.members.get(&new.node) else { return self.admit_new(new) };
         let node = new.node.clone();
         match (known.disk == new.disk, known.phase) {
@@ -247,6 +254,7 @@ fn member_of(admission: &Admission, peer: PeerId, phase: Phase) -> Member {
         cordoned: false,
         address: admission.address.clone(),
         zone: admission.zone.clone(),
+        release: admission.release.clone(),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
 use crate::placement::planner::{Plan, Situation, plan};
 use crate::placement::policy::Policy;
+use crate::release::Release;
 use crate::state::{Refusal, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -76,6 +77,7 @@ impl View {
             cordoned: false,
             address: String::new(),
             zone: String::new(),
+            release: Release::first(),
         };
         members.insert(node.clone(), member);
         let state = State {
@@ -87,6 +89,7 @@ impl View {
             voters: [peer].into(),
             frozen: false,
             playbook: None,
+            finalized: Release::first(),
         };
         View {
             of: node.clone(),

@@ -101,6 +101,8 @@ impl Node {
             shard_count: ShardCount::new(scenario.shard_count).unwrap(),
             cluster: cluster::ClusterId(scenario.seed + 1),
             first_epoch: cluster::Epoch(1),
+            release: cluster::Release::first(),
+            finalized: cluster::Release::first(),
             address: number.to_string(),
             zone: scenario.zones[number % scenario.zones.len()].to_owned(),
             auto_rejoin: scenario.auto_rejoin,

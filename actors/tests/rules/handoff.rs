@@ -68,6 +68,7 @@ fn admission(name: &str) -> Admission {
         address: format!("{name}:1"),
         zone: String::new(),
         protocol: PROTOCOL,
+        release: cluster::Release::first(),
         cluster: None,
         wants: ClusterId(7),
     }

@@ -73,6 +73,7 @@ impl NodeRecord {
         let mut state = State::born(cluster, options.shard_count, &first);
         let placement = Placement::all_on(&options.node, options.first_epoch, options.shard_count);
         state.placement = Arc::new(placement);
+        state.finalized = options.finalized.clone();
         let peer = PeerId(1);
         Replica::birth(disk, peer, encode(&state))?;
         Ok(ClusterRecord { cluster, peer, shard_count: options.shard_count, log_begun: true })
@@ -97,6 +98,7 @@ impl NodeRecord {
             protocol: PROTOCOL,
             cluster: self.belongs.as_ref().map(|belongs| belongs.cluster),
             wants: options.cluster,
+            release: options.release.clone(),
         }
     }
 }

@@ -43,6 +43,8 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
     MemberOptions {
         cluster: ClusterId(7),
         first_epoch: Epoch(1),
+        release: crate::Release::first(),
+        finalized: crate::Release::first(),
         node: NodeId::new(name).expect("a name"),
         shard_count: ShardCount::new(64).expect("a power of two"),
         address: format!("{name}:1"),

@@ -29,7 +29,22 @@ impl State {
             Ask::Thaw => Ok(std::mem::replace(&mut self.frozen, false)),
             Ask::SetPlaybook { id } => self.set_playbook(id),
             Ask::Confirm => Ok(false),
+            Ask::Finalize => self.finalize(),
         }
+    }
+
+    /// A lost member counts too: it may come back.
+    fn finalize(&mut self) -> Result<bool, Refusal> {
+        let members = || self.members.iter().filter(|(_, member)| member.phase != Phase::Left);
+        let newest = members().map(|(_, member)| &member.release).max_by_key(|release| release.version);
+        let Some(newest) = newest.filter(|newest| newest.version > self.finalized.version) else {
+            return Ok(false);
+        };
+        if let Some((node, _)) = members().find(|(_, member)| member.release.version < newest.version) {
+            return Err(Refusal::NotUpgraded { node: node.clone(), needed: newest.name.clone() });
+        }
+        self.finalized = newest.clone();
+        Ok(true)
     }
 
     fn drain(&mut self, node: &NodeId) -> Result<bool, Refusal> {

@@ -60,6 +60,18 @@ pub enum Refusal {
         /// The cluster's.
         ours: u16,
     },
+    /// The node cannot read what the cluster writes.
+    #[error("release {release} is too old: the upgrade to {needed} has been finalised; install {needed}")]
+    ReleaseTooOld { release: String, needed: String },
+    /// The node cannot write what the cluster reads.
+    #[error(
+        "release {release} is too new: first install the minor release that follows {needed}, and run \
+         `rapport cluster finalize`"
+    )]
+    ReleaseTooNew { release: String, needed: String },
+    /// A member prevents finalising.
+    #[error("{node} has not been upgraded; start it with release {needed}, or `rapport node remove {node}`")]
+    NotUpgraded { node: NodeId, needed: String },
     /// Another member is at the same address.
     #[error(
         "{address} is the address of {node}; start this node with another --peer, or another peer_address"
@@ -167,6 +179,9 @@ impl Refusal {
             Refusal::WrongCluster { .. } => "wrong_cluster",
             Refusal::OtherCluster { .. } => "other_cluster",
             Refusal::Protocol { .. } => "wrong_protocol",
+            Refusal::ReleaseTooOld { .. } => "release_too_old",
+            Refusal::ReleaseTooNew { .. } => "release_too_new",
+            Refusal::NotUpgraded { .. } => "not_upgraded",
             Refusal::UsedAddress { .. } => "used_address",
             Refusal::TooManyMembers => "too_many_members",
             Refusal::NotMember { .. } => "not_member",

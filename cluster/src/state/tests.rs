@@ -17,6 +17,7 @@ fn admission(n: u64) -> Admission {
         address: format!("h{n}:1"),
         zone: String::new(),
         protocol: crate::command::PROTOCOL,
+        release: Release::first(),
         cluster: None,
         wants: ClusterId(7),
     }
@@ -39,6 +40,34 @@ fn ask(ask: Ask) -> Command {
 
 fn lost(n: u64) -> Command {
     Command::Lost { node: node(n), incarnation: Incarnation(1) }
+}
+
+fn restart(state: &mut State, n: u64, version: u16) -> Result<(), &'static str> {
+    let incarnation = Incarnation(state.version);
+    let release = Release { version, name: format!("r{version}") };
+    state.apply(&Command::Admit(Admission { incarnation, release, ..admission(n) })).map_err(|why| why.kind())
+}
+
+#[test]
+fn the_cluster_version_rises_only_on_request_and_when_no_member_is_behind() {
+    let mut state = cluster(3);
+    let finalize = |state: &mut State| {
+        state.apply(&ask(Ask::Finalize)).map(|()| state.finalized.version).map_err(|why| why.kind())
+    };
+    assert_eq!(finalize(&mut state), Ok(1));
+    assert_eq!(restart(&mut state, 1, 3), Err("release_too_new"));
+    for (n, version) in [(1, 2), (2, 2), (2, 1), (2, 2)] {
+        assert_eq!(restart(&mut state, n, version), Ok(()));
+        assert_eq!(finalize(&mut state), Err("not_upgraded"));
+    }
+    state.apply(&lost(3)).expect("declared");
+    assert_eq!(finalize(&mut state), Err("not_upgraded"));
+    state.apply(&ask(Ask::Remove { node: node(3) })).expect("it owns nothing");
+    assert_eq!(state.finalized.version, 1);
+    assert_eq!([finalize(&mut state), finalize(&mut state)], [Ok(2); 2]);
+    assert_eq!([restart(&mut state, 2, 1), restart(&mut state, 4, 1)], [Err("release_too_old"); 2]);
+    assert_eq!([restart(&mut state, 1, 3), restart(&mut state, 2, 3)], [Ok(()); 2]);
+    assert_eq!(finalize(&mut state), Ok(3));
 }
 
 #[test]

@@ -119,6 +119,8 @@ impl Membership {
             cluster: claim.cluster,
             shard_count: ShardCount::new(claim.shard_count).ok_or_else(|| wrong("shard_count"))?,
             first_epoch: claim.first_epoch,
+            release: cluster::Release::first(),
+            finalized: cluster::Release::first(),
             address,
             zone: options.zone.clone().unwrap_or_default(),
             join: claim.join,

@@ -1,0 +1,35 @@
+//! Releases, and which of them can serve together.
+
+use crate::state::Refusal;
+use serde::{Deserialize, Serialize};
+
+/// The release of a node, or the one that a cluster was last finalised at.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Release {
+    /// The newest cluster version that it supports.
+    pub version: u16,
+    /// Such as `0.2.0`.
+    pub name: String,
+}
+
+impl Release {
+    /// The first release with a cluster version. Clusters that were founded earlier count as finalised at it.
+    pub fn first() -> Release {
+        Release { version: 1, name: "0.2.0".to_owned() }
+    }
+
+    /// That of a member that has not been started since the upgrade to [`Release::first`].
+    pub(crate) fn unreported() -> Release {
+        Release { version: 1, name: "0.1.0".to_owned() }
+    }
+
+    /// A release serves at its own cluster version and at the one before.
+    pub fn check_serves(&self, finalized: &Release) -> Result<(), Refusal> {
+        let (release, needed) = (self.name.clone(), finalized.name.clone());
+        match self.version.checked_sub(finalized.version) {
+            Some(0 | 1) => Ok(()),
+            Some(_) => Err(Refusal::ReleaseTooNew { release, needed }),
+            None => Err(Refusal::ReleaseTooOld { release, needed }),
+        }
+    }
+}
