@@ -13,6 +13,16 @@ use std::time::Duration;
 
 /// The record with the holds (sending pauses). Migrations write it, and it may use the disk space that the embedded store reserves.
 pub const HOLDS_KEY: &str = "holds";
+/// The record with the cluster version and the release that raised it, such as `1 0.2.0`. Its format and table never change.
+pub const VERSION_KEY: &str = "cluster_version";
+
+/// Names the release to use for a store with an unknown schema, given its [`VERSION_KEY`] record.
+pub(crate) fn release_needed(record: Option<&str>) -> String {
+    match record.and_then(|record| record.split_once(' ')) {
+        Some((_, release)) => format!("release {release} or later"),
+        None => "the program that migrated it".to_owned(),
+    }
+}
 /// Attempts of [`update`]. The pause after each grows by a millisecond, to 1.2 s in total.
 pub const UPDATE_ATTEMPTS_MAX: u64 = 50;
 /// Keys that [`all_keys`] reads at once.

@@ -99,6 +99,8 @@ pub struct ScyllaOptions {
     pub is_compressed: bool,
     /// Whether a migration that creates the keyspace enables ScyllaDB's tablets. Default false.
     pub creates_tablets: bool,
+    /// Whether the schema is that of the upgrade drill's made-up release. Default false.
+    pub has_test_schema: bool,
     /// The request timeout, milliseconds. Default 2,000: a slower server is effectively down, and a caller with a 5-second
     /// deadline still gets the error.
     pub request_timeout_ms: u64,
@@ -145,6 +147,7 @@ impl Default for ScyllaOptions {
             tls: None,
             is_compressed: false,
             creates_tablets: false,
+            has_test_schema: false,
             request_timeout_ms: 2000,
             connect_timeout_ms: 5000,
             keepalive_ms: 3000,

@@ -53,7 +53,7 @@ use write_timestamp::WriteClock;
 
 pub use datacenter::Promotion;
 pub use inspect::{Inspection, inspect, run_contract};
-pub use migrate::{Migrated, migrate};
+pub use migrate::{Migrated, migrate, migrate_checked};
 pub use ownership::{Claim, Claimant};
 pub use recovery::{Signs, Stranded};
 pub use scan::ScannedCustomer;
@@ -90,9 +90,7 @@ impl Scylla {
     /// Also connects to a standby data centre, whose replicas may be behind. Not for serving.
     pub async fn connect_in_any_datacenter(options: ScyllaOptions) -> Result<Scylla, StoreError> {
         let link = Link::connect(&options).await?;
-        migrate::check(&link).await?;
-        let prepared = Box::pin(Statements::prepare(&link)).await;
-        let statements = prepared.map_err(|error| migrate::other_tables(&link, &error))?;
+        let statements = Box::pin(migrate::check_and_prepare(&link, &options)).await?;
         let clock = ServerClock::says(server_clock_ms(&link, &statements).await?);
         Ok(Scylla {
             link,

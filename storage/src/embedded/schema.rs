@@ -5,6 +5,7 @@
 //! and found through an index.
 
 use crate::StoreError;
+use crate::key_value::{VERSION_KEY, release_needed};
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 use std::path::Path;
 use std::time::Duration;
@@ -205,9 +206,12 @@ fn prepare(conn: &Connection, file: &Path) -> Result<(), StoreError> {
         return Err(StoreError::Corrupt(format!("{} is a database of another program", file.display())));
     }
     if !(1..=VERSION).contains(&version) {
+        let query = "select value from records where key = ?";
+        let record: Option<String> = conn.query_row(query, [VERSION_KEY], |row| row.get(0)).ok();
         return Err(StoreError::Corrupt(format!(
-            "{} has schema version {version}, this program knows {VERSION}: use the program that wrote it",
-            file.display()
+            "{} has schema version {version}, this program knows {VERSION}: use {}",
+            file.display(),
+            release_needed(record.as_deref())
         )));
     }
     take_steps(conn, version).map_err(|error| unusable(file, &error))

@@ -2,15 +2,19 @@
 //!
 //! All statements are idempotent, so an interrupted migration is simply rerun. Versions 9 and 11 move data (`migrate_records`,
 //! `fact_log`).
+//!
+//! Versions after 13 run beside the previous release's nodes, which also start on the newer schema. They add tables and columns, and drop
+//! only what that release no longer uses.
 
 use super::link::Link;
 use super::migrate_records::{self, Phase};
 use super::statements::Statements;
 use super::{copies, fact_log, outcome, table_settings};
+use crate::key_value::{VERSION_KEY, release_needed};
 use crate::{ScyllaOptions, StoreError};
 
 /// The files, in the order of their versions: the first one makes version 1.
-const FILES: [(&str, &str); 12] = [
+const FILES: [(&str, &str); 13] = [
     ("0001_customers", include_str!("schema/0001_customers.cql")),
     ("0002_ownership", include_str!("schema/0002_ownership.cql")),
     ("0003_evidence", include_str!("schema/0003_evidence.cql")),
@@ -23,7 +27,10 @@ const FILES: [(&str, &str); 12] = [
     ("0010_rows", include_str!("schema/0010_rows.cql")),
     ("0011_fact_heads", include_str!("schema/0011_fact_heads.cql")),
     ("0012_decisions", include_str!("schema/0012_decisions.cql")),
+    ("0013_cluster_version", include_str!("schema/0013_cluster_version.cql")),
 ];
+/// Follows them if [`ScyllaOptions::has_test_schema`] is set.
+const TEST_FILE: (&str, &str) = ("test_release", "ALTER TABLE customers ADD test_release int");
 
 /// The version of the first release.
 const FIRST_RELEASED: u32 = 7;
@@ -31,6 +38,8 @@ const FIRST_RELEASED: u32 = 7;
 const RECORDS: u32 = 9;
 /// The version that gives heads to the fact logs.
 const FACT_HEADS: u32 = 11;
+/// The last version that needs a full stop.
+const LAST_OFFLINE: u32 = 13;
 
 const VERSIONS: &str = "CREATE TABLE IF NOT EXISTS ks.schema_versions (one text, version int, name text, \
     PRIMARY KEY ((one), version))";
@@ -50,11 +59,20 @@ pub struct Migrated {
 }
 
 /// Brings the keyspace to this program's schema, making it with `replicas` copies of everything when it is not there. An
-/// existing keyspace keeps its replication. Running it again changes nothing.
+/// existing keyspace keeps its replication. Running it again, or on a newer schema, changes nothing.
 ///
 /// Errors: [`Unavailable`](StoreError::Unavailable) when no server answers or the role may not, there are too few servers for the
-/// copies, the keyspace holds tables of somebody else, or a node runs that must be stopped first; [`Corrupt`](StoreError::Corrupt) when the keyspace is newer than this program.
+/// copies, the keyspace holds tables of somebody else, or a node runs that must be stopped first.
 pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, StoreError> {
+    Box::pin(migrate_checked(options, replicas, |_| Ok(()))).await
+}
+
+/// As [`migrate`], unless `check` refuses the keyspace's [`VERSION_KEY`] record.
+pub async fn migrate_checked(
+    options: &ScyllaOptions,
+    replicas: u32,
+    check: fn(&str) -> Result<(), StoreError>,
+) -> Result<Migrated, StoreError> {
     let link = Link::connect(options).await?;
     if keyspace_exists(&link).await? {
         copies::check_existing(&link.keyspace, &link.copies(), &link.servers())?;
@@ -65,15 +83,24 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
     }
     run(&link, VERSIONS).await?;
     let from = version(&link).await?.unwrap_or(0);
-    refuse_newer(&link, from)?;
+    if from >= LAST_OFFLINE
+        && let Some(record) = version_record(&link).await?
+    {
+        check(&record)?;
+    }
+    let to = files(options).len() as u32;
+    if from > to {
+        Box::pin(check_and_prepare(&link, options)).await?;
+        return Ok(Migrated { from, to: from, applied: Vec::new() });
+    }
     let moves_records = (FIRST_RELEASED..RECORDS).contains(&from);
-    if moves_records {
+    if (FIRST_RELEASED..LAST_OFFLINE).contains(&from) {
         Box::pin(migrate_records::require_stopped(&link)).await?;
     }
     let mut applied = Vec::new();
-    for (number, (name, text)) in (1..).zip(FILES).filter(|(number, _)| *number > from) {
+    for (number, (name, text)) in (1..).zip(files(options)).filter(|(number, _)| *number > from) {
         for statement in statements(text) {
-            run(&link, &with_keyspace(&statement)).await?;
+            apply(&link, &statement).await?;
         }
         if number == RECORDS && moves_records {
             Box::pin(migrate_records::move_notes(&link, Phase::Copy)).await?;
@@ -82,7 +109,7 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
         if number == FACT_HEADS {
             // Preparing needs every table. Those of later versions can be created early, as every statement can be repeated.
             for statement in FILES[number as usize..].iter().flat_map(|(_, text)| statements(text)) {
-                run(&link, &with_keyspace(&statement)).await?;
+                apply(&link, &statement).await?;
             }
             let prepared = Box::pin(Statements::prepare(&link)).await;
             let prepared = prepared.map_err(|error| other_tables(&link, &error))?;
@@ -100,11 +127,18 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
     // A keyspace that refuses these would be found out by the first node, at its claim.
     link.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
     Box::pin(migrate_records::move_notes(&link, Phase::Remove)).await?;
-    Ok(Migrated { from, to: FILES.len() as u32, applied })
+    Ok(Migrated { from, to, applied })
 }
 
-/// Refuses a keyspace that is not as this program knows it.
-pub(super) async fn check(link: &Link) -> Result<(), StoreError> {
+fn files(options: &ScyllaOptions) -> Vec<(&'static str, &'static str)> {
+    FILES.into_iter().chain(options.has_test_schema.then_some(TEST_FILE)).collect()
+}
+
+/// Refuses an older schema, and a newer one that lacks something that this program uses.
+pub(super) async fn check_and_prepare(
+    link: &Link,
+    options: &ScyllaOptions,
+) -> Result<Box<Statements>, StoreError> {
     let found = version(link).await?;
     let keyspace = &link.keyspace;
     let Some(found) = found else {
@@ -114,20 +148,27 @@ pub(super) async fn check(link: &Link) -> Result<(), StoreError> {
             link.hosts
         )));
     };
-    refuse_newer(link, found)?;
-    match found == FILES.len() as u32 {
-        true => Ok(()),
-        false => Err(StoreError::Unavailable(format!(
-            "keyspace {keyspace} has schema version {found}, this program needs {}: run `rapport store migrate \
-             --keyspace {keyspace} --scylla {}`",
-            FILES.len(),
+    let known = files(options).len() as u32;
+    if found < known {
+        return Err(StoreError::Unavailable(format!(
+            "keyspace {keyspace} has schema version {found}, this program needs {known}: run `rapport store \
+             migrate --keyspace {keyspace} --scylla {}`",
             link.hosts
-        ))),
+        )));
+    }
+    match Box::pin(Statements::prepare(link)).await {
+        Err(error) if found > known && is_other_shape(&error.to_string()) => {
+            let needed = release_needed(version_record(link).await?.as_deref());
+            Err(StoreError::Corrupt(format!(
+                "keyspace {keyspace} has schema version {found}, this program knows {known}: use {needed}"
+            )))
+        }
+        prepared => prepared.map_err(|error| other_tables(link, &error)),
     }
 }
 
 /// The version is ours and the tables are not.
-pub(super) fn other_tables(link: &Link, error: &StoreError) -> StoreError {
+fn other_tables(link: &Link, error: &StoreError) -> StoreError {
     let StoreError::Unavailable(detail) = error else { return error.clone() };
     if !is_other_shape(detail) {
         return error.clone();
@@ -152,15 +193,30 @@ fn is_other_shape(text: &str) -> bool {
     words.iter().any(|words| text.contains(words))
 }
 
-fn refuse_newer(link: &Link, found: u32) -> Result<(), StoreError> {
-    match found > FILES.len() as u32 {
-        true => Err(StoreError::Corrupt(format!(
-            "keyspace {} has schema version {found}, this program knows {}: use the program that migrated it",
-            link.keyspace,
-            FILES.len()
-        ))),
-        false => Ok(()),
+/// Reads the [`VERSION_KEY`] record without the statements of any particular schema.
+async fn version_record(link: &Link) -> Result<Option<String>, StoreError> {
+    let query = link.prepare_read("SELECT value FROM ks.records WHERE part = ? AND key = ?").await;
+    let query = query.map_err(|error| other_tables(link, &error))?;
+    let answer = link.read(&query, (VERSION_KEY, VERSION_KEY)).await?;
+    let row = answer.maybe_first_row::<(Option<String>,)>().map_err(|error| outcome::of_shape(&error))?;
+    Ok(row.and_then(|(value,)| value))
+}
+
+/// Runs a statement of a file. ScyllaDB has no `IF NOT EXISTS` for columns, so they are looked up first.
+async fn apply(link: &Link, statement: &str) -> Result<(), StoreError> {
+    if let ["ALTER", "TABLE", table, verb @ ("ADD" | "DROP"), column, ..] =
+        Vec::from_iter(statement.split_whitespace())[..]
+    {
+        let query = format!(
+            "SELECT column_name FROM system_schema.columns WHERE keyspace_name = '{}' AND table_name = '{table}'",
+            link.keyspace
+        );
+        let exists = link.select::<(String,)>(&query, None).await?.iter().any(|(name,)| name == column);
+        if exists == (verb == "ADD") {
+            return Ok(());
+        }
     }
+    run(link, &with_keyspace(statement)).await
 }
 
 /// The highest version noted; `None` when nothing was ever migrated here.
@@ -248,6 +304,7 @@ fn statements(text: &str) -> Vec<String> {
 fn with_keyspace(statement: &str) -> String {
     statement
         .replace("CREATE TABLE IF NOT EXISTS ", "CREATE TABLE IF NOT EXISTS ks.")
+        .replace("DROP TABLE IF EXISTS ", "DROP TABLE IF EXISTS ks.")
         .replace("ALTER TABLE ", "ALTER TABLE ks.")
 }
 
@@ -270,15 +327,14 @@ mod tests {
 
     #[test]
     fn every_statement_of_the_schema_can_be_repeated() {
-        for (name, text) in FILES {
-            let statements = statements(text);
-            assert!(!statements.is_empty(), "{name}");
-            for statement in statements {
-                let sets_options = statement.starts_with("ALTER TABLE ") && statement.contains(" WITH ");
-                assert!(
-                    sets_options || statement.starts_with("CREATE TABLE IF NOT EXISTS "),
-                    "{name}: {statement}"
+        for (name, text) in FILES.into_iter().chain([TEST_FILE]) {
+            for statement in statements(text) {
+                let is_repeatable = matches!(
+                    Vec::from_iter(statement.split_whitespace())[..],
+                    ["ALTER", "TABLE", _, "WITH" | "ADD" | "DROP", ..]
+                        | ["CREATE" | "DROP", "TABLE", "IF", ..]
                 );
+                assert!(is_repeatable, "{name}: {statement}");
                 assert!(with_keyspace(&statement).contains(" ks."), "{name}: {statement}");
             }
         }

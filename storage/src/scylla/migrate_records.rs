@@ -24,7 +24,7 @@ pub(super) enum Phase {
     Remove,
 }
 
-/// Refuses while a node of an older release runs: it would go on with the old tables, and miss new holds and revoked tokens.
+/// Refuses while a node of an older release runs: it could not be restarted, and before version 9 would miss new holds.
 pub(super) async fn require_stopped(link: &Link) -> Result<(), StoreError> {
     let read = async |text: &str| {
         let answer = link.read(&link.prepare_read(text).await?, ()).await?;

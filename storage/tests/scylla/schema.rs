@@ -49,13 +49,25 @@ async fn a_keyspace_that_is_missing_or_empty_is_named_with_what_to_do() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_newer_schema_is_refused_by_both() {
+async fn a_newer_schema_is_used_until_it_drops_something() {
     let server = server();
     let options = keyspace(&server).await;
+    let next = ScyllaOptions { has_test_schema: true, ..options.clone() };
+    assert!(refusal(&next).await.contains("rapport store migrate"));
+    // As after a migration that was cut short.
+    type_in(&options, "ALTER TABLE ks.customers ADD test_release int").await;
+    assert_eq!(migrate(&next, 1).await.unwrap().applied, ["test_release"]);
+    assert!(migrate(&options, 1).await.unwrap().applied.is_empty());
+    connect(&options).await;
+
+    let record =
+        "INSERT INTO ks.records (part, key, value) VALUES ('cluster_version', 'cluster_version', '8 0.9.0')";
+    type_in(&options, record).await;
+    type_in(&options, "DROP TABLE ks.totals").await;
     type_in(&options, "INSERT INTO ks.schema_versions (one, version, name) VALUES ('all', 99, 'later')")
         .await;
     let told = refusal(&options).await;
-    assert!(told.contains("schema version 99") && told.contains("use the program"), "{told}");
+    assert!(told.contains("schema version 99") && told.contains("use release 0.9.0"), "{told}");
     assert!(matches!(migrate(&options, 1).await, Err(StoreError::Corrupt(text)) if text.contains("99")));
 }
 

@@ -39,7 +39,7 @@ fn says(text: &str, words: &[&str]) {
 
 #[test]
 #[ignore = "needs cql, --long"]
-fn a_schema_that_is_older_newer_or_half_there_is_refused_with_the_way_out() {
+fn a_schema_that_is_older_or_half_there_is_refused_with_the_way_out() {
     let (server, name) = keyspace();
     let cql = Cql::at(&server);
     let versions = format!("{name}.schema_versions");
@@ -52,13 +52,6 @@ fn a_schema_that_is_older_newer_or_half_there_is_refused_with_the_way_out() {
     let migrated = migrate(&server, &name).done().json();
     assert_eq!((&migrated["from"], &migrated["to"]), (&json!(last - 1), &json!(last)));
 
-    cql.run(&format!("INSERT INTO {versions} (one, version, name) VALUES ('all', 99, 'later')"));
-    let newer = ["schema version 99", "use the program that migrated it"];
-    says(&refused_node(&server, &name), &newer);
-    let refused = migrate(&server, &name);
-    assert_eq!(refused.exit_code, 1);
-    says(&refused.stderr, &newer);
-    cql.run(&format!("DELETE FROM {versions} WHERE one = 'all' AND version = 99"));
     home(&server, &name).start();
 
     cql.run(&format!("DROP TABLE {name}.totals"));

@@ -1,0 +1,1 @@
+-- No new tables. Release 0.1.0 ignores the record `cluster_version`, but refuses a schema version that it does not know.
