@@ -21,7 +21,7 @@ use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, Jobs, StopPhase};
 use node_runtime::options::{NodeOptions, StoreKind};
 use node_runtime::start_wait::StartWait;
-use node_runtime::{telemetry, time_zones};
+use node_runtime::{telemetry, time_zones, version};
 use node_web::access::admin_token::{access_error, provide_admin_token};
 use node_web::access::auth_mode::AuthMode;
 use node_web::feature::{Setup, States};
@@ -81,6 +81,8 @@ impl Node {
         // A provided store is shared, like the one that a member's options have to name.
         let store_kind = if is_member { StoreKind::Scylla } else { options.store };
         NodeOptions { store: store_kind, ..options.clone() }.check()?;
+        let keyspace = (options.store == StoreKind::Scylla).then_some(options.keyspace.as_str());
+        version::select_release(keyspace).map_err(NodeError::Options)?;
         let describe = || FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
         let recorder = telemetry::start(&options, &describe)?;
         let authorities = || node_web::authorities(&options).map(|trusted| trusted.certificates().to_vec());
@@ -104,6 +106,7 @@ impl Node {
         };
         let (store, clock, mut states) =
             (node_store.shared(), Arc::clone(&environment.clock), States::default());
+        let finalized = version::adopt(&*store).await.map_err(|error| node_store.error(error))?;
         states.insert(recorder);
         for feature in FEATURES {
             (feature.init)(&mut Setup {
@@ -114,14 +117,17 @@ impl Node {
             })?;
         }
         // Read before the node owns anything: its shards do not wait for it.
-        states.get::<Playbooks>().last_activated().await.map_err(playbook_error)?;
+        let is_new = states.get::<Playbooks>().last_activated().await.map_err(playbook_error)?.is_none();
+        let finalized =
+            finalized.unwrap_or_else(if is_new { version::release } else { cluster::Release::first });
         let (ClaimedShards { ownership, renewal }, member) = match is_member {
             true => {
                 // A provided network has no ports.
                 if environment.network.is_none() {
                     plaintext_peers::check_new_cluster(&options, &node_store).await?;
                 }
-                let member = Membership::start(&options, &node_store, &environment, &jobs, &wait).await?;
+                let member =
+                    Membership::start(&options, &node_store, &environment, &jobs, finalized, &wait).await?;
                 (ClaimedShards { ownership: member.handle().clone(), renewal: None }, Some(member))
             }
             false => (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None),
@@ -138,6 +144,7 @@ impl Node {
         if let Some(member) = &member {
             member.wait_until_admitted(&node_store, &wait).await?;
         }
+        version::advance(&*core.store, &ownership).await.map_err(|error| node_store.error(error))?;
         node_recovery::backup::prepare(&core).await?;
         // Before anybody is served: nothing that is held leaves in between.
         core.state::<HoldRegistry>().look(&core.node).await.map_err(|error| match error {

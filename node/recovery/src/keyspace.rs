@@ -56,6 +56,7 @@ impl Keyspace {
             ScyllaOptions { request_timeout_ms: RETRY_FOR.as_millis() as u64, ..options.scylla_options() };
         let store = Arc::new(run(Scylla::connect_in_any_datacenter(options))?);
         store.retry_for(RETRY_FOR);
+        run(node_runtime::version::adopt(&*store))?;
         Ok(Keyspace { store, progress })
     }
 

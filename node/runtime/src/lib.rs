@@ -13,6 +13,7 @@ pub mod telemetry;
 pub mod start_wait;
 pub mod environment;
 pub mod store;
+pub mod version;
 pub mod peer;
 pub mod routing;
 pub mod jobs;

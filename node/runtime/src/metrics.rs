@@ -6,6 +6,7 @@
 
 use actors::serving::region::Residency;
 use metrics::{Counter, counter, gauge};
+use playbook::base::version::ClusterVersion;
 use std::sync::LazyLock;
 use storage::Forgotten;
 
@@ -31,6 +32,8 @@ storage::declare_metrics! {
     gauge JOB_LAG = "node_job_lag_seconds" in Seconds, "time since a job last caught up";
     gauge CONSUMER_LAG = "node_consumer_lag_seconds" in Seconds,
         "age of the oldest fact that a job may not have processed";
+    gauge VERSION = "cluster_version", "the cluster version that this node writes";
+    gauge VERSION_SUPPORTED = "cluster_version_supported", "the newest one that it supports";
     gauge BUILD = "node_build_info", "always 1";
 }
 
@@ -91,6 +94,8 @@ pub(crate) fn set_certificate_days_left(days: f64) {
 pub fn set_node_gauges(residency: Residency, in_flight: usize, ready: bool) {
     gauge!(CUSTOMERS).set(residency.customers as f64);
     gauge!(BYTES).set(residency.bytes as f64);
+    gauge!(VERSION).set(f64::from(ClusterVersion::active().0));
+    gauge!(VERSION_SUPPORTED).set(f64::from(ClusterVersion::supported().0));
     gauge!(CALLS).set(in_flight as f64);
     gauge!(READY).set(f64::from(u8::from(ready)));
 }

@@ -11,6 +11,7 @@ mod secrets;
 
 use crate::error::NodeError;
 use endpoints::Endpoints;
+use playbook::base::version::ClusterVersion;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -470,6 +471,7 @@ impl NodeOptions {
                 .clone()
                 .map(|authority| storage::ScyllaTls { authority, identity }),
             is_compressed: self.scylla_compression,
+            has_test_schema: ClusterVersion::TEST.is_supported(),
             request_timeout_ms: self.scylla_timeout_ms,
             contact_row_ttl_s: seconds(self.contact_rows_days),
             decision_row_ttl_s: seconds(self.decision_rows_days),

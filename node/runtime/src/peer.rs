@@ -262,10 +262,10 @@ impl Peers {
         }
     }
 
-    /// Notifies a node that a key-value record has changed. Best effort: the jobs that watch a record also poll it.
-    pub fn send_record_change(&self, address: &str, key: &str) {
+    /// Sends a frame that has no response. Best effort.
+    pub fn notify(&self, address: &str, frame: &Frame) {
         if let Some(link) = self.link(address) {
-            link.send_cluster_message(frame::encode(&Frame::RecordChanged(key.to_owned())));
+            link.send_cluster_message(frame::encode(frame));
         }
     }
 

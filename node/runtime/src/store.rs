@@ -92,6 +92,11 @@ impl NodeStore {
         self.over_cql().inspect(|store| store.retry_for(Duration::ZERO));
     }
 
+    /// Says which store an error is from.
+    pub fn error(&self, error: StoreError) -> NodeError {
+        if self.over_cql().is_some() { NodeError::Scylla(error) } else { NodeError::Store(error) }
+    }
+
     /// The embedded store, if it is one.
     pub fn embedded(&self) -> Option<Arc<Embedded>> {
         match self {

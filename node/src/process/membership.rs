@@ -11,13 +11,14 @@ use cluster::membership::{Member, Phase};
 use cluster::options::{Flaws, Timings};
 use cluster::placement::policy::Policy;
 use cluster::view::Standing;
-use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, ShardCount};
+use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
 use node_playbooks::editions::written_id;
 use node_playbooks::{PlaybookError, Playbooks};
 use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, JobResult, Jobs, StopPhase};
 use node_runtime::options::NodeOptions;
+use node_runtime::peer::frame::Frame;
 use node_runtime::peer::handshake::Handshake;
 use node_runtime::peer::renewal::follow_files;
 use node_runtime::peer::tls::{Tls, TlsFiles};
@@ -28,7 +29,9 @@ use node_runtime::routing::cluster_change::change_cluster;
 use node_runtime::routing::node_state::check_standing;
 use node_runtime::start_wait::StartWait;
 use node_runtime::store::NodeStore;
+use node_runtime::version;
 use node_web::Core;
+use playbook::base::version::ClusterVersion;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::Read;
@@ -56,6 +59,8 @@ const UNREACHED_MAX: Duration = Duration::from_millis(500);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 /// How often the active playbook is compared with the agreed one, in addition to every view change.
 const COMPARE_PLAYBOOK_EVERY: Duration = Duration::from_secs(5);
+/// How often the active cluster version is compared with the agreed one.
+const COMPARE_VERSION_EVERY: Duration = Duration::from_secs(1);
 /// How often the store is asked for a write.
 const CHECK_STORE_EVERY: Duration = Duration::from_secs(2);
 
@@ -84,8 +89,11 @@ impl Membership {
         store: &NodeStore,
         environment: &Environment,
         jobs: &Jobs,
+        finalized: Release,
         wait: &StartWait,
     ) -> Result<Membership, NodeError> {
+        let release = version::release();
+        release.check_serves(&finalized).map_err(NodeError::NotAdmitted)?;
         let Environment { clock, uptime, network, .. } = environment;
         let wrong = |what: &str| NodeError::Options(format!("{what} is wrong"));
         let node = NodeId::new(&options.node_id).ok_or_else(|| wrong("node_id"))?;
@@ -119,8 +127,8 @@ impl Membership {
             cluster: claim.cluster,
             shard_count: ShardCount::new(claim.shard_count).ok_or_else(|| wrong("shard_count"))?,
             first_epoch: claim.first_epoch,
-            release: cluster::Release::first(),
-            finalized: cluster::Release::first(),
+            release,
+            finalized,
             address,
             zone: options.zone.clone().unwrap_or_default(),
             join: claim.join,
@@ -231,6 +239,16 @@ impl Membership {
         let changed = self.changes();
         core.on_every_node(job("cluster_playbook"), async move |core, _| {
             follow_playbook(core, &changed).await
+        });
+        core.on_every_node(Job::periodic("cluster_version", COMPARE_VERSION_EVERY), async |core, _| {
+            let handle = core.node.ownership();
+            if !ClusterVersion(version::finalized(handle).version).is_active() {
+                version::advance(&*core.store, handle).await?;
+            }
+            if ClusterVersion::TEST.is_active() {
+                core.router.broadcast(&Frame::TestRelease);
+            }
+            Ok(())
         });
         let stored = RefCell::new(None);
         core.on_every_node(Job::periodic("playbook_record", COMPARE_PLAYBOOK_EVERY), async move |core, _| {

@@ -1,7 +1,7 @@
 //! The frames of the peer protocol and their encoding.
 //!
-//! MessagePack with field names; unknown fields are ignored. An incompatible change increments [`PROTOCOL`], and nodes that
-//! differ in it reject each other, so a [`Hello`] must stay readable forever. The wire names of fields and variants are fixed,
+//! MessagePack with field names; unknown fields are ignored. A new frame waits for its cluster version. Nodes that
+//! differ in [`PROTOCOL`] reject each other, so a [`Hello`] must stay readable forever. The wire names of fields and variants are fixed,
 //! regardless of their Rust names.
 
 use crate::call_error::CallError;
@@ -58,6 +58,8 @@ pub enum Frame {
         #[serde(with = "serde_bytes")]
         work: Vec<u8>,
     },
+    /// Since `ClusterVersion::TEST`.
+    TestRelease,
 }
 
 /// Introduces a node to another one.

@@ -7,7 +7,7 @@ use super::router::Router;
 use crate::call_error::CallError;
 use crate::jobs::Jobs;
 use crate::peer::PeerHandler;
-use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall, RoutedCall};
+use crate::peer::frame::{CallOutcome, Frame, OwnerHint, PeerCall, RoutedCall};
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use cluster::Epoch;
 use futures_util::future::BoxFuture;
@@ -66,12 +66,17 @@ impl PeerHandler for PeerCalls {
 }
 
 impl Router {
-    /// Notifies the other members that a key-value record has changed.
+    /// Notifies the other members that a key-value record has changed. The jobs that watch a record also poll it.
     pub fn notify_peers(&self, key: &str) {
+        self.broadcast(&Frame::RecordChanged(key.to_owned()));
+    }
+
+    /// Sends a frame to all other members. Best effort.
+    pub fn broadcast(&self, frame: &Frame) {
         let (Some(peers), ownership) = (self.peers(), self.node().ownership()) else { return };
         for (node, member) in ownership.view().state.members.iter() {
             if node != ownership.node() && member.phase != cluster::membership::Phase::Left {
-                peers.send_record_change(&member.address, key);
+                peers.notify(&member.address, frame);
             }
         }
     }

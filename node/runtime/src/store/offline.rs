@@ -4,16 +4,18 @@
 use crate::options::NodeOptions;
 use crate::store::ACCESS_KEY;
 use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_EVERY};
+use crate::version;
 use actors::serving::shard::due_row;
 use cluster::ShardCount;
 use engine::command::entry::StoredEntry;
 use engine::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::key_value::{Change, HOLDS_KEY, update};
-use storage::scylla::{Claim, Claimant, Inspection, Migrated, Signs, inspect, migrate, run_contract};
+use storage::key_value::{Change, HOLDS_KEY, VERSION_KEY, update};
+use storage::scylla::{Claim, Claimant, Inspection, Migrated, Signs, inspect, migrate_checked, run_contract};
 use storage::transfer::{Copied, Customers, copy};
 use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError};
 use tokio::time::{Instant, sleep};
@@ -31,9 +33,12 @@ pub const RETRY_FOR: Duration = Duration::from_secs(20);
 /// Brings the keyspace of the options to this program's schema.
 ///
 /// # Errors
-/// Why not, and what to do: no server answers, the role may not, or the keyspace is newer than this program.
+/// Why not, and what to do: no server answers, the role may not, or this release is too old or too new for the keyspace.
 pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, String> {
-    block_on(migrate(options, replicas))?.map_err(|error| error.to_string())
+    version::select_release(Some(&options.keyspace))?;
+    let options = ScyllaOptions { has_test_schema: ClusterVersion::TEST.is_supported(), ..options.clone() };
+    block_on(Box::pin(migrate_checked(&options, replicas, version::check_migration)))?
+        .map_err(|error| error.to_string())
 }
 
 /// Reads the versions and settings of the servers and the keyspace of the options.
@@ -258,6 +263,8 @@ async fn copy_customers(
 ) -> Result<Copied, StoreError> {
     let unfit = || StoreError::Unavailable("shard_count must be a power of two up to 65536".to_owned());
     let shard_count = ShardCount::new(shard_count).ok_or_else(unfit)?;
+    version::adopt(from).await?;
+    overwrite(from, to, VERSION_KEY).await?;
     overwrite(from, to, ACCESS_KEY).await?;
     overwrite(from, to, HOLDS_KEY).await?;
     let now_ms = (crate::clock::wall())().ms();
@@ -294,6 +301,7 @@ impl Customers for CustomerKeys {
 async fn connect(options: &NodeOptions) -> Result<Scylla, StoreError> {
     let store = Scylla::connect_when_there(options.scylla_options(), CONNECT_FOR, |_| {}).await?;
     store.retry_for(RETRY_FOR);
+    version::adopt(&store).await?;
     Ok(store)
 }
 

@@ -1,0 +1,98 @@
+//! This process's release, and the [`ClusterVersion`] that it writes.
+//!
+//! A new version is agreed through Raft, then recorded in the store, and only then activated. The record keeps older releases out
+//! where there is no Raft state: after a restore, on a standalone node, and in the `store` commands.
+
+use crate::store::kv::{Document, Format, unreadable};
+use cluster::{Handle, Release};
+use playbook::base::version::ClusterVersion;
+use std::sync::OnceLock;
+use storage::key_value::VERSION_KEY;
+use storage::{Store, StoreError};
+use tracing::info;
+
+/// The commit that the binary was built from. The binary sets it, so that no library is rebuilt for each commit.
+pub static COMMIT: OnceLock<&str> = OnceLock::new();
+
+/// Selects [`ClusterVersion::TEST`]. Deliberately not an option.
+const TEST_VARIABLE: &str = "RAPPORT_TEST_NEXT_RELEASE";
+const TEST_KEYSPACE_PREFIX: &str = "upgrade_drill_";
+
+const FORMAT: Format<Release> = Format {
+    version: 1,
+    encode: |release| Ok(format!("{} {}", release.version, release.name)),
+    decode: |_, text| parse(text),
+};
+
+/// The release of this process.
+pub fn release() -> Release {
+    let suffix = if ClusterVersion::TEST.is_supported() { "+next" } else { "" };
+    Release { version: ClusterVersion::supported().0, name: format!("{}{suffix}", env!("CARGO_PKG_VERSION")) }
+}
+
+/// Switches to the test release if the environment asks for it. `keyspace` is `None` for the embedded store.
+///
+/// # Errors
+/// The store is not a drill's. No real release could read it afterwards.
+pub fn select_release(keyspace: Option<&str>) -> Result<(), String> {
+    let Some(named) = std::env::var_os(TEST_VARIABLE) else { return Ok(()) };
+    if !keyspace.is_some_and(|keyspace| named == keyspace && keyspace.starts_with(TEST_KEYSPACE_PREFIX)) {
+        return Err(format!(
+            "{TEST_VARIABLE} is only for the keyspace of Rapport's own upgrade test; unset it"
+        ));
+    }
+    ClusterVersion::support_test_release();
+    Ok(())
+}
+
+/// Limits this process to the store's formats; call it before the first write. Returns the release that the store is finalised at.
+///
+/// # Errors
+/// This release is too old for the store.
+pub async fn adopt(store: &dyn Store) -> Result<Option<Release>, StoreError> {
+    let recorded = document(store).peek().await?;
+    let finalized = recorded.clone().unwrap_or_else(Release::first);
+    if !ClusterVersion(finalized.version).is_supported() {
+        check(&finalized)?;
+    }
+    ClusterVersion(finalized.version).activate();
+    Ok(recorded)
+}
+
+/// Records and activates the agreed version. A standalone node finalises its own. Call it only once the node owns or shares the store.
+pub async fn advance(store: &dyn Store, ownership: &Handle) -> Result<(), StoreError> {
+    let agreed = finalized(ownership);
+    let raise = |recorded: &mut Option<Release>| {
+        if recorded.as_ref().is_none_or(|recorded| recorded.version < agreed.version) {
+            *recorded = Some(agreed.clone());
+        }
+        Ok::<(), StoreError>(())
+    };
+    document(store).update_option(raise).await?;
+    ClusterVersion(agreed.version).activate();
+    info!(version = agreed.version, "activated the cluster version");
+    Ok(())
+}
+
+/// The release that the cluster is finalised at.
+pub fn finalized(ownership: &Handle) -> Release {
+    if ownership.decides_alone() { release() } else { ownership.view().state.finalized.clone() }
+}
+
+/// Refuses to migrate a keyspace that this release could not serve: it might drop what running nodes use.
+pub(crate) fn check_migration(record: &str) -> Result<(), StoreError> {
+    check(&parse(record).map_err(|why| unreadable(VERSION_KEY, &why))?)
+}
+
+fn check(finalized: &Release) -> Result<(), StoreError> {
+    release().check_serves(finalized).map_err(|refusal| StoreError::Unavailable(refusal.to_string()))
+}
+
+fn document(store: &dyn Store) -> Document<'_, Release> {
+    Document::with_format(store, VERSION_KEY, FORMAT)
+}
+
+fn parse(record: &str) -> Result<Release, String> {
+    let (version, name) = record.split_once(' ').ok_or("it names no release")?;
+    Ok(Release { version: version.parse().map_err(|_| "it has no version")?, name: name.to_owned() })
+}
