@@ -100,6 +100,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     reply::json(&ClusterAnswer {
         node: ownership.node().to_string(),
         version: env!("CARGO_PKG_VERSION").into(),
+        commit: crate::COMMIT.get().map(|commit| (*commit).to_owned()),
         epoch: epochs.max().map_or(0, |epoch| epoch.0),
         shard_count: count.get(),
         owned_shards: ownership.placement().owned_by(ownership.node()),

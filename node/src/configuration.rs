@@ -3,6 +3,7 @@
 use cluster::membership::Phase;
 use node_runtime::jobs::Job;
 use node_web::Core;
+use playbook::base::version::ClusterVersion;
 use playbook::feeds::is_listed;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::time::Duration;
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 const NO_JOURNAL: &str = "this cluster has no journal, so a restore would undo opt-outs and erasures; add its feed: \
     docs/how-to/back-up-and-restore.md#keep-a-journal";
+const NOT_FINALIZED: &str = "the upgrade is not finalised; see `rapport cluster version`";
 const NO_KEY: &str = "this node refuses erasures, because the journal has no key; set journal_key_file";
 
 /// Logs each warning when it appears.
@@ -25,6 +27,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 
 pub(crate) fn warnings(core: &Core) -> Vec<String> {
     let mut warnings = Vec::from_iter(disagreement(core));
+    warnings.extend((!ClusterVersion::supported().is_active()).then(|| NOT_FINALIZED.to_owned()));
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =
         ["consent", "erasure"].map(|kind| is_listed(&active.playbook.feeds, kind));

@@ -24,6 +24,7 @@ pub use node_runtime::store::offline::{
     Recovery, Sure, compact_store, export_store, import_store, inspect_store, migrate_store, recover_cluster,
     run_store_contract,
 };
+pub use node_runtime::version::COMMIT;
 pub use node_web::journal::JournalKey;
 pub use process::background::Background;
 pub use process::{Node, run};

@@ -53,7 +53,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
 
 /// Customer state and next best action for telecoms.
 #[derive(Debug, Parser)]
-#[command(name = "rapport", version, propagate_version = true, max_term_width = 100)]
+#[command(name = "rapport", version = env!("BUILD_VERSION"), propagate_version = true, max_term_width = 100)]
 #[command(
     after_help = "Exit codes: 0 success, 1 failure, 2 usage error. Data goes to stdout, messages to stderr."
 )]
@@ -96,7 +96,7 @@ pub enum Command {
     Report(report::ReportCommand),
     /// Estimate the results of another playbook or policy from logged decisions
     Backtest(backtest::BacktestArgs),
-    /// Show cluster status, freeze rebalancing, or recover a cluster
+    /// Show cluster status, freeze rebalancing, finalise an upgrade, or recover a cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// List shards, and move or pause one

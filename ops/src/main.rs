@@ -27,6 +27,9 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    if let Some(commit) = option_env!("BUILD_COMMIT") {
+        node::COMMIT.get_or_init(|| commit);
+    }
     match cmd::run(cmd::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {

@@ -85,6 +85,30 @@ pub struct MemberAnswer {
     pub time_zones: Option<String>,
 }
 
+/// The state of an upgrade, as one node sees it.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterVersionAnswer {
+    /// The cluster version, which determines the formats that nodes write.
+    pub version: u16,
+    /// The release that raised it.
+    pub release: String,
+    /// False while a node supports a newer version. Nodes can then be rolled back.
+    pub finalized: bool,
+    /// The members, running or not.
+    pub nodes: Vec<NodeVersionAnswer>,
+}
+
+/// The release that a member was last started with.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct NodeVersionAnswer {
+    /// Its name.
+    pub node: String,
+    /// Such as `0.2.0`.
+    pub release: String,
+    /// The newest cluster version that it supports.
+    pub supported: u16,
+}
+
 /// A shard move in progress.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HandoverAnswer {

@@ -15,6 +15,8 @@ pub struct ClusterAnswer {
     pub node: String,
     /// The version of the program.
     pub version: Word,
+    /// The commit that it was built from, if known.
+    pub commit: Option<String>,
     /// The newest epoch under which this node owns a shard.
     pub epoch: u64,
     /// The number of shards.

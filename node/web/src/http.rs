@@ -15,8 +15,13 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/cluster/shards", "listShards", Operate, cluster::shards)
         .summary("List shard owners, as this node sees them.")
         .errors(&[400]),
+    route!(Get, "/v1/cluster/version", "showClusterVersion", Operate, cluster::show_version)
+        .summary("Get the cluster version and each member's release."),
     route!(Post, "/v1/cluster/{verb}", "changeCluster", Operate, cluster::change)
-        .summary("freeze: shards move only when their owner is down. thaw: resumes rebalancing.")
+        .summary(
+            "freeze: shards move only when their owner is down. thaw: resumes rebalancing. finalize: \
+             completes an upgrade, which then cannot be rolled back.",
+        )
         .errors(&[400, 404, 409, 503]),
     route!(Post, "/v1/cluster/nodes/{node}/{verb}", "changeNode", Operate, cluster::change_node)
         .summary(

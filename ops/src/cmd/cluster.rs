@@ -11,7 +11,7 @@ use crate::output::{Show, Table, print, print_json, say, show_or};
 use clap::Subcommand;
 use node::{NodeOptions, Recovery, Sure};
 use node_api::cluster::{
-    AgreedAnswer, ClusterChangeAnswer, ClusterChangeQuery, MemberAnswer, MovePlanAnswer,
+    AgreedAnswer, ClusterChangeAnswer, ClusterChangeQuery, ClusterVersionAnswer, MemberAnswer, MovePlanAnswer,
 };
 use node_api::job::ConsumerAnswer;
 use node_api::node_status::{CertificateAnswer, ClusterAnswer, GatewayAnswer, SourceAnswer};
@@ -44,6 +44,16 @@ pub enum ClusterCommand {
     },
     /// Resume rebalancing after a freeze
     Thaw {
+        #[command(flatten)]
+        call: CallArgs,
+    },
+    /// Show the cluster version and each node's release
+    Version {
+        #[command(flatten)]
+        call: CallArgs,
+    },
+    /// Complete an upgrade: enables the new release's features, and cannot be undone
+    Finalize {
         #[command(flatten)]
         call: CallArgs,
     },
@@ -85,11 +95,34 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
         ClusterCommand::Thaw { call } => {
             request_change(call, "thaw", "thawed: shards move as planned")?;
         }
+        ClusterCommand::Version { call } => show_version(call)?,
+        ClusterCommand::Finalize { call } => {
+            let (client, _) = call.open();
+            client.ask_cluster("/v1/cluster/finalize", &ClusterChangeQuery::default())?;
+            show_version(call)?;
+        }
         ClusterCommand::Recover { keyspace, yes, json } => {
             let sure = if *yes { Sure::Yes } else { Sure::NotYet };
             recover(&super::store::keyspace_options(keyspace)?, sure, *json)?;
         }
     }
+    Ok(())
+}
+
+fn show_version(call: &CallArgs) -> Result<(), Failure> {
+    let (client, shape) = call.open();
+    let cluster = client.get::<ClusterVersionAnswer>("/v1/cluster/version")?;
+    let mut table = Table::new(&["node", "release", "supports>"]);
+    for node in &cluster.nodes {
+        table.push(&[&node.node, &node.release, &node.supported]);
+    }
+    let state = match (cluster.finalized, cluster.nodes.iter().all(|node| node.supported > cluster.version)) {
+        (true, _) => "finalised",
+        (false, true) => "all nodes are upgraded; run `rapport cluster finalize`, or roll back",
+        (false, false) => "upgrade the remaining nodes, or roll back",
+    };
+    let (version, release) = (cluster.version, &cluster.release);
+    cluster.print(shape, &format!("cluster version {version} (release {release}): {state}\n\n{table}"));
     Ok(())
 }
 
@@ -218,8 +251,11 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
         &format!("{megabytes:.1} MB"),
         &cluster.calls_in_hand,
     ]);
-    let head =
-        format!("as seen by {node} at {server}, version {version}, playbook {}", cluster.playbook.show());
+    let commit = cluster.commit.as_ref().map(|commit| format!(" ({commit})")).unwrap_or_default();
+    let head = format!(
+        "as seen by {node} at {server}, version {version}{commit}, playbook {}",
+        cluster.playbook.show()
+    );
     let mut paragraphs = vec![head, table.to_string()];
     let misspelt: String = cluster.misspelt_rules.iter().map(|rule| format!("\n  {}", rule.show())).collect();
     if !misspelt.is_empty() {

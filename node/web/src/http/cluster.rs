@@ -5,15 +5,18 @@
 //! is not possible is refused with the reason and the right command.
 
 use crate::error::Problem;
-use crate::reply::{self, ApiResult};
+use crate::reply::{self, ApiResult, JsonResponse};
 use crate::{Core, path_parameter};
 use actix_web::web;
 use cluster::command::Ask;
-use cluster::{NodeId, ShardId};
+use cluster::membership::Phase;
+use cluster::{NodeId, Release, ShardId};
 use node_api::cluster::{
-    ClusterChangeAnswer, ClusterChangeQuery, MovePlanAnswer, MovePlanQuery, ShardsAnswer, ShardsQuery,
+    ClusterChangeAnswer, ClusterChangeQuery, ClusterVersionAnswer, MovePlanAnswer, MovePlanQuery,
+    NodeVersionAnswer, ShardsAnswer, ShardsQuery,
 };
 use node_runtime::routing::cluster_change::change_cluster;
+use node_runtime::version;
 
 path_parameter!(VerbPath, "verb");
 path_parameter!(NodePath, "node");
@@ -51,7 +54,21 @@ pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Ap
     Ok(reply::json(&answer))
 }
 
-/// `POST /v1/cluster/{verb}`: freeze, thaw.
+/// `GET /v1/cluster/version`
+pub async fn show_version(core: web::Data<Core>) -> JsonResponse<ClusterVersionAnswer> {
+    let ownership = core.node.ownership();
+    let view = ownership.view();
+    let members = view.state.members.iter().filter(|(_, member)| member.phase != Phase::Left);
+    let nodes = Vec::from_iter(members.map(|(node, member)| {
+        let release = if node == ownership.node() { version::release() } else { member.release.clone() };
+        NodeVersionAnswer { node: node.to_string(), release: release.name, supported: release.version }
+    }));
+    let Release { version, name } = version::finalized(ownership);
+    let finalized = nodes.iter().all(|node| node.supported <= version);
+    reply::json(&ClusterVersionAnswer { version, release: name, finalized, nodes })
+}
+
+/// `POST /v1/cluster/{verb}`: freeze, thaw, finalize.
 pub async fn change(
     core: web::Data<Core>,
     query: web::Query<ClusterChangeQuery>,
@@ -60,7 +77,8 @@ pub async fn change(
     let ask = match verb.as_str() {
         "freeze" => Ask::Freeze,
         "thaw" => Ask::Thaw,
-        other => return Err(unknown_verb(other, "freeze and thaw")),
+        "finalize" => return finalize(&core, &query).await,
+        other => return Err(unknown_verb(other, "freeze, thaw and finalize")),
     };
     answer_change(&core, ask, &query).await
 }
@@ -116,6 +134,16 @@ pub async fn change_shard(
         other => return Err(unknown_verb(other, "move, pause and unpause")),
     };
     answer_change(&core, ask, &query).await
+}
+
+/// Returns when the new version is active here. The other nodes follow by themselves, also if this one fails.
+async fn finalize(core: &Core, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
+    let ownership = core.node.ownership();
+    if !ownership.decides_alone() {
+        change_cluster(ownership, Ask::Finalize, query.seen).await?;
+        version::advance(&*core.store, ownership).await.map_err(|_| cluster::Refusal::Unconfirmed)?;
+    }
+    Ok(reply::json(&ClusterChangeAnswer { state_version: ownership.view().state.version }))
 }
 
 async fn answer_change(core: &Core, ask: Ask, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
