@@ -62,13 +62,18 @@ pub async fn adopt(store: &dyn Store) -> Result<Option<Release>, StoreError> {
 /// Records and activates the agreed version. A standalone node finalises its own. Call it only once the node owns or shares the store.
 pub async fn advance(store: &dyn Store, ownership: &Handle) -> Result<(), StoreError> {
     let agreed = finalized(ownership);
+    let is_behind =
+        |recorded: &Option<Release>| recorded.as_ref().is_none_or(|old| old.version < agreed.version);
     let raise = |recorded: &mut Option<Release>| {
-        if recorded.as_ref().is_none_or(|recorded| recorded.version < agreed.version) {
+        if is_behind(recorded) {
             *recorded = Some(agreed.clone());
         }
         Ok::<(), StoreError>(())
     };
-    document(store).update_option(raise).await?;
+    // All nodes do this at once, so avoid consensus where possible.
+    if is_behind(&document(store).peek().await?) {
+        document(store).update_option(raise).await?;
+    }
     ClusterVersion(agreed.version).activate();
     info!(version = agreed.version, "activated the cluster version");
     Ok(())
