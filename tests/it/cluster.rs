@@ -25,5 +25,6 @@ mod holds;
 mod feeds;
 mod consumers;
 mod campaigns;
+mod upgrade;
 
 pub use fleet::{DEADLINE_MS, Fleet};

@@ -84,7 +84,7 @@ fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Rng, round: u64) {
 }
 
 /// The idempotency keys that the gateway received for these customers: one per message, however often it was delivered.
-fn keys(gateway: &Gateway, customers: &BTreeSet<String>) -> BTreeMap<String, String> {
+pub fn keys(gateway: &Gateway, customers: &BTreeSet<String>) -> BTreeMap<String, String> {
     let mut keys = BTreeMap::new();
     for posted in gateway.received() {
         let customer = posted.body["customer"].as_str().unwrap_or_default().to_owned();
@@ -97,7 +97,7 @@ fn keys(gateway: &Gateway, customers: &BTreeSet<String>) -> BTreeMap<String, Str
 }
 
 /// Asks whichever node answers.
-fn show(fleet: &Fleet, run: &str) -> Json {
+pub fn show(fleet: &Fleet, run: &str) -> Json {
     until("a node to tell of the run", || {
         let mut replies = fleet.running().map(|node| node.client().try_get(&format!("/v1/campaigns/{run}")));
         replies.find_map(|reply| reply.ok().filter(|reply| reply.status == 200)).map(|reply| reply.json())
@@ -113,7 +113,7 @@ fn change(fleet: &Fleet, run: &str, verb: &str) {
     });
 }
 
-fn audit(node: &Client, customers: &BTreeSet<String>, keys: &BTreeMap<String, String>) {
+pub fn audit(node: &Client, customers: &BTreeSet<String>, keys: &BTreeMap<String, String>) {
     for customer in customers {
         let contacts = node.contacts(customer);
         assert_eq!(contacts.len(), 1, "{customer}: {contacts:?}");

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{JoinHandle, spawn};
+use std::time::Duration;
 
 /// Channels that talk at once.
 const CHANNELS: usize = 4;
@@ -17,9 +18,12 @@ const CONTACT_EVERY: i64 = 10;
 /// Contacts with a customer in 30 days, by the playbook of the tests.
 const CONTACTS_MAX: usize = 4;
 /// The customer of whom all channels want contacts.
-const SHARED: &str = "crowded";
+pub const SHARED: &str = "crowded";
 /// Patience with a cluster that has to find an owner first, seconds.
 const PATIENCE_S: u64 = 180;
+
+/// Between two batches of an import; keeps the audit short.
+const IMPORT_PAUSE: Duration = Duration::from_millis(200);
 
 /// The channels.
 pub struct Crowd {
@@ -120,6 +124,33 @@ impl Crowd {
             true => seats[ix] = Seat::of(client),
             false => seats.push(Seat::of(client)),
         }
+    }
+
+    /// Also imports `batch(0)`, `batch(1)` and so on, until the talk ends. The thread returns the number of batches.
+    pub fn import_tags(&self, batch: fn(usize) -> String) -> JoinHandle<usize> {
+        let shared = Arc::clone(&self.shared);
+        spawn(move || {
+            let mut count = 0;
+            while !shared.stop.load(Ordering::Acquire) {
+                let (lines, headers) = (batch(count), [("content-type", "application/x-ndjson")]);
+                asked(&shared, count, |node| {
+                    let reply = node.try_send("POST", "/v1/imports/tags", &headers, lines.as_bytes());
+                    let reply = reply.map_err(|error| error.to_string())?;
+                    let is_applied = reply.status == 200 && reply.json()["applied"] == lines.lines().count();
+                    is_applied.then_some(()).ok_or_else(|| reply.to_string())
+                });
+                count += 1;
+                std::thread::sleep(IMPORT_PAUSE);
+            }
+            count
+        })
+    }
+
+    /// Runs `fault`, and returns how many calls failed meanwhile. They do not count as failures.
+    pub fn tolerate(&self, fault: impl FnOnce()) -> usize {
+        let before = self.shared.failures.lock().unwrap().len();
+        fault();
+        self.shared.failures.lock().unwrap().split_off(before).len()
     }
 
     /// Ends the talk.

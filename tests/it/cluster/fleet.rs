@@ -134,6 +134,11 @@ impl Fleet {
         self.nodes[ix].insert(self.homes[ix].start())
     }
 
+    /// The same with some settings changed, for this start only.
+    pub fn start_with(&mut self, ix: usize, settings: &[(&'static str, &str)]) -> &Node {
+        self.nodes[ix].insert(self.homes[ix].with_settings(settings).start())
+    }
+
     /// Starts all nodes where they were, after all of them have ended: none is let in before most are there.
     pub fn start_all(&mut self) {
         let spawned: Vec<Node> = self.homes.iter().map(Home::spawn).collect();

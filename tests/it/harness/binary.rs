@@ -39,7 +39,12 @@ pub fn rapport(words: &[&str]) -> Said {
 
 /// `rapport`, without inherited `RAPPORT_` variables.
 pub fn command() -> Command {
-    let mut command = Command::new(path());
+    command_of(path())
+}
+
+/// The same for another build.
+pub fn command_of(program: PathBuf) -> Command {
+    let mut command = Command::new(program);
     for (name, _) in
         std::env::vars().filter(|(name, _)| name.starts_with("RAPPORT_") || name.starts_with("OTEL_"))
     {

@@ -101,11 +101,12 @@ impl Home {
         self.spawn().ends()
     }
 
-    /// Starts a node here that may never be ready.
+    /// Starts a node here that may never be ready. The setting `RAPPORT_BIN` selects another build.
     pub fn spawn(&self) -> Node {
         let start = self.starts.replace(self.starts.get() + 1);
         let log = self.dir.path().join(format!("node-{start}.log"));
-        let child = binary::command()
+        let program = self.settings().filter(|(name, _)| *name == "RAPPORT_BIN").last();
+        let child = binary::command_of(program.map_or_else(binary::path, |(_, path)| path.into()))
             .args(["node", "--node-id", self.name, "--http", &self.http, "--data-dir"])
             .arg(self.dir.path().join("data"))
             .args(self.playbook.iter().flat_map(|playbook| [OsStr::new("--playbook"), playbook.as_os_str()]))

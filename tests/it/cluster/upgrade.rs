@@ -1,0 +1,369 @@
+//! Rolling upgrades of three nodes under events, decisions, campaigns and an import.
+//!
+//! The upgrade is from this build to its test release, or from the binary `RAPPORT_TEST_OLDER_BIN` to this build.
+
+use super::campaigns;
+use super::crowd::{Crowd, SHARED};
+use super::fleet::{Fleet, until_it_owns_nothing};
+use crate::durability::assert_facts_equal_views;
+use crate::harness::binary::{self, Said};
+use crate::harness::node::playbook_dir;
+use crate::harness::{Client, Gateway, Home, Node, rapport, until};
+use crate::playbooks::active;
+use crate::scylla::server::Cql;
+use crate::scylla::{no_keyspace_yet, on_keyspace};
+use engine::customer::snapshot::Snapshot;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
+use std::fs;
+use std::thread::JoinHandle;
+use storage::{CustomerKey, CustomerStore, Scylla, ScyllaOptions};
+
+const SWITCH: &str = "RAPPORT_TEST_NEXT_RELEASE";
+const TEST_KEY: &str = "test_release: 1\n";
+/// Customers per campaign run, and per second: a run lasts about as long as the restart of all nodes.
+const AUDIENCE: usize = 30;
+const RATE: u64 = 4;
+const IMPORT_BATCH: usize = 6;
+
+#[test]
+#[ignore = "needs cql"]
+fn a_rolling_upgrade_fails_no_call() {
+    let mut drill = Drill::begin(None);
+    drill.upgrade();
+    drill.finalize();
+    drill.audit();
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn an_upgrade_survives_a_rollback_and_a_kill() {
+    let mut drill = Drill::begin(std::env::var("RAPPORT_TEST_OLDER_BIN").ok());
+    let (old, new) = (drill.old.clone(), drill.new.clone());
+    drill.upgrade();
+
+    println!("rolling back");
+    drill.start_campaign();
+    (0..3).for_each(|ix| drill.restart(ix, &old));
+    assert_eq!(version(drill.fleet.node(0))["finalized"], true);
+
+    println!("upgrading again");
+    drill.start_campaign();
+    let leader = drill.fleet.leader();
+    drill.restart((leader + 1) % 3, &new);
+    drill.kill(leader, &new);
+    drill.restart((leader + 2) % 3, &new);
+    drill.start_campaign();
+    drill.finalize();
+    let is_raised = version(drill.fleet.node(0))["version"] != drill.first_version;
+    let mut fleet = drill.audit();
+
+    println!("restarting all nodes");
+    let finalized = version(fleet.node(0));
+    (0..3).for_each(|ix| fleet.take(ix).kill());
+    if is_raised {
+        let needed = finalized["release"].as_str().unwrap();
+        assert_refused(fleet.home(0), &format!("has been finalised; install {needed}"));
+    }
+    let nodes = [0, 1, 2].map(|ix| fleet.home(ix).with_settings(&new.settings()).spawn());
+    for node in &nodes.map(Node::until_ready) {
+        assert_eq!(version(node), finalized);
+    }
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn a_standalone_node_finalises_by_itself_and_other_releases_are_refused() {
+    let (server, keyspace) = drill_keyspace();
+    let (old, new) = (Build::this(), Build::next(&keyspace));
+    old.migrate(&server, &keyspace);
+    let home = Home::with(&on_keyspace(&server, &keyspace));
+    assert!(home.start().terminate().success());
+    let upgraded = home.with_settings(&new.settings());
+    assert_refused(&upgraded, "rapport store migrate");
+    new.migrate(&server, &keyspace);
+    let node = upgraded.start();
+    assert_eq!(gauges(&node), [ClusterVersion::TEST.0; 2]);
+    assert!(node.terminate().success());
+    assert_refused(&home, "is too old");
+    assert!(old.try_migrate(&server, &keyspace).unwrap_err().contains("is too old"));
+    let checked = rapport(&["store", "check", "--data", "--scylla", &server, "--keyspace", &keyspace]);
+    assert!(checked.stderr.contains("is too old"), "{checked:?}");
+
+    let record = "part = 'cluster_version' AND key = 'cluster_version'";
+    Cql::at(&server)
+        .run(&format!("UPDATE {keyspace}.records SET value = '0 0.1.9' WHERE {record} IF EXISTS"));
+    let too_new = "is too new: first install the minor release that follows 0.1.9";
+    assert!(new.try_migrate(&server, &keyspace).unwrap_err().contains(too_new));
+    assert_refused(&upgraded.with_settings(&[("RAPPORT_PEER", "127.0.0.1:0")]), too_new);
+}
+
+#[test]
+fn the_test_release_starts_only_on_the_keyspace_of_a_drill() {
+    for (store, keyspace, named) in [
+        ("embedded", "upgrade_drill_a", "upgrade_drill_a"),
+        ("scylla", "rapport", "rapport"),
+        ("scylla", "rapport", "upgrade_drill_a"),
+        ("scylla", "upgrade_drill_a", "1"),
+    ] {
+        let server = format!("127.0.0.1:{}", crate::harness::node::free_port());
+        let home = Home::with(&on_keyspace(&server, keyspace));
+        assert_refused(&home.with_settings(&[("RAPPORT_STORE", store), (SWITCH, named)]), "unset it");
+        if store == "scylla" {
+            assert!(Build::next(named).try_migrate(&server, keyspace).unwrap_err().contains("unset it"));
+        }
+    }
+}
+
+#[test]
+fn a_node_reports_its_release_and_commit() {
+    let node = Home::new().start();
+    let printed = rapport(&["--version"]).done().stdout.trim().replace("rapport", "version");
+    assert!(printed.starts_with(concat!("version ", env!("CARGO_PKG_VERSION"))), "{printed}");
+    let status = cluster(&node, "status").done().stdout;
+    assert!(status.contains(&format!("{printed},")), "{status}");
+    assert!(cluster(&node, "finalize").done().stdout.contains("): finalised"));
+    assert_eq!(gauges(&node), [ClusterVersion::LATEST.0; 2]);
+}
+
+/// A binary, with the keyspace for which it runs as the test release.
+#[derive(Clone)]
+struct Build {
+    program: String,
+    switch: Option<String>,
+}
+
+impl Build {
+    fn this() -> Build {
+        Build { program: binary::path().display().to_string(), switch: None }
+    }
+
+    fn next(keyspace: &str) -> Build {
+        Build { switch: Some(keyspace.to_owned()), ..Build::this() }
+    }
+
+    fn settings(&self) -> Vec<(&'static str, &str)> {
+        let switch = self.switch.as_deref().map(|keyspace| (SWITCH, keyspace));
+        switch.into_iter().chain([("RAPPORT_BIN", self.program.as_str())]).collect()
+    }
+
+    /// A busy server may time out.
+    fn migrate(&self, server: &str, keyspace: &str) {
+        until("the migration", || {
+            self.try_migrate(server, keyspace).inspect_err(|why| println!("{why}")).ok()
+        });
+    }
+
+    fn try_migrate(&self, server: &str, keyspace: &str) -> Result<(), String> {
+        let mut command = binary::command_of(self.program.clone().into());
+        command.args(["store", "migrate", "--scylla", server, "--keyspace", keyspace, "--replicas", "1"]);
+        let output = command.envs(self.settings()).output().unwrap();
+        output.status.success().then_some(()).ok_or_else(|| String::from_utf8_lossy(&output.stderr).into())
+    }
+}
+
+struct Drill {
+    old: Build,
+    new: Build,
+    first_version: Json,
+    fleet: Fleet,
+    gateway: Gateway,
+    crowd: Crowd,
+    import: JoinHandle<usize>,
+    /// The audience of each campaign run.
+    runs: Vec<BTreeSet<String>>,
+}
+
+impl Drill {
+    fn begin(older: Option<String>) -> Drill {
+        let (server, keyspace) = drill_keyspace();
+        let (old, new) = match older {
+            Some(program) => (Build { program, switch: None }, Build::this()),
+            None => (Build::this(), Build::next(&keyspace)),
+        };
+        old.migrate(&server, &keyspace);
+        let settings = [old.settings(), vec![("RAPPORT_SCYLLA_TIMEOUT_MS", "15000")]].concat();
+        let fleet = Fleet::on_keyspace((server, keyspace), &["n1", "n2", "n3"], &settings);
+        let gateway = Gateway::new();
+        publish(&fleet, 0, &gateway, "").done();
+        let crowd = Crowd::begin(fleet.running());
+        let import = crowd.import_tags(|batch| {
+            let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
+            (0..IMPORT_BATCH).map(|n| line(n).to_string() + "\n").collect()
+        });
+        let first_version = version(fleet.node(0))["version"].clone();
+        Drill { old, new, first_version, fleet, gateway, crowd, import, runs: Vec::new() }
+    }
+
+    fn upgrade(&mut self) {
+        println!("upgrading");
+        let (new, (server, keyspace)) = (self.new.clone(), self.fleet.store());
+        new.migrate(server, keyspace);
+        self.start_campaign();
+        self.restart(1, &new);
+        if new.switch.is_some() {
+            for (ix, error) in [(0, "unknown section test_release"), (1, "needs cluster version")] {
+                let refused = cluster(self.fleet.node(ix), "finalize");
+                assert!(refused.stderr.contains("n1 has not been upgraded"), "{refused:?}");
+                let refused = publish(&self.fleet, ix, &self.gateway, TEST_KEY);
+                assert!(refused.exit_code == 1 && format!("{refused:?}").contains(error), "{refused:?}");
+            }
+        }
+        // Old nodes follow a playbook that a new one has stored.
+        publish(&self.fleet, 1, &self.gateway, "approvals: 0\n").done();
+        self.restart(2, &new);
+        self.restart(0, &new);
+    }
+
+    fn restart(&mut self, ix: usize, build: &Build) {
+        self.crowd.leaves(ix);
+        assert!(self.fleet.take(ix).terminate().success());
+        self.start(ix, build);
+    }
+
+    fn kill(&mut self, ix: usize, build: &Build) {
+        let failed = self.crowd.tolerate(|| {
+            self.fleet.take(ix).kill();
+            self.crowd.leaves(ix);
+            until_it_owns_nothing(self.fleet.node((ix + 1) % 3), self.fleet.name(ix));
+            self.crowd.answers(100);
+        });
+        println!("{} was killed: {failed} calls were repeated", self.fleet.name(ix));
+        self.start(ix, build);
+    }
+
+    fn start(&mut self, ix: usize, build: &Build) {
+        self.crowd.asks(ix, self.fleet.start_with(ix, &build.settings()));
+        self.fleet.settle();
+        self.crowd.answers(50);
+        println!("{}", version(self.fleet.node(ix)));
+    }
+
+    fn start_campaign(&mut self) {
+        let (client, number) = (self.fleet.node(0).client(), self.runs.len());
+        let audience = BTreeSet::from_iter((0..AUDIENCE).map(|n| format!("run{number}-{n}")));
+        for customer in &audience {
+            client.grant(customer);
+            client.tag(customer, &json!({"ledger": number})).ok();
+        }
+        let (run, segment) = (format!("run{number}"), format!("t.ledger == {number}"));
+        let body = json!({"run": run, "channel": "sms", "segment": segment, "rate": RATE});
+        client.json("POST", "/v1/campaigns", &body).ok();
+        self.runs.push(audience);
+    }
+
+    /// The test release's formats appear at this point, and no earlier.
+    fn finalize(&self) {
+        let finalize = || println!("{}", cluster(self.fleet.node(2), "finalize").done().stdout);
+        assert_eq!(version(self.fleet.node(0))["version"], self.first_version);
+        if self.new.switch.is_none() {
+            return finalize();
+        }
+        let got_message = |node: &Node| node.log().contains("a peer runs the test release");
+        for node in self.fleet.running() {
+            assert_eq!(gauges(node), [ClusterVersion::LATEST.0, ClusterVersion::TEST.0]);
+            assert!(!got_message(node));
+        }
+        assert!(cluster(self.fleet.node(0), "status").stdout.contains("not finalised"));
+        assert_eq!(self.read_as_old_release(SHARED), Ok(()));
+
+        finalize();
+        finalize();
+        for node in self.fleet.running() {
+            until("the new version", || (gauges(node) == [ClusterVersion::TEST.0; 2]).then_some(()));
+            until("the new peer message", || got_message(node).then_some(()));
+        }
+        publish(&self.fleet, 0, &self.gateway, TEST_KEY).done();
+        let error = until("the new section", || self.read_as_old_release(SHARED).err());
+        assert!(error.contains("section 255 is of a newer version"), "{error}");
+    }
+
+    fn read_as_old_release(&self, customer: &str) -> Result<(), String> {
+        let (server, keyspace) = self.fleet.store();
+        let (hosts, keyspace) = (vec![server.into()], keyspace.into());
+        let options = ScyllaOptions { hosts, keyspace, request_timeout_ms: 15_000, ..Default::default() };
+        let key = CustomerKey { hash: CustomerId::new(customer).unwrap().hash64(), id: customer.into() };
+        let load = Box::pin(async { Scylla::connect(options).await?.load_to_show(&key).await });
+        let stored = node_runtime::store::offline::block_on(load).unwrap().unwrap().expect("a customer");
+        Snapshot::check(stored.snapshot).map(drop).map_err(|error| error.to_string())
+    }
+
+    fn audit(self) -> Fleet {
+        let Drill { fleet, gateway, crowd, import, runs, .. } = self;
+        let (seen, batches, client) = (crowd.end(), import.join().unwrap(), fleet.node(0).client());
+        println!("{} events, {batches} import batches, {} failures", seen.calls(), seen.failures.len());
+        assert!(seen.failures_of_the_cluster().is_empty(), "{:#?}", seen.failures);
+        seen.audit(client);
+        for (batch, n) in (0..batches).flat_map(|batch| (0..IMPORT_BATCH).map(move |n| (batch, n))) {
+            assert_eq!(client.value(&format!("import{batch}-{n}"), "step"), batch);
+        }
+        for (number, audience) in runs.iter().enumerate() {
+            let show = || campaigns::show(&fleet, &format!("run{number}"));
+            let run = until("the run to end", || Some(show()).filter(|run| run["state"] == "ended"));
+            assert!(run["counts"]["asked"] == AUDIENCE && run["counts"]["delivered"] == AUDIENCE, "{run}");
+            let keys = || Some(campaigns::keys(&gateway, audience)).filter(|keys| keys.len() == AUDIENCE);
+            campaigns::audit(client, audience, &until("all messages", keys));
+        }
+        assert_facts_equal_views(client, seen.customers());
+        let customers = seen.customers().chain(runs.iter().flatten()).map(String::as_str).chain([SHARED]);
+        println!("{} decisions replay", customers.map(|id| replay_all(client, id)).sum::<usize>());
+        fleet
+    }
+}
+
+fn drill_keyspace() -> (String, String) {
+    let (server, keyspace) = no_keyspace_yet();
+    (server, format!("upgrade_drill_{keyspace}"))
+}
+
+/// Publishes the playbook of the tests, with `more`, through one node. Waits until all nodes use the same playbook.
+fn publish(fleet: &Fleet, ix: usize, gateway: &Gateway, more: &str) -> Said {
+    let read = |name| fs::read_to_string(playbook_dir().join(name)).unwrap();
+    let text = ["tags.yaml", "offers.yaml", "rules.yaml"].map(read).concat();
+    let text = text
+        .replace(
+            "\"http://127.0.0.1:9/sms\"",
+            &format!("{:?}, timeout: 2s, retry_first: 4s", gateway.url("sms")),
+        )
+        .replace("family: coupons", "family: coupons\n    content: {sms: {text: Coffee}}");
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("all.yaml"), text + more).unwrap();
+    let (path, node) = (dir.path().to_str().unwrap(), fleet.node(ix));
+    let said = rapport(&["playbook", "apply", path, "--no-preflight", "--server", node.server()]);
+    until("every node to have the playbook", || {
+        fleet.running().all(|other| active(other.client()) == active(node.client())).then_some(())
+    });
+    said
+}
+
+fn replay_all(client: &Client, customer: &str) -> usize {
+    let decisions = client.decisions(customer);
+    assert!(!decisions.is_empty(), "{customer}");
+    for id in decisions.iter().map(|decision| decision["decision_id"].as_str().unwrap()) {
+        let explained = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).ok();
+        assert_eq!(explained["replay_matches"], true, "{customer}: {explained}");
+    }
+    decisions.len()
+}
+
+fn cluster(node: &Node, verb: &str) -> Said {
+    rapport(&["cluster", verb, "--server", node.server()])
+}
+
+fn version(node: &Node) -> Json {
+    node.client().get("/v1/cluster/version").ok()
+}
+
+/// The active and the supported version.
+fn gauges(node: &Node) -> [u16; 2] {
+    let text = String::from_utf8(node.client().get("/metrics").body).unwrap();
+    ["cluster_version ", "cluster_version_supported "]
+        .map(|name| text.lines().find_map(|line| line.strip_prefix(name)?.parse().ok()).expect(name))
+}
+
+fn assert_refused(home: &Home, error: &str) {
+    let (code, log) = home.start_in_vain();
+    assert!(code != Some(0) && log.contains(error), "{code:?}: {log}");
+}
