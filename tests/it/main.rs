@@ -11,6 +11,7 @@ mod durability;
 mod full_disk;
 mod scylla;
 mod released_store;
+mod formats;
 mod cluster;
 mod deploy;
 mod idempotence;

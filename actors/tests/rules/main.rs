@@ -43,6 +43,7 @@
 
 mod fixture;
 mod golden_sample;
+mod formats;
 mod handoff;
 mod billing;
 mod catalogue;
