@@ -5,13 +5,13 @@ image:
   tag: ""                       # default: the chart's appVersion
   pullSecrets: []               # for example [{name: registry}]
 
-# At least three, so that the cluster tolerates the loss of one node.
+# At least three, so that the cluster tolerates the loss of one node. 0 stops the cluster and keeps its members.
 replicas: 3
 # `preferred` spreads nodes over machines where possible; `required` leaves a pod pending otherwise.
 antiAffinity: preferred
 # The same choice for zones (topology.kubernetes.io/zone).
 zoneSpread: preferred
-# For the nodes and the migration job, as in a pod spec.
+# For the nodes and the jobs, as in a pod spec.
 nodeSelector: {}
 tolerations: []
 
@@ -31,15 +31,65 @@ secrets:
   peers: rapport-peers
   # The HTTPS certificate: keys `tls.crt` and `tls.key`. Empty: plain HTTP, for an ingress that terminates TLS.
   http: ""
+  httpAuthority: ""             # key `ca.crt`: its CA, for the rollout job. Empty: a public CA
   # Channel secrets, one key per channel (`channel_secrets_dir`). Empty: none.
   channels: ""
+  channelClient: ""             # keys `tls.crt` and `tls.key`, for gateways that require a client certificate
+  oidc: ""                      # key `client-secret`: the console's secret at the single sign-on provider
+  journalKey: ""                # key `key`: the journal's key
+  journalOldKeys: ""            # key `keys`: its former keys, one per line
+
+# A volume for the journal that outlives nodes and the release. Not needed if the journal goes to Kafka or a webhook.
+journal:
+  enabled: false
+  size: 10Gi
+  class: ""                     # must support ReadWriteMany. Empty: the default class
+  existingClaim: ""             # use this claim instead of creating one
 
 # The initial playbook, a directory in the image. Change it later with `rapport playbook apply`; an upgrade does not change it.
 playbook: /usr/share/rapport/playbooks/telco
 # Or a volume with your own files, mounted at /playbook, such as {configMap: {name: my-playbook}}.
 playbookVolume: {}
-# Additional node options, as in docs/rapport.sample.yaml, for example {thread_count: 4, resident_bytes_max: 2147483648}.
+# Additional node options, as in docs/rapport.sample.yaml, for example {thread_count: 4, allowed_hosts: [a.example, b.example]}.
 options: {}
+# For the nodes, as in a pod spec.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+podAnnotations: {}
+podLabels: {}
+
+# The job that runs `rapport store migrate`. Both jobs also take extraEnv, extraVolumes, extraVolumeMounts, podAnnotations and podLabels.
+migration:
+  options: {}                   # for example {scylla_timeout_ms: 10000}; only scylla_datacenter is inherited from the nodes
+  extraArgs: []                 # for example [--tablets]
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
+# The job that runs `rapport cluster prepare-rollout`.
+rollout:
+  force: false                  # upgrade even if the quorum is at risk, or no node answers
+  server: ""                    # the API's URL, if the HTTPS certificate is not valid for RELEASE.NAMESPACE.svc.cluster.local
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 256Mi}
+
+# Rapport does not call the Kubernetes API, so no token is mounted.
+serviceAccount:
+  create: true
+  name: ""                      # default: the release's name if it is created, otherwise `default`
+  annotations: {}
+
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  hosts: []                     # for example [{host: rapport.example}, {host: go.example, paths: [/l/]}]
+  tls: []                       # as in an Ingress
+
+# Admits only this release's nodes to the peer port. The API port stays open.
+networkPolicy:
+  enabled: false
 
 resources:
   requests: {cpu: "2", memory: 3Gi}

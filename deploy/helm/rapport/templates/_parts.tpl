@@ -1,10 +1,8 @@
+{{- /* Templates write (.Values.group).key for optional groups, which `helm upgrade --reuse-values` may leave out. */ -}}
+
 {{- define "rapport.labels" -}}
 app.kubernetes.io/name: rapport
 app.kubernetes.io/instance: {{ .Release.Name }}
-{{- end }}
-
-{{- define "rapport.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
 {{- /* The pods' DNS domain. Its host rapport-0 is the first node. */ -}}
@@ -12,21 +10,81 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{- define "rapport.scylla-login" -}}
-{{- with .Values.secrets.scylla }}
-- {name: RAPPORT_SCYLLA_USER, valueFrom: {secretKeyRef: {name: {{ . }}, key: user}}}
-- {name: RAPPORT_SCYLLA_PASSWORD, valueFrom: {secretKeyRef: {name: {{ . }}, key: password}}}
+{{- /* The fields that the pods of nodes and jobs share. */ -}}
+{{- define "rapport.pod" -}}
+automountServiceAccountToken: false
+# Otherwise Kubernetes adds variables whose names clash with node options.
+enableServiceLinks: false
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{ toJson . }}
 {{- end }}
-{{- if .Values.secrets.scyllaTls }}
-- {name: RAPPORT_SCYLLA_TLS_AUTHORITY, value: /scylla-tls/ca.crt}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
 {{- end }}
-{{- if .Values.secrets.scyllaClient }}
-- {name: RAPPORT_SCYLLA_TLS_CERTIFICATE, value: /scylla-client/tls.crt}
-- {name: RAPPORT_SCYLLA_TLS_KEY, value: /scylla-client/tls.key}
+
+{{- define "rapport.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+{{- end }}
+
+{{- /* The volumes and mounts for `.secrets`, a part of .Values.secrets, and those in `.values`. */ -}}
+{{- define "rapport.volumes" -}}
+{{- range $what, $secret := .secrets }}
+{{- if $secret }}
+- {name: {{ kebabcase $what }}, secret: {secretName: {{ quote $secret }}}}
+{{- end }}
+{{- end }}
+{{- range .values.extraVolumes }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{- define "rapport.scheduling" -}}
-nodeSelector: {{ toJson .Values.nodeSelector }}
-tolerations: {{ toJson .Values.tolerations }}
+{{- define "rapport.mounts" -}}
+{{- range $what, $secret := .secrets }}
+{{- if $secret }}
+- {name: {{ kebabcase $what }}, mountPath: /{{ kebabcase $what }}, readOnly: true}
+{{- end }}
+{{- end }}
+{{- range .values.extraVolumeMounts }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- /* A hook that runs one command: `.name`, `.hook`, `.weight`, `.retries`, `.args`, and the arguments of "rapport.env". */ -}}
+{{- define "rapport.job" -}}
+{{- $labels := dict "app.kubernetes.io/name" (print "rapport-" .name) "app.kubernetes.io/instance" .root.Release.Name }}
+{{- $mounted := dict "secrets" (omit .secrets "scylla") "values" .values -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ .root.Release.Name }}-{{ .name }}
+  labels: {{ toJson $labels }}
+  annotations:
+    helm.sh/hook: {{ .hook }}
+    helm.sh/hook-weight: {{ quote .weight }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: {{ .retries }}
+  activeDeadlineSeconds: 3600
+  template:
+    metadata:
+      labels: {{ merge $labels (.values.podLabels | default dict) | toJson }}
+      annotations: {{ .values.podAnnotations | default dict | toJson }}
+    spec:
+      restartPolicy: Never
+      {{- /* Hooks run before the chart's own service account exists. */}}
+      {{- if and (.root.Values.serviceAccount).name (not (.root.Values.serviceAccount).create) }}
+      serviceAccountName: {{ .root.Values.serviceAccount.name }}
+      {{- end }}
+      {{- include "rapport.pod" .root | nindent 6 }}
+      containers:
+        - name: {{ .name }}
+          {{- include "rapport.container" .root | nindent 10 }}
+          args: {{ concat .args (.values.extraArgs | default list) | toJson }}
+          resources: {{ .values.resources | default dict | toJson }}
+          env: {{- include "rapport.env" . | trim | default "[]" | nindent 12 }}
+          volumeMounts: {{- include "rapport.mounts" $mounted | trim | default "[]" | nindent 12 }}
+      volumes: {{- include "rapport.volumes" $mounted | trim | default "[]" | nindent 8 }}
 {{- end }}
