@@ -1,9 +1,11 @@
-# docker build -f deploy/Dockerfile -t rapport:0.2.0 .
+# docker build -f deploy/Dockerfile -t rapport:0.2.0 --build-arg RAPPORT_COMMIT="$(git rev-parse --short HEAD)" .
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 # A guided build takes twice as long, and its program less CPU.
 ARG GUIDED=yes
+# For `rapport --version`: the build context has no .git.
+ARG RAPPORT_COMMIT
 RUN if [ "$GUIDED" = yes ]; then rustup component add llvm-tools && deploy/build --locked; \
     else cargo build --profile dist --locked -p ops --features full; fi
 
@@ -21,8 +23,8 @@ RUN useradd --system --uid 999 --create-home --home-dir /var/lib/rapport rapport
 COPY --from=build /src/target/dist/rapport /usr/local/bin/rapport
 COPY --from=build /src/playbooks /usr/share/rapport/playbooks
 COPY --from=build /src/deploy/warehouse /usr/share/rapport/warehouse
-# For a volume with the admin's token, which the nodes share.
-RUN install -d -o rapport -m 700 /admin
+# For volumes with the admin token and the journal, which the nodes share.
+RUN install -d -o rapport -m 700 /admin /var/lib/rapport-journal
 USER rapport
 ENV RAPPORT_HTTP=0.0.0.0:8080 RAPPORT_DATA_DIR=/var/lib/rapport RAPPORT_LOG_FORMAT=json
 EXPOSE 8080 7080

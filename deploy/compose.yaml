@@ -34,6 +34,12 @@ services:
     # No node mounts the authority: whoever has its key can make a node.
     volumes: [authority:/authority, certificates:/certificates]
 
+  journal-key:
+    build: {context: .., dockerfile: deploy/Dockerfile, target: certificates}
+    entrypoint: [sh, -ec, "umask 277; [ -s key ] || openssl rand -hex 32 > key; chown 999 key"]
+    working_dir: /journal-key
+    volumes: [journal-key:/journal-key]
+
   # All nodes have the same command. The node that --join names first founds the cluster. Later any of them lets others in, and it
   # makes no difference which runs first. The cluster begins with the playbook of --playbook, and goes on with what was applied since.
   n1: &node
@@ -51,13 +57,17 @@ services:
       RAPPORT_PEER_TLS_KEY: /certificates/n1.key
       # The first node writes it, the others and all commands read it.
       RAPPORT_ADMIN_TOKEN_FILE: /admin/token
+      RAPPORT_JOURNAL_KEY_FILE: /journal-key/key
+      RAPPORT_ALLOWED_PATHS: /var/lib/rapport-journal
+      RAPPORT_AUTO_REJOIN: "true"
     restart: always
     stop_grace_period: 45s
     ports: ["8081:8080"]
-    volumes: [n1:/var/lib/rapport, certificates:/certificates:ro, admin:/admin]
+    volumes: [n1:/var/lib/rapport, certificates:/certificates:ro, admin:/admin, journal-key:/journal-key:ro, journal:/var/lib/rapport-journal]
     depends_on:
       migrate: {condition: service_completed_successfully}
       certificates: {condition: service_completed_successfully}
+      journal-key: {condition: service_completed_successfully}
 
   n2:
     <<: *node
@@ -69,7 +79,7 @@ services:
       RAPPORT_PEER_TLS_CERTIFICATE: /certificates/n2.pem
       RAPPORT_PEER_TLS_KEY: /certificates/n2.key
     ports: ["8082:8080"]
-    volumes: [n2:/var/lib/rapport, certificates:/certificates:ro, admin:/admin]
+    volumes: [n2:/var/lib/rapport, certificates:/certificates:ro, admin:/admin, journal-key:/journal-key:ro, journal:/var/lib/rapport-journal]
 
   n3:
     <<: *node
@@ -81,6 +91,6 @@ services:
       RAPPORT_PEER_TLS_CERTIFICATE: /certificates/n3.pem
       RAPPORT_PEER_TLS_KEY: /certificates/n3.key
     ports: ["8083:8080"]
-    volumes: [n3:/var/lib/rapport, certificates:/certificates:ro, admin:/admin]
+    volumes: [n3:/var/lib/rapport, certificates:/certificates:ro, admin:/admin, journal-key:/journal-key:ro, journal:/var/lib/rapport-journal]
 
-volumes: {scylla: {}, authority: {}, certificates: {}, admin: {}, n1: {}, n2: {}, n3: {}}
+volumes: {scylla: {}, authority: {}, certificates: {}, admin: {}, journal-key: {}, journal: {}, n1: {}, n2: {}, n3: {}}

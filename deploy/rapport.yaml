@@ -19,4 +19,6 @@ peer_tls_certificate: /run/credentials/rapport.service/peer.pem
 peer_tls_key: /run/credentials/rapport.service/peer.key
 # To begin with, where no playbook was ever in force. `rapport playbook apply` changes it later, a restart does not.
 playbook: /usr/share/rapport/playbooks/telco
+# For the journal's feed. Mount storage here that outlives this machine.
+allowed_paths: /var/lib/rapport-journal
 log_format: json

@@ -83,9 +83,10 @@ fn every_flag_exists() {
     assert!(check_flags(&lines) >= 3, "{lines:?}");
 }
 
-/// Fails for a flag of `rapport node` or `rapport store` that does not exist; returns how many of the lines were such.
+/// Fails for a flag of `rapport node`, `store` or `cluster` that does not exist; returns how many of the lines were such.
 fn check_flags(lines: &[Vec<String>]) -> usize {
-    let ours = |line: &&Vec<String>| matches!(line.first().map(String::as_str), Some("node" | "store"));
+    let ours =
+        |line: &&Vec<String>| matches!(line.first().map(String::as_str), Some("node" | "store" | "cluster"));
     let ours: Vec<&Vec<String>> = lines.iter().filter(ours).collect();
     for line in &ours {
         let known = |line: &[&str]| rapport(&[line, &["--help"]].concat()).exit_code == 0;
@@ -98,8 +99,7 @@ fn check_flags(lines: &[Vec<String>]) -> usize {
 
 #[test]
 fn every_variable_is_an_option_and_the_options_of_a_node_are_accepted() {
-    let of_chart = ["helm/rapport/templates/nodes.yaml", "helm/rapport/templates/_parts.tpl"];
-    for file in ["compose.yaml", "rapport.service", "Dockerfile"].into_iter().chain(of_chart) {
+    for file in ["compose.yaml", "rapport.service", "Dockerfile", "make-cluster"] {
         check_variables(&text(file));
     }
     let options = NodeOptions::from_file(&deploy("rapport.yaml")).unwrap();
@@ -109,8 +109,8 @@ fn every_variable_is_an_option_and_the_options_of_a_node_are_accepted() {
 
 fn check_variables(text: &str) {
     let sample = NodeOptions::sample().to_uppercase();
-    // The chart writes names of its user's options as `RAPPORT_{{ … }}`.
-    for part in text.split("RAPPORT_").skip(1).filter(|part| !part.starts_with('{')) {
+    // The commit is read by the build.
+    for part in text.split("RAPPORT_").skip(1).filter(|part| !part.starts_with("COMMIT")) {
         let key: String = part.chars().take_while(|c| c.is_ascii_uppercase() || *c == '_').collect();
         assert!(sample.contains(&format!("#{key}:")), "RAPPORT_{key} is no option: {text}");
     }
@@ -190,6 +190,25 @@ fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
     let (made, said) = renew();
     assert!(!made && said.contains("authority.key is missing"), "{said}");
     assert_eq!(fs::read(&authority).unwrap(), before);
+}
+
+#[test]
+fn a_new_cluster_gets_a_journal_key_and_a_renewal_neither_changes_nor_adds_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let make = || {
+        run_tool("bash", &["make-cluster", dir.path().to_str().unwrap(), "127.0.0.1:9042", "n1", "n2"]);
+        ["n1", "n2"].map(|node| fs::read_to_string(dir.path().join(node).join("environment")).unwrap())
+    };
+    let (first, file) = (make(), dir.path().join("journal-key"));
+    let line = format!("RAPPORT_JOURNAL_KEY='{}'", &fs::read_to_string(&file).unwrap()[..64]);
+    assert!(first.iter().all(|secrets| secrets.contains(&line)), "{first:?}");
+    assert_eq!(make(), first);
+    fs::remove_file(file).unwrap();
+    assert!(!make().concat().contains("JOURNAL"));
+
+    let place = NodeOptions::from_file(&dir.path().join("n1/rapport.yaml")).unwrap().allowed_paths;
+    assert!(text("rapport.service").contains(&format!("\nReadWritePaths=-{place}\n")), "{place}");
+    assert_eq!(text("compose.yaml").matches(&format!(" journal:{place}]")).count(), 3);
 }
 
 #[test]

@@ -14,6 +14,7 @@ const COMMANDS_MAX: usize = 10;
 const UPGRADE: &str = r#"
 if ssh root@n1 command -v systemd-analyze; then ssh root@n1 systemd-analyze verify rapport.service; fi
 [ "$(ssh root@n1 stat -c %U:%G:%a /var/lib/rapport)" = rapport:rapport:700 ]
+[ "$(ssh root@n1 stat -c %U:%G:%a /var/lib/rapport-journal)" = rapport:rapport:700 ]
 ssh root@n1 "echo '# ours' >> /etc/rapport/rapport.yaml"
 dpkg-deb --raw-extract rapport_*.deb next
 sed -i 's/^Version: .*/Version: 99.0/' next/DEBIAN/control
@@ -25,7 +26,7 @@ ssh root@n1 dpkg --install /tmp/next.deb
 # A slow store makes it unready for a moment. A refused connection is not tried again.
 curl --silent --fail --retry 60 --retry-delay 1 http://n1:8080/readyz
 ssh root@n1 dpkg --remove rapport
-ssh root@n1 test -f /etc/rapport/rapport.yaml -a -d /var/lib/rapport/cluster -a ! -e /usr/bin/rapport
+ssh root@n1 test -f /etc/rapport/rapport.yaml -a -d /var/lib/rapport/cluster -a -d /var/lib/rapport-journal -a ! -e /usr/bin/rapport
 "#;
 
 #[test]
