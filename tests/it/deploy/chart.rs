@@ -1,8 +1,13 @@
-//! The Helm chart: what it starts takes its flags and variables. No Kubernetes is asked.
+//! The Helm chart: what it starts takes its flags and variables.
 
-use super::{check_flags, check_join, check_variables, first_node, run_tool, text, words_in, words_under};
+use super::{
+    check_flags, check_join, check_variables, deploy, first_node, run_tool, text, words_in, words_under,
+};
+use node::NodeOptions;
+use std::process::Command;
 
 const CHART: &str = "helm/rapport";
+const ALL_VALUES: &str = "--values=../tests/kubernetes/all-values.yaml";
 /// Which one the chart is made for; a helm that was built by hand thinks of one from long ago.
 const KUBERNETES: &str = "1.31.0";
 
@@ -29,9 +34,9 @@ fn chart_and_image_have_the_version_of_the_program() {
 fn the_chart_migrates_the_schema_and_starts_nodes_that_find_each_other() {
     let objects = template(&[]);
     let lines = words_in(&objects, "args");
-    assert_eq!(check_flags(&lines), 2, "{lines:?}");
+    assert_eq!(check_flags(&lines), 4, "{lines:?}");
     let image = format!("rapport:{}", env!("CARGO_PKG_VERSION"));
-    assert_eq!(words_in(&objects, "image"), vec![vec![image]; 2], "nodes have the program that migrates");
+    assert_eq!(words_in(&objects, "image"), vec![vec![image]; 4], "nodes have the program that migrates");
     let values = words_in(&objects, "value").concat();
     let address = values.iter().find(|value| value.contains("$(RAPPORT_NODE_ID)")).expect("each has its own");
     check_join("the chart", &first_node(&lines, address.replace("$(RAPPORT_NODE_ID)", "rapport-0")));
@@ -52,8 +57,25 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
         run_tool("helm", &[&["lint", "--strict", CHART], values].concat());
     };
     check(&[], &["scheme: HTTP}", "/peers/tls.key", "preferredDuring"], &["monitoring.coreos.com", "/http/"]);
-    check(&["--set", "secrets.http=front"], &["scheme: HTTPS}", "secretName: front"], &["scheme: HTTP}"]);
+    check(
+        &["--set", "secrets.http=front"],
+        &["scheme: HTTPS}", "secretName: \"front\"", "--server=https://rapport.care.svc"],
+        &["scheme: HTTP}"],
+    );
     check(&["--set", "secrets.peers=,secrets.scylla="], &[], &["PEER_TLS", "SCYLLA_USER"]);
+    check(&["--set", "replicas=0"], &[], &["prepare-rollout"]);
+    check(
+        &["--set", "options.auto_rejoin=false,options.zone=a"],
+        &["REJOIN, value: \"false\""],
+        &["$(POD_ZONE)"],
+    );
+    // As after `--reuse-values` from a release without these groups.
+    let earlier = "journal=null,migration=null,rollout=null,serviceAccount=null,ingress=null,networkPolicy=null,podLabels=null";
+    check(
+        &["--set", earlier],
+        &["serviceAccountName: default", "prepare-rollout"],
+        &["kind: ServiceAccount"],
+    );
     check(&["--set", "antiAffinity=required"], &["requiredDuring"], &["preferredDuring"]);
     check(
         &[
@@ -84,4 +106,88 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
         ],
         &["runbook_url: docs/"],
     );
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
+    assert_eq!(check_flags(&words_in(&template(&[ALL_VALUES]), "args")), 4);
+    let nodes = template(&[ALL_VALUES, "--show-only=templates/nodes.yaml"]);
+    check_variables(&nodes);
+    let variables = nodes.lines().filter_map(|line| {
+        let (name, value) =
+            line.trim().strip_prefix("- {name: ")?.strip_suffix('}')?.split_once(", value: ")?;
+        Some((name.to_owned(), serde_json::from_str::<String>(value).unwrap()))
+    });
+    let options = NodeOptions::default().with_environment(variables).unwrap();
+    assert_eq!(options.allowed_hosts, "a.example,*.b.example");
+    assert_eq!(options.allowed_paths, "/imports,/var/lib/rapport-journal");
+    assert!(
+        options.auto_rejoin
+            && options.journal_key_file.is_some()
+            && options.oidc_client_secret_file.is_some()
+    );
+    let mounts = words_in(&nodes, "mountPath").concat();
+    for file in options.own_files() {
+        assert!(mounts.iter().any(|mount| file.starts_with(mount)), "{} is not mounted", file.display());
+    }
+    assert_eq!(nodes.matches("RAPPORT_LOG").count(), 1, "extraEnv overrides an option");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn no_secret_appears_in_the_rendered_chart() {
+    let sample = NodeOptions::sample();
+    let with_file = sample.lines().filter_map(|line| Some(line.strip_prefix('#')?.split_once("_file:")?.0));
+    let secrets = Vec::from_iter(with_file.filter(|name| sample.contains(&format!("#{name}:"))));
+    assert!(secrets.len() >= 4, "{secrets:?}");
+    let objects = template(&[ALL_VALUES]);
+    assert!(!objects.contains("kind: Secret"), "{objects}");
+    // Earlier values files have secrets in `options`.
+    let inline = Vec::from_iter(secrets.iter().map(|name| format!("options.{name}=hush-hush"))).join(",");
+    let inline = template(&["--set", &inline]);
+    assert!(inline.contains("kind: Secret") && !inline.contains("hush"), "{inline}");
+    for name in secrets.iter().map(|name| name.to_uppercase()) {
+        let reference = format!("RAPPORT_{name}, valueFrom: {{secretKeyRef");
+        assert!(objects.contains(&reference) || objects.contains(&format!("RAPPORT_{name}_FILE,")), "{name}");
+        assert!(
+            inline.contains(&reference) && !objects.contains(&format!("RAPPORT_{name}, value:")),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn only_a_rollback_or_the_override_skips_the_quorum_check() {
+    for (force, expected) in [("rollout.force=false", [false, true]), ("rollout.force=true", [true, true])] {
+        let hooks = template(&["--set", force, "--set=replicas=4", "--show-only=templates/rollout.yaml"]);
+        assert_eq!(words_in(&hooks, "helm.sh/hook"), [["pre-upgrade"], ["pre-rollback"]]);
+        let lines = Vec::from_iter(words_in(&hooks, "args").iter().map(|line| line.join(" ")));
+        assert!(lines.iter().all(|line| line.contains("--prefix=rapport- --replicas=4")), "{lines:?}");
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.contains("--force"))), expected);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn wrong_values_are_refused_by_name() {
+    for (value, expected) in [
+        ("replica=5", "replica"),
+        ("zoneSpread=always", "zoneSpread"),
+        ("migration.options.scylla_password=hush", "scylla_password"),
+        ("journal.enabled=true", "secrets.journalKey"),
+        ("ingress.enabled=true", "ingress.hosts"),
+    ] {
+        let flags = ["--kube-version", KUBERNETES, "--set", value];
+        let output = Command::new("helm").arg("template").arg(deploy(CHART)).args(flags).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains(expected), "{value}: {error}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm, kube-apiserver, kubectl, etcd, ip, jq, root, --long"]
+fn an_api_server_accepts_every_option_under_restricted_pod_security() {
+    println!("{}", run_tool("bash", &["../tests/kubernetes/run"]));
 }
