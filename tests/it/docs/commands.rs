@@ -1,4 +1,4 @@
-//! Runs the `sh` blocks of the README and the tutorials, each page in an empty folder.
+//! Runs the `sh` blocks of the README, the tutorials and a guide, each page in an empty folder.
 //!
 //! A `json` block is the output of the block before it. One marked `json eventually` may take several runs of that block.
 
@@ -23,6 +23,12 @@ fn every_tutorial_runs_as_written() {
     for page in fs::read_dir(root().join("docs/tutorials")).expect("the tutorials") {
         run_page(&format!("docs/tutorials/{}", page.expect("a page").file_name().display()));
     }
+}
+
+#[test]
+#[ignore = "needs curl, jq"]
+fn the_guide_to_modelling_customers_runs_as_written() {
+    run_page("docs/how-to/model-your-customers.md");
 }
 
 /// A command that serves until the page ends.
