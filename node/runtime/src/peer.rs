@@ -262,8 +262,13 @@ impl Peers {
         }
     }
 
+    /// Notifies a node that a key-value record has changed.
+    pub fn send_record_change(&self, address: &str, key: &str) {
+        self.notify(address, &Frame::RecordChanged(key.to_owned()));
+    }
+
     /// Sends a frame that has no response. Best effort.
-    pub fn notify(&self, address: &str, frame: &Frame) {
+    pub(crate) fn notify(&self, address: &str, frame: &Frame) {
         if let Some(link) = self.link(address) {
             link.send_cluster_message(frame::encode(frame));
         }

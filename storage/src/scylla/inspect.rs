@@ -63,7 +63,7 @@ pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Resul
                 .into(),
         );
     }
-    warnings.extend(keyspace_warnings(&link).await?);
+    warnings.extend(keyspace_warnings(&link, options).await?);
     Ok(Inspection { servers, warnings })
 }
 
@@ -149,10 +149,10 @@ async fn read_server(
     Ok(Server { product, version, settings: settings.collect(), ahead_ms })
 }
 
-async fn keyspace_warnings(link: &Link) -> Result<Vec<String>, StoreError> {
+async fn keyspace_warnings(link: &Link, options: &ScyllaOptions) -> Result<Vec<String>, StoreError> {
     let (keyspace, mut warnings) = (&link.keyspace, Vec::new());
     let filter = format!("WHERE keyspace_name = '{keyspace}'");
-    warnings.extend(migrate::check(link).await.err().map(|error| error.to_string()));
+    warnings.extend(migrate::check_and_prepare(link, options).await.err().map(|error| error.to_string()));
     let found: Vec<(bool,)> =
         link.select(&format!("SELECT durable_writes FROM system_schema.keyspaces {filter}"), None).await?;
     let Some((is_durable,)) = found.first() else { return Ok(warnings) };

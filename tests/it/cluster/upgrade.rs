@@ -8,7 +8,7 @@ use super::fleet::{Fleet, until_it_owns_nothing};
 use crate::durability::assert_facts_equal_views;
 use crate::harness::binary::{self, Said};
 use crate::harness::node::playbook_dir;
-use crate::harness::{Client, Gateway, Home, Node, rapport, until};
+use crate::harness::{Client, Gateway, Home, Node, Reply, rapport, until};
 use crate::playbooks::active;
 use crate::scylla::server::Cql;
 use crate::scylla::{no_keyspace_yet, on_keyspace};
@@ -187,7 +187,7 @@ impl Drill {
         let settings = [old.settings(), vec![("RAPPORT_SCYLLA_TIMEOUT_MS", "15000")]].concat();
         let fleet = Fleet::on_keyspace((server, keyspace), &["n1", "n2", "n3"], &settings);
         let gateway = Gateway::new();
-        publish(&fleet, 0, &gateway, "").done();
+        publish(&fleet, 0, &gateway, "").ok();
         let crowd = Crowd::begin(fleet.running());
         let import = crowd.import_tags(|batch| {
             let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
@@ -208,11 +208,11 @@ impl Drill {
                 let refused = cluster(self.fleet.node(ix), "finalize");
                 assert!(refused.stderr.contains("n1 has not been upgraded"), "{refused:?}");
                 let refused = publish(&self.fleet, ix, &self.gateway, TEST_KEY);
-                assert!(refused.exit_code == 1 && format!("{refused:?}").contains(error), "{refused:?}");
+                assert!(refused.status == 422 && refused.to_string().contains(error), "{refused}");
             }
         }
         // Old nodes follow a playbook that a new one has stored.
-        publish(&self.fleet, 1, &self.gateway, "approvals: 0\n").done();
+        publish(&self.fleet, 1, &self.gateway, "approvals: 0\n").ok();
         self.restart(2, &new);
         self.restart(0, &new);
     }
@@ -275,7 +275,7 @@ impl Drill {
             until("the new version", || (gauges(node) == [ClusterVersion::TEST.0; 2]).then_some(()));
             until("the new peer message", || got_message(node).then_some(()));
         }
-        publish(&self.fleet, 0, &self.gateway, TEST_KEY).done();
+        publish(&self.fleet, 0, &self.gateway, TEST_KEY).ok();
         let error = until("the new section", || self.read_as_old_release(SHARED).err());
         assert!(error.contains("section 255 is of a newer version"), "{error}");
     }
@@ -319,7 +319,7 @@ fn drill_keyspace() -> (String, String) {
 }
 
 /// Publishes the playbook of the tests, with `more`, through one node. Waits until all nodes use the same playbook.
-fn publish(fleet: &Fleet, ix: usize, gateway: &Gateway, more: &str) -> Said {
+fn publish(fleet: &Fleet, ix: usize, gateway: &Gateway, more: &str) -> Reply {
     let read = |name| fs::read_to_string(playbook_dir().join(name)).unwrap();
     let text = ["tags.yaml", "offers.yaml", "rules.yaml"].map(read).concat();
     let text = text
@@ -328,14 +328,13 @@ fn publish(fleet: &Fleet, ix: usize, gateway: &Gateway, more: &str) -> Said {
             &format!("{:?}, timeout: 2s, retry_first: 4s", gateway.url("sms")),
         )
         .replace("family: coupons", "family: coupons\n    content: {sms: {text: Coffee}}");
-    let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("all.yaml"), text + more).unwrap();
-    let (path, node) = (dir.path().to_str().unwrap(), fleet.node(ix));
-    let said = rapport(&["playbook", "apply", path, "--no-preflight", "--server", node.server()]);
+    let upload = json!({"files": [{"name": "all.yaml", "text": text + more}], "activate": true});
+    let node = fleet.node(ix);
+    let reply = node.client().json("POST", "/v1/playbooks", &upload);
     until("every node to have the playbook", || {
         fleet.running().all(|other| active(other.client()) == active(node.client())).then_some(())
     });
-    said
+    reply
 }
 
 fn replay_all(client: &Client, customer: &str) -> usize {
