@@ -65,9 +65,11 @@ impl Driver {
 
     /// On the leader: proposes to remove the lost member that has a new node's name. Returns whether its removal is in progress.
     pub(super) fn remove_predecessor(&mut self, new: &Admission) -> bool {
-        let is_new_here = new.cluster.is_none() && new.wants == self.state.cluster;
+        let may_join = new.cluster.is_none()
+            && new.wants == self.state.cluster
+            && new.release.check_serves(&self.state.finalized).is_ok();
         let known = self.state.members.get(&new.node);
-        if is_new_here && known.is_some_and(|old| old.disk != new.disk && old.phase == Phase::Lost) {
+        if may_join && known.is_some_and(|old| old.disk != new.disk && old.phase == Phase::Lost) {
             // Bound to this version, so that it fails if the member returns first.
             let (ask, seen) = (Ask::Remove { node: new.node.clone() }, Some(self.state.version));
             let removal = Command::Operator { ask, seen };
