@@ -97,11 +97,6 @@ impl<'a> LookUp<'a> {
         None
     }
 
-    /// Compiles a key that may be absent. `None` if it is present and wrong.
-    pub fn optional<W, T>(written: &Option<W>, compile: impl FnOnce(&W) -> Option<T>) -> Option<Option<T>> {
-        written.as_ref().map_or(Some(None), |written| compile(written).map(Some))
-    }
-
     pub fn warning(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         self.findings.warning(at, what, fix);
     }
@@ -406,6 +401,11 @@ impl<'a> LookUp<'a> {
             }
         }
     }
+}
+
+/// Compiles a key that may be absent. `None` if it is present and wrong.
+pub fn optional<W, T>(written: &Option<W>, compile: impl FnOnce(&W) -> Option<T>) -> Option<Option<T>> {
+    written.as_ref().map_or(Some(None), |written| compile(written).map(Some))
 }
 
 /// Each text with what it compiles to.
