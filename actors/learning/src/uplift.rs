@@ -138,13 +138,16 @@ impl EffectModel {
         let learner = Learner { trials, weights: &weights, table: &table };
         let (fit, observed, _) = learner.fit(&all);
         let without_tags = untagged.fit_effect(&all, &observed, &learner.overlap(), Vec::new());
+        // Weighted by overlap, or the rare treatments of a leading model would drown the evidence that gave it the lead.
+        let ranking = qini(trials, &predictions, &learner.overlap());
+        let led_before = before.is_some_and(|model| model.leads);
         EffectModel {
             rules: fit.rules(&table),
             without_tags: without_tags.rules(&untagged),
             average: check.average(),
             gain: check.gain(),
             qini: qini(trials, &predictions, &weights),
-            leads: check.leads(before.is_some_and(|model| model.leads)),
+            leads: check.leads(led_before) || check.leads_by_ranking(ranking, led_before),
             ..empty
         }
     }

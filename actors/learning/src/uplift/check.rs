@@ -6,10 +6,8 @@ use super::{Estimate, TrialExample, Z};
 use playbook::statistics::sequence::reach;
 use serde::{Deserialize, Serialize};
 
-/// Each of the two ways to take the lead uses one side of this.
+/// Each of the three ways to take the lead uses one side of this.
 const ALPHA: f64 = 0.05;
-/// An accumulated model has a third way, with one side of this.
-const RANKING_ALPHA: f64 = 0.01;
 
 /// What a model expects of a trial that it has not seen.
 #[derive(Clone, Copy, Debug, Default)]
@@ -96,7 +94,7 @@ impl EffectCheck {
     /// The same by the Qini coefficient of these trials. Where outcomes are rare, it shows much sooner than the gain that a model has
     /// found real differences between customers.
     pub(super) fn leads_by_ranking(&self, qini: Estimate, led_before: bool) -> bool {
-        let errors = if led_before { Z } else { reach(self.average.size, RANKING_ALPHA) };
+        let errors = if led_before { Z } else { reach(self.average.size, ALPHA) };
         qini.mean > errors * qini.error && self.is_harmless()
     }
 

@@ -70,6 +70,18 @@ fn an_effect_that_needs_two_of_many_tags_is_found() {
 }
 
 #[test]
+fn a_model_that_ranks_customers_well_leads_before_its_gain_is_significant() {
+    // Those whom a contact harms are seldom contacted, so the gain of withholding is hard to measure.
+    let world = |tags: &[f64], _| match tags[0] {
+        ..0.2 => [0.5, 0.0, 8.0],
+        ..0.5 => [0.5, 0.0, -1.0],
+        _ => [0.01, 0.0, -2.0],
+    };
+    let model = EffectModel::learn(&trials("ranks", 1_500, 1, world), None, NOW);
+    assert!(model.leads && model.gain.interval()[0] < 0.0 && model.average.interval()[0] < 0.0, "{model:?}");
+}
+
+#[test]
 fn treating_the_best_customers_more_often_is_no_effect() {
     let world = |tags: &[f64], _| [0.1 + 0.8 * tags[0], 40.0 * tags[0], 0.0];
     let models = ["a", "b", "c"].map(|seed| EffectModel::learn(&trials(seed, 1_200, 3, world), None, NOW));
