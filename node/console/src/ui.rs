@@ -71,6 +71,13 @@ pub struct Confirm<'a> {
     pub back: &'a str,
 }
 
+impl<'a> Confirm<'a> {
+    /// For an action that can't be undone.
+    pub fn danger(title: &'a str, body: Markup, button: &'a str, back: &'a str) -> Self {
+        Confirm { title, body, button, tone: Tone::Bad, back }
+    }
+}
+
 /// An empty title leaves the heading out.
 pub fn card(title: &str, body: impl Render) -> Markup {
     html! { section.card { @if !title.is_empty() { h2 { (title) } } (body) } }

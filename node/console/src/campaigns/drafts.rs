@@ -64,13 +64,7 @@ pub(super) async fn discard(visit: Visit, payload: web::Payload) -> Result<HttpR
     if !form.is_confirmed() {
         let body =
             html! { p { "Its settings are lost. A campaign that is already scheduled stays as it is." } };
-        let step = Confirm {
-            title: "Discard this draft?",
-            body,
-            button: "Discard draft",
-            tone: Tone::Bad,
-            back: LIST,
-        };
+        let step = Confirm::danger("Discard this draft?", body, "Discard draft", LIST);
         return Ok(visit.confirm(&form, Place::Campaigns, &step));
     }
     visit.api.send(Method::DELETE, &api_path(form.text("draft")), &()).await?;

@@ -182,11 +182,7 @@ pub(super) async fn change(
         "cancel" => {
             let body = html! { p { "Nobody else is contacted, and messages that have not left are dropped. It can't be resumed." } };
             let (title, button) = ("Cancel this campaign?", "Cancel campaign");
-            return Ok(visit.confirm(
-                &form,
-                Place::Campaigns,
-                &Confirm { title, body, button, tone: Tone::Bad, back: &page },
-            ));
+            return Ok(visit.confirm(&form, Place::Campaigns, &Confirm::danger(title, body, button, &page)));
         }
         "archive" => (LIST, "The campaign is archived."),
         "unarchive" => (&*page, "The campaign is back in the list."),

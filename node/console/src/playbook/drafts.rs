@@ -100,13 +100,7 @@ pub(super) async fn act(
         "leave" => return Ok(working_draft::set(&visit, "", lead_to(&own))),
         "discard" if !form.is_confirmed() => {
             let body = html! { p { "Its changes are lost. Nothing that is published is affected." } };
-            let step = Confirm {
-                title: "Discard this draft?",
-                body,
-                button: "Discard",
-                tone: Tone::Bad,
-                back: &own,
-            };
+            let step = Confirm::danger("Discard this draft?", body, "Discard", &own);
             return Ok(visit.confirm(&form, Place::Drafts, &step));
         }
         "discard" => (Some((Method::DELETE, api_path(&id, ""))), "The draft was discarded."),

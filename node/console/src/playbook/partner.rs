@@ -215,13 +215,7 @@ pub(super) async fn withdraw(
     if !form.is_confirmed() {
         let body =
             html! { p { "What you have proposed is deleted. Offers that are published stay as they are." } };
-        let step = Confirm {
-            title: "Withdraw this proposal?",
-            body,
-            button: "Withdraw",
-            tone: Tone::Bad,
-            back: &list,
-        };
+        let step = Confirm::danger("Withdraw this proposal?", body, "Withdraw", &list);
         return Ok(visit.confirm(&form, Place::Offers, &step));
     }
     let offer = request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));

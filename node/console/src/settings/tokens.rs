@@ -119,8 +119,7 @@ async fn revoke(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
     let form = visit.read_form(payload).await?;
     if !form.is_confirmed() {
         let body = html! { p { bdi { (form.text("name")) } " loses access at once. This can't be undone." } };
-        let step =
-            Confirm { title: "Revoke this token?", body, button: "Revoke", tone: Tone::Bad, back: PATH };
+        let step = Confirm::danger("Revoke this token?", body, "Revoke", PATH);
         return Ok(visit.confirm(&form, Place::Settings, &step));
     }
     visit.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("id"))), &()).await?;
