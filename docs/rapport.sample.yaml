@@ -35,8 +35,11 @@
 # The console's client id at the provider. Tokens that were issued for it are accepted too. Default none: `oidc_audience`.
 #oidc_client_id: null
 
-# The secret of that client; better given as RAPPORT_OIDC_CLIENT_SECRET than in a file. Default none: a public client.
+# The secret of that client. Default none: a public client.
 #oidc_client_secret: null
+
+# A file from which `oidc_client_secret` is read at startup. Default none.
+#oidc_client_secret_file: null
 
 # The scopes that the console requests, separated by spaces. Default none: `openid profile email`, and `offline_access` where the
 # provider needs it to issue refresh tokens.
@@ -76,8 +79,17 @@
 #start_paused: false
 
 # The secret, of at least 16 bytes, under which the journal hashes the ids of erased customers; the same for all nodes. Keep it
-# apart from the store and its backups, and give it as RAPPORT_JOURNAL_KEY. Default none.
+# apart from the store and its backups. Default none.
 #journal_key: null
+
+# A file from which `journal_key` is read at startup. Default none.
+#journal_key_file: null
+
+# Former values of `journal_key`, one per line, for replaying erasures from before a rotation. Default none.
+#journal_old_keys: null
+
+# A file from which `journal_old_keys` is read at startup. Default none.
+#journal_old_keys_file: null
 
 # Where customers are stored. `embedded` is SQLite in the data directory and needs nothing else;
 # `scylla` is a ScyllaDB or Cassandra cluster, prepared with `rapport store migrate`. Default embedded.
@@ -92,8 +104,11 @@
 # The role to log in as at the scylla store. Default none.
 #scylla_user: null
 
-# Its password; better given as RAPPORT_SCYLLA_PASSWORD than in a file. Default none.
+# Its password. Default none.
 #scylla_password: null
+
+# A file from which `scylla_password` is read at startup. Default none.
+#scylla_password_file: null
 
 # The data centre whose servers are queried and whose quorum counts, the same for every node of a
 # keyspace. Default that of the first server.
@@ -129,7 +144,11 @@
 # a list also creates it. Members discover each other afterwards. Default empty.
 #join: ''
 
-# This node's failure domain, such as a rack. Default none.
+# Lets a starting node that was removed, or lost its data directory, join as a new member in place of the old one, once a
+# majority has declared that one lost. Default false.
+#auto_rejoin: false
+
+# This node's failure domain, such as a rack, or two levels as `zone/machine`. Voters are spread over them. Default none.
 #zone: null
 
 # The authorities that sign the nodes' certificates, a PEM file. With it nodes talk to each other by
@@ -152,6 +171,14 @@
 
 # Directories besides the data directory in which a playbook may name files, separated by commas. Default empty.
 #allowed_paths: ''
+
+# Addresses that replace the playbook's in this environment, the same on all nodes, such as
+# `{channels: {sms: {host: smsc.test, port: 2775}}}`. Also takes `feeds`, `sources`, `hubs` and `billing`. Default empty.
+#endpoints: {}
+
+# Disconnects every channel, feed, source and hub, and billing, unless `endpoints` gives it an address. A copy of production then
+# reaches no customer. Default false.
+#staging: false
 
 # The directory of the initial playbook, activated only if no playbook was ever active. Later starts
 # keep the active playbook and log a warning if the directory differs; `rapport playbook apply` changes
