@@ -44,7 +44,7 @@ impl RunMonitor {
         match run.scan_id() {
             None => (self.moved_at, self.is_failing, self.progress, self.walked) = (now, false, 0.0, 0),
             Some(_) if matches!(step(core, run), RunStep::Wait(_)) => {
-                (self.moved_at, self.is_failing) = (now, false)
+                (self.moved_at, self.is_failing) = (now, false);
             }
             Some(id) if now.since_ms(self.read_at).abs() >= READ_EVERY_MS => {
                 self.read_at = now;
