@@ -97,7 +97,7 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "family_max" => source.family_max = whole_number(name, node, findings),
         "approvals" => source.approvals = whole_number(name, node, findings),
         "test_release" if PLAYBOOK.get(name).is_some() => {
-            source.test_release = whole_number(name, node, findings)
+            source.test_release = whole_number(name, node, findings);
         }
         "channels" => source.channels = channels::channels(node, findings),
         "blocklists" => source.blocklists.extend(list("blocklist").read(channels::blocklist)),

@@ -235,7 +235,7 @@ async fn read_frames(
                 }
             }
             Frame::TestRelease if ClusterVersion::TEST.is_supported() => {
-                warn!("a peer runs the test release")
+                warn!("a peer runs the test release");
             }
             Frame::Ping => {
                 // A queue full of answers says as much as a pong.
