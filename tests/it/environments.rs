@@ -181,7 +181,9 @@ fn a_replay_finds_the_keys_from_before_a_rotation() {
     fs::write(&old, "the key of nobody at all\nthe key in the time of ann\n").unwrap();
     let restored = first.elsewhere("n1").playing(first.path().join("playbook")).start();
     let replay = || {
-        ["ann", "bob", "cem"].iter().for_each(|id| restored.client().grant(id));
+        for id in ["ann", "bob", "cem"] {
+            restored.client().tag(id, &json!({"n": 1})).ok();
+        }
         rapport(&[
             "store",
             "replay",
