@@ -244,7 +244,7 @@ fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, described: &mut D
 fn row(name: &str, schema: &Schema, is_required: bool) -> String {
     assert!(!schema.description.is_empty(), "the schema does not describe {name}");
     let (required, default) = match &schema.default {
-        _ if is_required => (", required", String::new()),
+        _ if is_required => (" (required)", String::new()),
         Some(value) => ("", format!(" Default: `{}`.", as_written(value))),
         None => ("", String::new()),
     };
