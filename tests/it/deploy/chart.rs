@@ -111,7 +111,9 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
 #[test]
 #[ignore = "needs helm"]
 fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
-    assert_eq!(check_flags(&words_in(&template(&[ALL_VALUES]), "args")), 4);
+    // `--authority` reads its file even before `--help`.
+    let objects = template(&[ALL_VALUES, "--set=secrets.httpAuthority="]);
+    assert_eq!(check_flags(&words_in(&objects, "args")), 4);
     let nodes = template(&[ALL_VALUES, "--show-only=templates/nodes.yaml"]);
     check_variables(&nodes);
     let variables = nodes.lines().filter_map(|line| {
