@@ -11,7 +11,14 @@ const GOLDEN: &str = "data/formats/declarations.txt";
 /// The versions after that of the golden file. A declaration that names one, in its line or its comment, is left out.
 const UNRELEASED: &[&str] = &["ClusterVersion::TEST"];
 /// Their types count only if a stored type refers to them.
-const NOT_STORED: &[&str] = &["node/api/", "node/console/", "node/runtime/src/options"];
+const NOT_STORED: &[&str] = &[
+    "node/api/",
+    "node/console/",
+    "node/outbound/",
+    "node/protocols/",
+    "node/tables/",
+    "node/runtime/src/options",
+];
 /// Macros that declare many formats.
 const MACROS: &[&str] = &["sections! {", "keys! {"];
 /// What else begins a declaration of a format, apart from `Deserialize`.
@@ -24,6 +31,9 @@ const OPENINGS: &[&str] = &[
     "const FORMAT:",
     "fn write_form(",
     "fn encode(",
+    "fn cell(timestamp",
+    "fn body(self, at_ms",
+    "const SNAPSHOT_EVERY:",
     " Serialize for ",
     "msgpack::write",
     "msgpack::to_vec",

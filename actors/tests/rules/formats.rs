@@ -37,7 +37,9 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         let (mut bodies, personal) = fact::encode(&outcome.facts);
         fact::append_outcome_changes(&mut bodies, &outcome.evidence);
         samples.extend([("facts", bodies), ("personal facts", personal)]);
-        samples.extend(outcome.frames.into_iter().map(|frame| ("logged decision", frame.bytes)));
     }
+    let frames = ann.customer().log_decisions(&ann.logged);
+    samples.extend(frames.into_iter().map(|frame| ("logged decision", frame.bytes)));
+    samples.push(("snapshot delta", storage::delta::diff(&samples[0].1, &ann.snapshot)));
     samples
 }
