@@ -16,11 +16,16 @@ const THREE: [&str; 3] = ["n1", "n2", "n3"];
 
 #[test]
 #[ignore = "needs cql"]
-fn any_node_answers_for_any_customer_and_a_planned_stop_fails_no_call() {
-    let mut fleet = Fleet::of(&THREE);
+fn any_node_answers_for_any_customer() {
+    let fleet = Fleet::of(&THREE);
     forwarded_answers_are_the_owners(&fleet);
     lines_go_to_all_owners_and_count_once(&fleet);
+}
 
+#[test]
+#[ignore = "needs cql, --long"]
+fn a_planned_stop_fails_no_call() {
+    let mut fleet = Fleet::of(&THREE);
     let crowd = Crowd::begin(fleet.running());
     crowd.answers(200);
     for ix in [1, 2, 0] {
