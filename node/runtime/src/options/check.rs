@@ -29,8 +29,7 @@ impl NodeOptions {
         self.check_web_origins()?;
         self.check_allowed_hosts()?;
         self.check_links_url()?;
-        self.check_http_tls()?;
-        self.check_scylla_tls()?;
+        self.check_tls()?;
         self.check_issuer()?;
         telemetry::log_filter(&self.log).map_err(NodeError::Options)?;
         if cluster::ShardCount::new(self.shard_count).is_none() {
@@ -81,30 +80,22 @@ impl NodeOptions {
         }
     }
 
-    fn check_scylla_tls(&self) -> Result<(), NodeError> {
-        match [&self.scylla_tls_authority, &self.scylla_tls_certificate, &self.scylla_tls_key] {
-            [_, None, None] | [Some(_), Some(_), Some(_)] => Ok(()),
-            _ => Err(NodeError::Options(
-                "scylla_tls_certificate and scylla_tls_key must be set together, and with \
-                 scylla_tls_authority"
-                    .into(),
-            )),
-        }
-    }
-
-    fn check_http_tls(&self) -> Result<(), NodeError> {
-        let has_both = self.http_tls_certificate.is_some() && self.http_tls_key.is_some();
-        let has_any = self.http_tls_certificate.is_some()
-            || self.http_tls_key.is_some()
-            || self.http_tls_client_authority.is_some();
-        match has_any && !has_both {
-            true => Err(NodeError::Options(
-                "http_tls_certificate and http_tls_key must be set together, and are required by \
-                 http_tls_client_authority"
-                    .into(),
-            )),
-            false => Ok(()),
-        }
+    fn check_tls(&self) -> Result<(), NodeError> {
+        let http = [&self.http_tls_client_authority, &self.http_tls_certificate, &self.http_tls_key];
+        require(
+            matches!(http, [None, None, None] | [_, Some(_), Some(_)]),
+            "http_tls_certificate and http_tls_key must be set together, and are required by http_tls_client_authority",
+        )?;
+        let store = [&self.scylla_tls_authority, &self.scylla_tls_certificate, &self.scylla_tls_key];
+        require(
+            matches!(store, [_, None, None] | [Some(_), Some(_), Some(_)]),
+            "scylla_tls_certificate and scylla_tls_key must be set together, and with scylla_tls_authority",
+        )?;
+        let peer = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
+        require(
+            matches!(peer, [None, None, None] | [Some(_), Some(_), Some(_)]),
+            "peer_tls_authority, peer_tls_certificate and peer_tls_key must be set together or not at all",
+        )
     }
 
     /// A slip in one of them would keep a web site out without a word.
@@ -154,39 +145,30 @@ impl NodeOptions {
     }
 
     fn check_cluster(&self) -> Result<(), NodeError> {
-        let wrong = |what: &str| Err(NodeError::Options(what.to_string()));
-        let is_address = |text: &str| {
+        let is_address = |text: &String| {
             text.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
         };
-        if !self.joins().is_empty() && !self.is_member() {
-            return wrong(
-                "join needs peer, where this node listens for the others, and the store they share: add --peer HOST:PORT and \
-                 --store scylla",
-            );
-        }
-        if !self.joins().iter().all(|host| is_address(host)) {
-            return wrong("join must be host:port, more of them separated by commas");
-        }
-        if !self.peer.iter().chain(&self.peer_address).all(|address| is_address(address)) {
-            return wrong("peer and peer_address must be host:port");
-        }
-        if self.peer_address.is_none()
-            && self.peer.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0") || peer.starts_with("[::]"))
-        {
-            return wrong(
-                "peer listens on every address: set peer_address to the one at which other nodes reach this \
-                 node",
-            );
-        }
-        let tls = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
-        match tls.iter().filter(|file| file.is_some()).count() {
-            0 | 3 => Ok(()),
-            _ => wrong(
-                "peer_tls_authority, peer_tls_certificate and peer_tls_key must be set together or not at \
-                 all",
-            ),
-        }
+        require(
+            self.joins().is_empty() || self.is_member(),
+            "join needs peer, where this node listens for the others, and the store they share: add --peer HOST:PORT and \
+             --store scylla",
+        )?;
+        require(
+            self.joins().iter().all(is_address),
+            "join must be host:port, more of them separated by commas",
+        )?;
+        let mut own = self.peer.iter().chain(&self.peer_address);
+        require(own.all(is_address), "peer and peer_address must be host:port")?;
+        let is_wildcard = |peer: &String| peer.starts_with("0.0.0.0") || peer.starts_with("[::]");
+        require(
+            self.peer_address.is_some() || !self.peer.as_ref().is_some_and(is_wildcard),
+            "peer listens on every address: set peer_address to the one at which other nodes reach this node",
+        )
     }
+}
+
+fn require(holds: bool, error: &str) -> Result<(), NodeError> {
+    if holds { Ok(()) } else { Err(NodeError::Options(error.to_owned())) }
 }
 
 #[cfg(test)]

@@ -4,21 +4,20 @@
 //! sample.
 
 use super::{NodeOptions, file};
-use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
+use playbook::base::nearest::nearest;
 use serde_json::{Map, Value};
-use std::fmt;
 
 /// All keys, in the order of the fields.
 pub(super) fn known() -> Vec<String> {
-    let written = serde_json::to_string(&NodeOptions::default()).unwrap_or_default();
-    serde_json::from_str::<KeysInOrder>(&written).map(|keys| keys.0).unwrap_or_default()
+    let written = serde_json::to_string_pretty(&NodeOptions::default()).unwrap_or_default();
+    file::read(&written).unwrap_or_default().into_iter().map(|entry| entry.key).collect()
 }
 
 /// `options` with one key set; else what is wrong with the key or the value.
 pub(super) fn set(options: &NodeOptions, key: &str, value: Value) -> Result<NodeOptions, String> {
     let mut fields = fields_of(options);
     if !fields.contains_key(key) {
-        return Err(match nearest(key) {
+        return Err(match nearest(key, fields.keys().map(String::as_str)) {
             Some(near) => format!("unknown key {key}; did you mean {near}?"),
             None => format!("unknown key {key}; valid keys are {}", known().join(", ")),
         });
@@ -66,52 +65,5 @@ pub(super) fn fields_of(options: &NodeOptions) -> Map<String, Value> {
     match serde_json::to_value(options) {
         Ok(Value::Object(fields)) => fields,
         _ => Map::new(),
-    }
-}
-
-/// The known key that differs in the fewest letters, if it is at most two.
-fn nearest(key: &str) -> Option<String> {
-    let by_distance = known().into_iter().map(|near| (distance(key, &near), near)).min()?;
-    (by_distance.0 <= 2).then_some(by_distance.1)
-}
-
-/// Letters to change, add or take away to get from one word to the other.
-fn distance(from: &str, to: &str) -> usize {
-    let to: Vec<char> = to.chars().collect();
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (i, letter) in from.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for j in 0..to.len() {
-            let changed = diagonal + usize::from(letter != to[j]);
-            diagonal = row[j + 1];
-            row[j + 1] = changed.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[to.len()]
-}
-
-/// The keys of a JSON object in the order they are written in.
-struct KeysInOrder(Vec<String>);
-
-impl<'de> Deserialize<'de> for KeysInOrder {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct KeysVisitor;
-        impl<'de> Visitor<'de> for KeysVisitor {
-            type Value = KeysInOrder;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<KeysInOrder, A::Error> {
-                let mut keys = Vec::new();
-                while let Some((key, IgnoredAny)) = map.next_entry()? {
-                    keys.push(key);
-                }
-                Ok(KeysInOrder(keys))
-            }
-        }
-        deserializer.deserialize_map(KeysVisitor)
     }
 }
