@@ -77,7 +77,10 @@ impl Node {
 }
 
 /// Spells out the characters that a reader could not see, or that would steer a terminal.
-fn reveal(text: &str) -> String {
+fn reveal(text: String) -> String {
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return text;
+    }
     let mut revealed = String::with_capacity(text.len());
     for letter in text.chars() {
         // Joiners, fillers and variation selectors are valid in prose, so no check rejects them.
@@ -208,7 +211,7 @@ impl Findings {
 
     fn diagnostic(&self, severity: Severity, at: FilePosition, what: String, fix: String) -> Diagnostic {
         let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
-        Diagnostic { severity, file, line: at.line as usize, what: reveal(&what), fix: reveal(&fix) }
+        Diagnostic { severity, file, line: at.line as usize, what: reveal(what), fix: reveal(fix) }
     }
 
     /// Warnings never displace errors.
