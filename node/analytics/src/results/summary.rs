@@ -72,7 +72,7 @@ fn rate_words(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Op
     let verdict = verdict_words(outcome.verdict, outcome.days_needed);
     let verdict = match outcome.verdict? {
         ResultWord::TooEarly if outcome.count == 0 && lift == 0.0 => "nothing has happened yet".to_owned(),
-        ResultWord::TooEarly => {
+        ResultWord::TooEarly if visible <= 100.0 => {
             format!("{verdict}; the minimum detectable effect is now {visible:.2} points")
         }
         _ => verdict,

@@ -4,6 +4,7 @@ use super::{PrintArgs, amount, in_unit, percent};
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count};
 use clap::{Args, ValueEnum};
+use node_api::plain_words::reason;
 use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer, unit_label};
 use serde_json::{Value, json};
 
@@ -96,11 +97,12 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
     }
     let mut withheld = Vec::from_iter(&kpis.withheld);
     withheld.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-    let withheld =
-        Vec::from_iter(withheld.iter().map(|(why, count)| format!("{why} {}", format_count(**count))));
+    let withheld = Vec::from_iter(
+        withheld.iter().map(|(why, count)| format!("\n{:>13}  {}", format_count(**count), reason(why))),
+    );
     let why = match withheld.is_empty() {
         true => String::new(),
-        false => format!("\n\nDecisions in which offers were excluded by: {}", withheld.join(", ")),
+        false => format!("\n\nDecisions in which offers were excluded, by reason:{}", withheld.concat()),
     };
     let drifts: Vec<String> = kpis.drifts.iter().map(drift).collect();
     let currency = kpis.currency.as_ref().map_or_else(String::new, |it| format!("; costs in {}", it.show()));
@@ -140,4 +142,20 @@ fn kpis_csv(kpis: &KpisAnswer) -> Vec<Value> {
         rows.push(cells.chain(outcomes).collect());
     }
     rows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::fixture;
+
+    #[test]
+    fn amounts_have_units_and_reasons_are_in_words() {
+        let total = json!({"outcomes": {"purchase": {"events": 3, "mean": 14.61, "unit": "data.amount"}}});
+        let text = kpis_table(&fixture(json!({"currency": "EUR", "total": total, "withheld": {"cap": 7}})));
+        assert!(
+            text.contains("3 purchase (mean 14.61 EUR)") && text.ends_with("7  frequency cap reached"),
+            "{text}"
+        );
+    }
 }
