@@ -70,6 +70,7 @@ fn a_partner_is_added_and_gets_a_token() {
     browser.fill("Name", "<i>Bea</i>");
     browser.press("Create token");
     browser.see("only to <i>Bea</i>");
+    browser.picture("token-created");
     let text = browser.text();
     let token = text.split_whitespace().find(|word| word.starts_with("rapport_")).expect("a token");
     let status =
@@ -77,6 +78,7 @@ fn a_partner_is_added_and_gets_a_token() {
     assert_eq!([status("/v1/proposals/bean-there/offers"), status("/v1/playbooks")], [200, 403]);
 
     browser.press("Access tokens");
+    browser.picture("tokens");
     browser.press_in("<i>Bea</i>", "Revoke");
     browser.press("Revoke");
     browser.see("The token is revoked");

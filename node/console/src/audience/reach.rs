@@ -177,7 +177,7 @@ pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
             }
             @if !reasons.is_empty() { div { p { strong { "Why the others get no message now" } } (ui::bars(&reasons)) } }
             p.quiet.small {
-                @if sample.is_all() { "All " (many(looked.walked, "customer")) " were checked." }
+                @if sample.is_all() { "From the whole base of " (many(looked.walked, "customer")) "." }
                 @else { "From a sample of " (many(looked.walked, "customer")) ", with 95 % confidence intervals." }
                 @if found.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
                 @if found.not_looked_at > 0 {

@@ -193,7 +193,9 @@ fn forecast(
     texts: &[MessagePreviewAnswer],
 ) -> Markup {
     let (found, body) = (&sample.found, &plan.body);
-    let audience = ui::figure("Audience", sample.audience(), "customers");
+    let size = sample.audience();
+    let (size, interval) = size.split_at(size.find(" (").unwrap_or(size.len()));
+    let audience = ui::figure("Audience", size, format!("customers{interval}"));
     if !sample.is_scalable() {
         return html! { div.figures { (audience) } };
     }
