@@ -110,6 +110,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     browser.choose("Channel", "SMS");
     browser.press("Next");
     browser.press("Next");
+    browser.choose("Control group of this campaign", "None");
     browser.press("Next");
     browser.press("Launch now");
     until("the campaign's messages arrive", || (gateway.received().len() == 3).then_some(()));
