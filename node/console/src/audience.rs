@@ -174,7 +174,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
         @if audience.list && visit.may(Right::List) { (ui::link_button(&format!("{path}/members"), "View members", "")) }
         @if !audience.archived {
             @if visit.may(Right::Draft) { (ui::link_button(&with_audience("offers"), "Create offer", "")) }
-            @if visit.may(Right::Publish) { (ui::link_button(&with_audience("campaigns"), "Create campaign", "primary")) }
+            @if visit.may(Right::Draft) { (ui::link_button(&with_audience("campaigns"), "Create campaign", "primary")) }
         }
     };
     let size = html! {

@@ -105,6 +105,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
 
     browser.open(&page);
     browser.press("Create campaign");
+    assert_eq!(browser.value("Audience"), id);
     browser.fill("Name", "Autumn");
     browser.press("Next");
     browser.choose("Channel", "SMS");

@@ -40,7 +40,7 @@ pub(super) struct Wizard<'a> {
     step: usize,
 }
 
-/// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or empty.
+/// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or with only an `audience`.
 pub(super) async fn open(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Draft)?;
     if !visit.query().has("draft") {
@@ -110,7 +110,13 @@ impl<'a> Wizard<'a> {
                 let channels = plan::channels(playbook);
                 let usual = [PREFERRED, "sms"].into_iter().find(|id| channels.contains(id));
                 let channel = Some(usual.or(channels.first().copied()).unwrap_or(PREFERRED).into());
-                CampaignBody { channel, control_share: Some(CONTROL_SHARE), ..CampaignBody::default() }
+                let audience = Some(query.text("audience")).filter(|id| !id.is_empty()).map(Into::into);
+                CampaignBody {
+                    audience,
+                    channel,
+                    control_share: Some(CONTROL_SHARE),
+                    ..CampaignBody::default()
+                }
             }
         };
         let plan = Plan { is_change: run.is_some_and(|run| run.run == body.run), body };
