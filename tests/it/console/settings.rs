@@ -245,7 +245,7 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
         ("Attributes", "customer,mail", "c-#,c-#@home.example"),
         ("Consents", "customer,purpose,channel,state,at", "c-#,marketing,any,granted,2020-01-31"),
     ] {
-        let rows = Vec::from_iter((1..=20).map(|n: u32| row.replace('#', &n.to_string())));
+        let rows = Vec::from_iter((1..=50).map(|n: u32| row.replace('#', &n.to_string())));
         let file = home.path().join(format!("{kind}.csv"));
         std::fs::write(&file, format!("{header}\n{}\n", rows.join("\n"))).unwrap();
         browser.go("Customers");
@@ -254,7 +254,7 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
         browser.upload("CSV file", &file);
         browser.press("Upload");
         browser.press("Import");
-        browser.see("20 rows applied");
+        browser.see("50 rows applied");
     }
     connect_relay(&browser, &relay);
     open_new(&browser, "Contact policy", "frequency cap");
@@ -278,8 +278,10 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     browser.press("Next");
     browser.press("Launch now");
     browser.see("Completed");
-    // One of the twenty is in the control group.
-    let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() == 19));
+    let counts = client.get("/v1/campaigns/weekend").ok()["counts"].take();
+    let sent = 50 - counts["reasons"]["holdout"].as_u64().unwrap() as usize;
+    assert!(sent < 49, "a comparison needs two customers in the control group: {counts}");
+    let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() == sent));
     assert_eq!(mails[0]["headers"]["subject"], "Weekend pass");
     let customer = mails[0]["envelope"][1].as_str().unwrap().replace("@home.example", "");
     let again = client.decide(&customer, &json!({"channel": "email", "direction": "outbound"})).ok();
@@ -291,8 +293,8 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     let page = browser.place();
     until("the outcome's worth in the result", || {
         browser.open(&page);
-        browser.text().contains("EUR 5").then_some(())
+        browser.text().contains("EUR\u{a0}5.00").then_some(())
     });
-    browser.see("Sent 19");
+    browser.see(&format!("Sent {sent}"));
     browser.look_over("settings-first-result");
 }

@@ -1,6 +1,6 @@
 //! Home: what the whole programme earned in a calendar period, against the period before.
 
-use super::lift::{self, NO_WORTH, Verdict, WRONG_SIZES};
+use super::lift::{self, Verdict, WRONG_SIZES};
 use super::period::{CALENDAR, Period, day_name, days_name, period_name};
 use super::{activity, label, money, rate, signed};
 use crate::chart::{self, Point};
@@ -144,7 +144,7 @@ fn headline(visit: &Visit, overview: &OverviewAnswer) -> Markup {
                 "It takes a universal control group: customers who get no marketing. The playbook has none."
             }
             (_, None) => "No customers were counted both in and outside the control group in this period.",
-            _ => NO_WORTH,
+            _ => lift::why_no_net_value(visit),
         };
         return html! { h2 { "Net incremental value" } p.quiet { (why) } };
     };

@@ -202,14 +202,20 @@ pub(super) fn effect(visit: &Visit, report: &ResultsAnswer, groups: &[GroupAnswe
         @if report.covers_all_marketing && *report.kind != *"experiment" { (ui::notice(Tone::Warn, ALL_MARKETING)) }
         @match treated.filter(|_| has_control).map(|group| group.net_value.as_ref()) {
             Some(Some(net)) => { div.headline { div { (net_total(visit, net)) (net_details(visit, net)) } } }
-            Some(None) => { p.quiet { (NO_WORTH) } }
+            Some(None) => { p.quiet { (why_no_net_value(visit)) } }
             None => { p.quiet { "No control group with comparable customers was counted, so the effect is unknown." } }
         }
     }
 }
 
-pub(super) const NO_WORTH: &str = "There is no net value, because no outcome in the playbook has a worth. \
-                                   Give purchases and churn a worth in your currency.";
+pub(super) fn why_no_net_value(visit: &Visit) -> &'static str {
+    let mut outcomes = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.outcomes);
+    if outcomes.any(|outcome| outcome.worth.is_some()) {
+        "There is no net value yet, because a group has too few customers to compare."
+    } else {
+        "There is no net value, because no outcome in the playbook has a worth. Give purchases and churn a worth in your currency."
+    }
+}
 
 pub(super) fn net_total(visit: &Visit, net: &NetValueAnswer) -> Markup {
     let Some(verdict) = Verdict::of_net(net) else {
