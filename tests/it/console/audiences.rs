@@ -121,8 +121,11 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
         (report["items"][0]["id"] == id && report["items"][0]["sent"] == 3).then_some(())
     });
 
+    // A campaign that has ended no longer uses its audience.
+    let later = json!({"run": "winter", "title": "Winter", "channel": "sms", "audience": id, "start": "2100-01-01T10:00"});
+    client.json("POST", "/v1/campaigns", &later).ok();
     browser.open(&page);
-    for words in ["Starter Offer", "Autumn Campaign", "Matching customers 3"] {
+    for words in ["Starter Offer", "Winter Campaign", "Matching customers 3"] {
         browser.see(words);
     }
     browser.look_over("audience");

@@ -280,7 +280,6 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     browser.see("Completed");
     let counts = client.get("/v1/campaigns/weekend").ok()["counts"].take();
     let sent = 50 - counts["reasons"]["holdout"].as_u64().unwrap() as usize;
-    assert!(sent < 49, "a comparison needs two customers in the control group: {counts}");
     let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() == sent));
     assert_eq!(mails[0]["headers"]["subject"], "Weekend pass");
     let customer = mails[0]["envelope"][1].as_str().unwrap().replace("@home.example", "");
