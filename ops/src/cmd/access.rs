@@ -170,11 +170,11 @@ mod tests {
         let now = Timestamp::parse("2026-06-01T00:00:00Z").expect("a time");
         let all =
             [token("t-1", None, None), token("t-2", Some(past), None), token("t-3", Some(ahead), Some(past))];
-        let told = render(&all, now);
-        let lines: Vec<&str> = told.lines().collect();
+        let table = render(&all, now);
+        let lines: Vec<&str> = table.lines().collect();
         assert!(
-            !lines[1].contains("ended") && lines[2].contains("ended") && lines[3].contains("revoked"),
-            "{told}"
+            !lines[1].contains("expired") && lines[2].contains("expired") && lines[3].contains("revoked"),
+            "{table}"
         );
         assert!(render(&[], now).contains("token create"));
     }

@@ -479,8 +479,8 @@ mod tests {
             "cluster 00ab: member here, led by n2, state version 9",
             "frozen",
             "1 shards moving, 0 paused",
-            "n1    active, cordoned  yes         8       0      1      2       -  h:7080",
-            "n2    active            leads       8       1      0      1   12 ms  h:7081",
+            "n1    active, cordoned  yes         8         0         1      2       -  h:7080",
+            "n2    active            leads       8         1         0      1   12 ms  h:7081",
         ] {
             assert!(text.contains(expected), "{expected:?} in\n{text}");
         }
