@@ -125,6 +125,8 @@ impl RolloutArgs {
             Step::Wait(format!("{node} to hand over its vote"))
         } else if let Some(node) = find(|one| one.down).or_else(|| find(|one| one.phase != "left")) {
             Step::Change { verb: "remove", node }
+        } else if !self.force && !has_spare_voter(&agreed.members) {
+            Step::Wait("other members to replace the voters that are down".to_owned())
         } else {
             Step::Done
         })
@@ -155,22 +157,30 @@ impl RolloutArgs {
     }
 }
 
+/// Whether the current voters keep their majority during a restart. Members without a vote are no help until they are promoted.
+fn has_spare_voter(members: &[MemberAnswer]) -> bool {
+    let voters = members.iter().filter(|one| one.votes).count();
+    let up = members.iter().filter(|one| one.votes && !one.down).count();
+    up == voters || up > voters / 2 + 1
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::fixture::fixture;
 
     /// One letter per member: active, joining, lost (x), draining with and without shards, removed with and without a vote.
+    /// `l` is active and `y` is lost, both without a vote.
     fn step(members: &str, prefix: &str, replicas: u16, force: bool) -> String {
         let member = |(number, letter): (usize, char)| {
             let phase = match letter {
-                'a' => "active",
+                'a' | 'l' => "active",
                 'j' => "joining",
-                'x' => "lost",
+                'x' | 'y' => "lost",
                 'D' | 'd' => "draining",
                 _ => "left",
             };
-            json!({"node": format!("n{number}"), "phase": phase, "down": letter == 'x', "votes": letter != 'r',
+            json!({"node": format!("n{number}"), "phase": phase, "down": "xy".contains(letter), "votes": !"lry".contains(letter),
                    "owned_count": u8::from("aD".contains(letter))})
         };
         let members = Vec::from_iter(members.chars().enumerate().map(member));
@@ -201,7 +211,10 @@ mod tests {
             ("axa", 5, "lose the quorum"),
             ("aja", 3, "lose the quorum"),
             ("ara", 3, "lose the quorum"),
-            ("axaa", 4, "done"),
+            ("axal", 4, "replace the voters"),
+            ("ayaa", 4, "done"),
+            ("axxaallll", 9, "replace the voters"),
+            ("ayyaaaall", 9, "done"),
             ("axaaa", 5, "done"),
             ("axaaa", 3, "lose the quorum"),
             ("axxaa", 5, "replace n1, n2"),
