@@ -65,11 +65,7 @@ pub fn publish_first(world: &mut World) {
         ("journeys", vec![journey(0)]),
         ("experiments", vec![experiment(0, 0.5)]),
     ];
-    let mut yaml = include_str!("playbook.yaml")
-        .replace("GATEWAY", &world.carrier.server.url("send"))
-        .replace("SMSC_PORT", &world.servers.smsc.port.to_string())
-        .replace("RELAY_PORT", &world.servers.relay.port.to_string())
-        .replace("FOLDER", world.site.folder().to_str().unwrap());
+    let mut yaml = include_str!("playbook.yaml").to_owned();
     for (section, list) in sections {
         yaml += &format!("{section}:\n");
         for item in list {

@@ -1,4 +1,5 @@
 # What never changes. marketers.rs adds offers, audiences, journeys and experiments.
+# The nodes are in staging: their `endpoints` replace every address, through all edits, rollbacks and restarts.
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}
@@ -15,26 +16,26 @@ events:
 outcomes:
   - {id: purchase, on: bought, amount: data.amount, worth: data.amount}
 sources:
-  - {id: shop, kind: folder, path: "FOLDER", unknown_subjects: reject, mapping: {constants: {type: bought}}}
+  - {id: shop, kind: folder, path: /nonexistent/shop, unknown_subjects: reject, mapping: {constants: {type: bought}}}
 channels:
   app: {kind: inbound}
   # No SMS channel has the word "sms" in its name. Marketing leaves by the first, and replies arrive at the others.
-  brand: {kind: webhook, url: "GATEWAY", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
+  brand: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
   shortcode:
     kind: http
-    url: "GATEWAY"
+    url: "https://gateway.invalid/send"
     to: t.phone
     sms: true
     cost: 0.04
     timeout: 60s
     retry_first: 5m
     replies: {each: results, address: from, text: text, id: id}
-  jasmin: {kind: http, url: "GATEWAY", to: t.phone, sms: true, replies: {address: from, text: content, response: ACK/Jasmin}}
-  smsc: {kind: smpp, host: 127.0.0.1, port: SMSC_PORT, system_id: rapport, sender: "1234", to: t.phone, cost: 0.04,
+  jasmin: {kind: http, url: "https://gateway.invalid/send", to: t.phone, sms: true, replies: {address: from, text: content, response: ACK/Jasmin}}
+  smsc: {kind: smpp, host: smsc.invalid, port: 2775, system_id: rapport, sender: "1234", to: t.phone, cost: 0.04,
     timeout: 60s, retry_first: 5m, give_up_after: 1h}
-  relay: {kind: smtp, host: 127.0.0.1, port: RELAY_PORT, tls: none, from: bounces@telco.example, to: t.billing_email, cost: 0.01,
+  relay: {kind: smtp, host: relay.invalid, port: 25, tls: none, from: bounces@telco.example, to: t.billing_email, cost: 0.01,
     timeout: 60s, retry_first: 5m, give_up_after: 1h}
-  email: {kind: webhook, url: "GATEWAY", to: t.email, cost: 0.01, timeout: 60s, retry_first: 5m}
+  email: {kind: webhook, url: "https://gateway.invalid/send", to: t.email, cost: 0.01, timeout: 60s, retry_first: 5m}
 layouts:
   - {id: brand, html: '<html><body>{{ content }}<a href="{{ unsubscribe_url }}">Unsubscribe</a></body></html>'}
 blocklists:

@@ -4,7 +4,7 @@ use crate::harness::{Client, Said, rapport, until};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 use std::sync::Arc;
 use storage::{Memory, Store};
@@ -23,10 +23,12 @@ pub struct Site {
 }
 
 impl Site {
-    pub fn start(nodes: usize, now: Timestamp) -> Site {
+    /// `channels` has the endpoint of each channel.
+    pub fn start(nodes: usize, now: Timestamp, channels: &Json) -> Site {
         let dir = tempfile::tempdir().unwrap();
         let folder = dir.path().join("shop");
         std::fs::create_dir(&folder).unwrap();
+        let endpoints = json!({"channels": channels, "sources": {"shop": {"path": folder}}});
         let options = NodeOptions {
             shard_count: SHARDS as u32,
             thread_count: 2,
@@ -34,6 +36,8 @@ impl Site {
             links_url: Some(LINKS_URL.to_owned()),
             deadline_ms: 30_000,
             allowed_paths: folder.display().to_string(),
+            staging: true,
+            endpoints: serde_json::from_value(endpoints).unwrap(),
             ..NodeOptions::default()
         };
         let (clock, store) = (TestClock::at(now), Arc::new(Memory::default()) as Arc<dyn Store>);

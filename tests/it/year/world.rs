@@ -7,6 +7,7 @@ use super::marketers::Catalogue;
 use super::protocols::Servers;
 use super::site::Site;
 use playbook::Timestamp;
+use serde_json::json;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
@@ -37,10 +38,17 @@ pub struct World {
 
 impl World {
     pub fn start(seed: u64, nodes: usize) -> World {
+        let (carrier, servers) = (Carrier::start(seed), Servers::start());
+        let gateway = json!({"url": carrier.server.url("send")});
+        let channels = json!({
+            "brand": gateway, "shortcode": gateway, "jasmin": gateway, "email": gateway,
+            "smsc": {"host": "127.0.0.1", "port": servers.smsc.port},
+            "relay": {"host": "127.0.0.1", "port": servers.relay.port},
+        });
         World {
-            site: Site::start(nodes, time(0)),
-            carrier: Carrier::start(seed),
-            servers: Servers::start(),
+            site: Site::start(nodes, time(0), &channels),
+            carrier,
+            servers,
             books: Books::default(),
             catalogue: Catalogue::default(),
             runs: Vec::new(),
