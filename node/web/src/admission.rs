@@ -291,16 +291,14 @@ fn ask_for_token(auth_mode: AuthMode) -> HttpResponse {
 pub async fn refuse_token(why: &TokenError) -> HttpResponse {
     if let TokenError::NotNow(why) = why {
         let detail = format!("the single sign-on provider is unavailable to verify this token: {why}");
-        let mut response = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail).response();
-        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("5"));
-        return response;
+        return Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail)
+            .retry_after(5000)
+            .response();
     }
     metrics::count_refused_access("bad_token");
     let Ok(_waiting) = REFUSALS.try_acquire() else {
         let detail = "too many invalid tokens are being refused; try again later with a valid one";
-        let mut response = Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_refused", detail).response();
-        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
-        return response;
+        return Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_refused", detail).response();
     };
     sleep(REFUSAL_TAKES).await;
     let detail = match why {

@@ -23,7 +23,8 @@ pub struct Problem {
     status: StatusCode,
     code: &'static str,
     detail: String,
-    retry_after_s: Option<u64>,
+    /// Sent with 429 and 503.
+    retry_after_s: u64,
     mistakes: Vec<MistakeAnswer>,
     rejected: Vec<RejectedEvent>,
 }
@@ -32,7 +33,7 @@ impl Problem {
     /// A problem. `code` is one of a closed list; `detail` says what to do.
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
         let (mistakes, rejected) = (Vec::new(), Vec::new());
-        Problem { status, code, detail: detail.into(), retry_after_s: None, mistakes, rejected }
+        Problem { status, code, detail: detail.into(), retry_after_s: 1, mistakes, rejected }
     }
 
     /// An invalid request.
@@ -113,8 +114,8 @@ impl Problem {
         matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
     }
 
-    fn retry_after(mut self, ms: u64) -> Self {
-        self.retry_after_s = Some(ms.div_ceil(1000).max(1));
+    pub(crate) fn retry_after(mut self, ms: u64) -> Self {
+        self.retry_after_s = ms.div_ceil(1000).max(1);
         self
     }
 
@@ -144,8 +145,8 @@ impl Problem {
     pub fn response(&self) -> HttpResponse {
         let mut response = HttpResponse::build(self.status);
         response.content_type("application/problem+json");
-        if let Some(seconds) = self.retry_after_s {
-            response.insert_header((RETRY_AFTER, seconds));
+        if self.passes_by_itself() {
+            response.insert_header((RETRY_AFTER, self.retry_after_s));
         }
         response.body(self.body())
     }
@@ -188,7 +189,7 @@ impl From<CallError> for Problem {
         let problem = Problem::new(status, error.code(), detail);
         match error.retry_after_ms() {
             Some(ms) => problem.retry_after(ms),
-            None => problem,
+            None => Problem { retry_after_s: 0, ..problem },
         }
     }
 }
@@ -230,10 +231,9 @@ impl From<StoreError> for Problem {
         match &error {
             StoreError::Corrupt(_) => Problem::ours("corrupt", error.to_string()),
             StoreError::Busy { .. } => {
-                Problem::new(StatusCode::TOO_MANY_REQUESTS, "overloaded", error.to_string()).retry_after(1000)
+                Problem::new(StatusCode::TOO_MANY_REQUESTS, "overloaded", error.to_string())
             }
-            _ => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", error.to_string())
-                .retry_after(1000),
+            _ => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", error.to_string()),
         }
     }
 }
@@ -264,11 +264,19 @@ mod tests {
         let overloaded = TurnError::Overloaded { what: "shard", retry_after_ms: 1500 };
         check(overloaded.into(), 429, "overloaded", Some("2"));
         check(TurnError::DeadlinePassed.into(), 503, "deadline_passed", Some("1"));
-        check(TurnError::NotOwner { shard: 7 }.into(), 503, "not_owner", None);
+        check(TurnError::NotOwner { shard: 7 }.into(), 503, "not_owner", Some("0"));
         check(TurnError::MaybeApplied("x".into()).into(), 503, "maybe_applied", Some("1"));
         check(TurnError::Unavailable("x".into()).into(), 503, "unavailable", Some("1"));
         check(TurnError::Corrupt("x".into()).into(), 500, "corrupt", None);
         check(CallError::NoPlaybook, 503, "no_playbook", Some("5"));
         check(CallError::Stopping, 503, "stopping", Some("1"));
+    }
+
+    #[test]
+    fn every_temporary_problem_says_when_to_retry() {
+        for (status, seconds) in [(429, Some("1")), (503, Some("1")), (409, None)] {
+            let response = Problem::new(StatusCode::from_u16(status).unwrap(), "unavailable", "").response();
+            assert_eq!(response.headers().get(RETRY_AFTER).map(|value| value.to_str().unwrap()), seconds);
+        }
     }
 }
