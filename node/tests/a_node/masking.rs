@@ -109,6 +109,26 @@ fn a_rounded_dry_run_has_counts_only_when_it_is_complete() {
 }
 
 #[test]
+fn a_dry_run_is_rounded_for_a_private_tag_in_an_entry_rule() {
+    let setup = start();
+    let journey = r#"
+events: [{type: joined}]
+journeys:
+  - {id: vip, purpose: service, entry: {on: joined, when: "t.income > 4710"}, steps: [{id: rest, wait: {for: 9d}, then: end}]}
+kpi:"#;
+    text(&setup.post(
+        ADMIN,
+        "/v1/playbooks",
+        &json!({"files": draft(&[("kpi:", journey)]), "activate": true}),
+    ));
+    let body = json!({"segment": "t.age == 0", "journey": "vip"});
+    let exact = setup.post(ADMIN, "/v1/reach", &body).json();
+    assert!(exact["customers"] == 2 && exact["would_get"] == 1, "{exact}");
+    let masked = setup.post(&setup.token("marketer", None), "/v1/reach", &body).json();
+    assert!(masked["would_get"] == 0 && masked["rounded"] == true, "{masked}");
+}
+
+#[test]
 fn an_exact_count_is_masked_per_reader() {
     let setup = start();
     let marketer = setup.token("marketer", None);
