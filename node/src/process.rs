@@ -351,12 +351,12 @@ pub fn run(options: NodeOptions) -> Result<(), NodeError> {
                 return Ok(());
             }
         };
-        let told = async {
-            // Not within the line of the log: what stands there does not happen when the level leaves the line out.
+        let shutdown = async {
+            // Outside the macro, whose arguments are not evaluated when its level is disabled.
             let signal = stop_requested.await;
             info!(signal, "stopping");
         };
-        let served = node.serve_until(told).await;
+        let served = node.serve_until(shutdown).await;
         telemetry::stop_traces();
         served
     })

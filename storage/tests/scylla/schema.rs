@@ -66,8 +66,8 @@ async fn a_newer_schema_is_used_until_it_drops_something() {
     type_in(&options, "DROP TABLE ks.totals").await;
     type_in(&options, "INSERT INTO ks.schema_versions (one, version, name) VALUES ('all', 99, 'later')")
         .await;
-    let told = refusal(&options).await;
-    assert!(told.contains("schema version 99") && told.contains("use release 0.9.0"), "{told}");
+    let error = refusal(&options).await;
+    assert!(error.contains("schema version 99") && error.contains("use release 0.9.0"), "{error}");
     assert!(matches!(migrate(&options, 1).await, Err(StoreError::Corrupt(text)) if text.contains("99")));
 }
 
@@ -82,12 +82,12 @@ async fn all_stores_of_a_keyspace_stay_in_one_data_centre() {
     let here = rows.first_row::<(String,)>().unwrap().0;
     let in_datacenter = |name: &str| ScyllaOptions { datacenter: Some(name.to_owned()), ..options.clone() };
     connect(&in_datacenter(&here)).await;
-    let told = refusal(&in_datacenter("nowhere")).await;
-    assert!(told.contains(&format!("one of {here}")), "{told}");
+    let error = refusal(&in_datacenter("nowhere")).await;
+    assert!(error.contains(&format!("one of {here}")), "{error}");
     // As a node of another data centre was there first.
     type_in(&options, "UPDATE ks.datacenter SET name = 'elsewhere' WHERE one = 'all' IF EXISTS").await;
-    let told = refusal(&options).await;
-    assert!(told.contains("set scylla_datacenter to elsewhere"), "{told}");
+    let error = refusal(&options).await;
+    assert!(error.contains("set scylla_datacenter to elsewhere"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

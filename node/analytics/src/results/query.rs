@@ -90,9 +90,9 @@ pub async fn report_of(
     let against = query.against.clone().or_else(|| reported.control(&groups));
     let answers = reported.compare(&groups, against.as_deref());
     let legacy = groups.values().any(GroupCounts::is_legacy);
-    let mut told = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
+    let mut summary = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
     let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
-    told.extend(has_legacy_messages.then(|| LEGACY_MESSAGES.to_owned()));
+    summary.extend(has_legacy_messages.then(|| LEGACY_MESSAGES.to_owned()));
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let covers_all_marketing =
         holdouts.any(|holdout| holdout.matches.is_none() && against.as_deref() == Some(&*holdout.id));
@@ -103,18 +103,18 @@ pub async fn report_of(
         kind.word().replace('_', " ")
     ));
     }
-    told.extend(sentences(&answers, against.as_deref(), playbook.map(|it| &*it.tenant.currency)));
-    told.extend(notes);
+    summary.extend(sentences(&answers, against.as_deref(), playbook.map(|it| &*it.tenant.currency)));
+    summary.extend(notes);
     if groups.contains_key(FOLLOW_UP) && against.is_none() {
-        told.push(NEEDS_OWN_HOLDOUT.to_owned());
+        summary.push(NEEDS_OWN_HOLDOUT.to_owned());
     }
     if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
-        told.push(
+        summary.push(
             "The playbook declares no outcomes, so only responses in experiments are counted.".to_owned(),
         );
     }
     if progress.has_gap {
-        told.push("Some facts were removed before they were counted.".to_owned());
+        summary.push("Some facts were removed before they were counted.".to_owned());
     }
     let experiment = reported.experiment();
     Ok(ResultsAnswer {
@@ -140,7 +140,7 @@ pub async fn report_of(
         segments: reported.compare_segments(&groups, against.as_deref()),
         against,
         groups: answers,
-        told,
+        told: summary,
     })
 }
 

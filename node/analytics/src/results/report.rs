@@ -451,14 +451,14 @@ mod tests {
         assert_eq!((shown.accepted, shown.responses["accepted"].lift), (1_350, None));
         assert_eq!((shown.fair, listed.outcomes["purchase"].lift), (Some(true), None));
         assert_eq!((control.customers, control.outcomes["purchase"].lift), (1_000, None));
-        let told = sentences(&answer, Some("universal"), None);
-        assert_eq!(told.len(), 2, "the rate and the amount: {told:?}");
+        let summary = sentences(&answer, Some("universal"), None);
+        assert_eq!(summary.len(), 2, "the rate and the amount: {summary:?}");
         assert!(
-            told[0].starts_with(
+            summary[0].starts_with(
                 "optimised, purchase: 15.00 % of 9000 customers, +10.00 points against universal"
             )
         );
-        assert!(told[0].ends_with(": better."), "{told:?}");
+        assert!(summary[0].ends_with(": better."), "{summary:?}");
     }
 
     #[test]
@@ -468,8 +468,11 @@ mod tests {
             ("universal".to_owned(), counts(500, 0.1, 50, 1.0)),
         ]
         .into();
-        let told = sentences(&OFFER.compare(&groups, Some("universal")), Some("universal"), None);
-        assert!(told[0].contains("should have about") && told[0].contains("before you trust"), "{told:?}");
+        let summary = sentences(&OFFER.compare(&groups, Some("universal")), Some("universal"), None);
+        assert!(
+            summary[0].contains("should have about") && summary[0].contains("before you trust"),
+            "{summary:?}"
+        );
         assert!(sentences(&[], None, None)[0].contains("holdouts"));
     }
 }

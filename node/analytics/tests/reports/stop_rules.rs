@@ -126,8 +126,8 @@ fn the_days_needed_are_those_after_which_the_difference_is_visible() {
     };
     let early = compared(10);
     let needed = early.outcomes["purchase"].days_needed.expect("too early");
-    let told = node_analytics::results::summary::sentences(&[early], Some("a"), None).join("\n");
-    assert!(told.contains(&format!("about {needed} days are still needed")), "{told}");
+    let summary = node_analytics::results::summary::sentences(&[early], Some("a"), None).join("\n");
+    assert!(summary.contains(&format!("about {needed} days are still needed")), "{summary}");
     let visible = |days| compared(10 + u64::from(days)).outcomes["purchase"].visible.expect("compared");
     assert!(visible(needed) <= 0.02 && visible(needed - 2) > 0.02, "{needed}");
 }
