@@ -13,6 +13,7 @@ use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, 
 use actors::serving::rate_limiter::RateLimiter;
 use engine::command::campaign::{CHANNEL_BUSY, OVER_BUDGET};
 use engine::decision::holds;
+use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::Active;
 use node_api::campaign::CampaignReject;
@@ -33,7 +34,7 @@ use tokio::time::{Instant, sleep};
 pub const KIND: ScanKind = ScanKind {
     name: "campaign",
     is_read_only: false,
-    run: |core, part| Box::pin(run_part(core, part)),
+    run: start_part,
     on_end: Some(|core, scan| Box::pin(rounds::finish_pass(core, scan))),
 };
 
@@ -66,6 +67,11 @@ const ROWS_IN_DOUBT: u64 = 4_000;
 const RECHECK_UNTIL: &str = "recheck_until";
 /// If none of so many customers can be decided for, the fault is not theirs.
 const HOPELESS: usize = 10;
+
+/// A closure in [`KIND`] would be compiled in the crate that joins the features, which the release profile does not optimise.
+fn start_part<'a>(core: &'a Core, part: &'a mut Part) -> LocalBoxFuture<'a, JobResult> {
+    Box::pin(run_part(core, part))
+}
 
 /// Records a failure with the run, where `campaign show` finds it.
 async fn run_part(core: &Core, part: &mut Part) -> JobResult {

@@ -15,7 +15,7 @@ const CALLBACK: Limits =
     Limits { body: BodyLimit::Form(crate::callbacks::BODY_BYTES_MAX), ..Limits::DOCUMENT };
 
 pub(crate) const ROUTES: &[Route] = &[
-    route!(Post, "/v1/customers/{id}/decisions", "decide", Decide, decisions::decide)
+    route!(Post, "/v1/customers/{id}/decisions", "decide", Decide, decisions::decide, hot)
         .summary("Get the next best action: the top recommendation and up to 12 more, with reasons.")
         .errors(&[400, 413, 422, 429, 503]),
     route!(Post, "/v1/customers/{id}/looks", "lookAhead", Look, looks::look_and_explain)

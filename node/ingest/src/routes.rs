@@ -8,7 +8,7 @@ use node_web::route;
 use node_web::routes::{FILE, JSON, LINES, Route, shape};
 
 pub(crate) const ROUTES: &[Route] = &[
-    route!(Post, "/v1/events", "postEvents", Events, events::post)
+    route!(Post, "/v1/events", "postEvents", Events, events::post, hot)
         .summary("Send events: one, a batch, or a stream of lines. Returns once the data is durable.")
         .takes_any(&[
             ("application/cloudevents+json", shape::<CloudEvent>),
@@ -43,13 +43,13 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 404, 413, 429, 503]),
     route!(Get, "/segment/v1/projects/{key}/settings", "segmentSettings", Collect, segment::settings)
         .summary("Return the settings that direct Segment's web SDK to this node."),
-    route!(Post, "/v1/imports/tags", "importTags", Ingest, imports::tags)
+    route!(Post, "/v1/imports/tags", "importTags", Ingest, imports::tags, hot)
         .summary(
             "Set tags of many customers: a stream of lines, or a table. Returns once the data is durable.",
         )
         .takes_any(&[(LINES, shape::<TagLine>), (FILE, shape::<TagLine>), ("text/csv", shape::<String>)])
         .errors(&[400, 413, 429, 503, 507]),
-    route!(Post, "/v1/imports/events", "importEvents", Ingest, imports::events)
+    route!(Post, "/v1/imports/events", "importEvents", Ingest, imports::events, hot)
         .summary(
             "Import events of many customers: a stream of lines, or a table. Returns once the data is \
              durable.",

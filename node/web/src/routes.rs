@@ -77,8 +77,21 @@ pub fn shape<T: JsonSchema + ?Sized>(generator: &mut SchemaGenerator) -> Schema 
 pub type JsonObject = serde_json::Map<String, serde_json::Value>;
 
 /// A [`Route`] with its method, path, operation id, the right that it needs, and its handler.
+///
+/// A handler is compiled in the crate that joins the route tables, which the release profile does not optimise. One that is marked
+/// `hot` is compiled in its own crate instead.
 #[macro_export]
 macro_rules! route {
+    ($method:ident, $path:expr, $operation:literal, $right:ident, $handler:path, hot) => {{
+        #[inline(never)]
+        fn start(
+            input: &mut $crate::extract::Input,
+        ) -> Result<$crate::handler::ResponseFuture, $crate::error::Problem> {
+            $crate::handler::Handler::start($handler, input)
+        }
+        let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
+        $crate::routes::Route::new(method, $path, $operation, right, &$handler, start)
+    }};
     ($method:ident, $path:expr, $operation:literal, $right:ident, $handler:path) => {{
         let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
         $crate::routes::Route::new(method, $path, $operation, right, &$handler, |input| {
