@@ -19,6 +19,7 @@ mod datacenter;
 mod copies;
 mod tls;
 mod link;
+mod driver;
 mod statements;
 mod customer_store;
 mod decision_log;

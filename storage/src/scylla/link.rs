@@ -3,7 +3,7 @@
 //! The driver handles token-aware routing, reconnection, and re-preparing statements after a server restart.
 
 use super::copies::Counts;
-use super::{datacenter, outcome, tls};
+use super::{datacenter, driver, outcome, tls};
 use crate::{ScyllaOptions, StoreError, metrics};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
@@ -79,7 +79,7 @@ impl Link {
         if let Some(user) = &options.user {
             builder = builder.user(user, options.password.as_deref().unwrap_or_default());
         }
-        let session = threads.run(async move { builder.build().await }).await?;
+        let session = threads.run(driver::connect(builder)).await?;
         let hosts = options.hosts.join(",");
         let session = session
             .map_err(|error| StoreError::Unavailable(format!("{hosts}: {}", outcome::describe(&error))))?;
@@ -133,7 +133,7 @@ impl Link {
     /// Prepares a statement; `ks.` in it stands for the keyspace.
     pub async fn prepare(&self, text: &str) -> Result<PreparedStatement, StoreError> {
         let text = text.replace("ks.", &format!("{}.", self.keyspace));
-        let prepared = self.session.prepare(text).await;
+        let prepared = driver::prepare(&self.session, text).await;
         prepared.map_err(|error| StoreError::Unavailable(outcome::describe(&error)))
     }
 
@@ -148,7 +148,7 @@ impl Link {
     pub async fn plain(&self, text: &str) -> Result<QueryResult, ExecutionError> {
         let mut statement = Statement::new(text.replace("ks.", &format!("{}.", self.keyspace)));
         statement.set_request_timeout(Some(PLAIN_TIMEOUT));
-        self.session.query_unpaged(statement, ()).await
+        driver::query(&self.session, statement).await
     }
 
     /// Reads a few rows of a system table, from one server if that is given.
@@ -164,7 +164,7 @@ impl Link {
             SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(node)), None)
         };
         statement.set_load_balancing_policy(from.map(only));
-        let result = Box::pin(self.session.query_unpaged(statement, ())).await;
+        let result = driver::query(&self.session, statement).await;
         let rows = result.map_err(|error| outcome::of_read(&error))?.into_rows_result();
         let rows = rows.map_err(|error| outcome::of_shape(&error))?;
         let typed = rows.rows::<R>().map_err(|error| outcome::of_shape(&error))?;
@@ -174,14 +174,14 @@ impl Link {
     pub async fn read(
         &self,
         statement: &PreparedStatement,
-        values: impl SerializeRow,
+        values: impl SerializeRow + Sync,
     ) -> Result<QueryRowsResult, StoreError> {
         let _permit = self.permit().await?;
         let is_serial = statement.get_consistency() == Some(Consistency::LocalSerial);
         let mut failing_since = None;
         let result = loop {
             count(statement, if is_serial { "serial_read" } else { "read" });
-            match self.session.execute_unpaged(statement, &values).await {
+            match driver::execute(&self.session, statement, &values).await {
                 Ok(result) => break result,
                 Err(error) => self.pause_or_fail(outcome::of_read(&error), &mut failing_since).await?,
             }
@@ -213,14 +213,14 @@ impl Link {
     pub async fn read_page(
         &self,
         statement: &PreparedStatement,
-        values: impl SerializeRow + Copy,
+        values: impl SerializeRow + Sync,
         paging: PagingState,
     ) -> Result<(QueryRowsResult, PagingStateResponse), StoreError> {
         let _permit = self.permit().await?;
         let mut failing_since = None;
         let (result, more) = loop {
             count(statement, "read");
-            match Box::pin(self.session.execute_single_page(statement, values, paging.clone())).await {
+            match driver::execute_page(&self.session, statement, &values, paging.clone()).await {
                 Ok(page) => break page,
                 Err(error) => self.pause_or_fail(outcome::of_read(&error), &mut failing_since).await?,
             }
@@ -234,7 +234,7 @@ impl Link {
     pub async fn write(
         &self,
         statement: &PreparedStatement,
-        values: impl SerializeRow,
+        values: impl SerializeRow + Sync,
     ) -> Result<(), StoreError> {
         let _permit = self.permit().await?;
         self.write_all(&[statement], &[values]).await
@@ -242,7 +242,7 @@ impl Link {
 
     /// Writes one partition at once: all of the statements or none. One alone goes without a batch around it, which costs the
     /// server less.
-    pub async fn write_all<R: SerializeRow>(
+    pub async fn write_all<R: SerializeRow + Sync>(
         &self,
         statements: &[&PreparedStatement],
         values: &[R],
@@ -250,15 +250,15 @@ impl Link {
         let mut failing_since = None;
         loop {
             statements.iter().take(1).for_each(|first| count(first, "write"));
-            // Boxed: the driver's kilobytes would be copied with every future that leads here, and wait with it for a permit.
             let result = match (statements, values) {
-                ([statement], [values]) => Box::pin(self.session.execute_unpaged(statement, values)).await,
+                ([statement], [values]) => driver::execute(&self.session, statement, values).await,
                 _ => {
                     let mut batch = Batch::new(BatchType::Unlogged);
                     for statement in statements {
                         batch.append_statement((*statement).clone());
                     }
-                    Box::pin(self.session.batch(&batch, values)).await
+                    let values = values.iter().map(|row| row as driver::Values<'_>).collect();
+                    driver::batch(&self.session, &batch, values).await
                 }
             };
             let Err(error) = result else { return Ok(()) };
@@ -288,11 +288,11 @@ impl Link {
     pub async fn compare_and_set(
         &self,
         statement: &PreparedStatement,
-        values: impl SerializeRow,
+        values: impl SerializeRow + Sync,
     ) -> Result<bool, StoreError> {
         let _permit = self.permit().await?;
         count(statement, "lwt");
-        let result = self.session.execute_unpaged(statement, values).await;
+        let result = driver::execute(&self.session, statement, &values).await;
         let rows = result.map_err(|error| outcome::of_write(&error))?.into_rows_result();
         let rows = rows.map_err(|error| outcome::of_shape(&error))?;
         let row = rows.first_row::<Row>().map_err(|error| outcome::of_shape(&error))?;

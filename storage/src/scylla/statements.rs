@@ -3,6 +3,7 @@
 use super::link::Link;
 use super::table_settings::Product;
 use crate::StoreError;
+use futures_util::future::BoxFuture;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, SerialConsistency};
 
@@ -23,11 +24,18 @@ macro_rules! statements {
 
         impl Statements {
             pub async fn prepare(link: &Link) -> Result<Box<Statements>, StoreError> {
+                // In a loop: with an `await` per field, the code grows with the square of their number.
+                let pending: Vec<BoxFuture<'_, _>> = vec![$(Box::pin($prepare(link, String::from($text))),)+];
+                let mut prepared = Vec::new();
+                for statement in pending {
+                    prepared.push(statement.await?);
+                }
+                let mut prepared = prepared.into_iter();
                 Ok(Box::new(Statements {
                     put_change: Box::pin(put_change(link)).await?,
                     customers: Box::pin(RowStatements::prepare(link, "ks.customers")).await?,
                     decisions: Box::pin(RowStatements::prepare(link, "ks.decisions")).await?,
-                    $($name: Box::pin($prepare(link, $text)).await?,)+
+                    $($name: prepared.next().expect("a statement per field"),)+
                 }))
             }
         }
@@ -35,10 +43,10 @@ macro_rules! statements {
 }
 
 statements! {
-    load: read &format!("SELECT DISTINCT id, state, {} FROM ks.customers WHERE id = ?", slot_columns());
+    load: read format!("SELECT DISTINCT id, state, {} FROM ks.customers WHERE id = ?", slot_columns());
     load_with_dead: read
-        &format!("SELECT DISTINCT id, dead, state, {} FROM ks.customers WHERE id = ?", slot_columns());
-    scan: scan &format!(
+        format!("SELECT DISTINCT id, dead, state, {} FROM ks.customers WHERE id = ?", slot_columns());
+    scan: scan format!(
         "SELECT DISTINCT id, state, {} FROM ks.customers WHERE token(id) >= ? AND token(id) <= ? LIMIT ?",
         slot_columns()
     );
@@ -202,39 +210,39 @@ async fn put_change(link: &Link) -> Result<Vec<PreparedStatement>, StoreError> {
     Ok(statements)
 }
 
-async fn write(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
-    link.prepare(text).await
+async fn write(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+    link.prepare(&text).await
 }
 
-async fn read(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
-    link.prepare_read(text).await
+async fn read(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+    link.prepare_read(&text).await
 }
 
 /// Reads what compare-and-set may still be about to finish.
-async fn serial_read(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+async fn serial_read(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
     let mut statement = read(link, text).await?;
     statement.set_consistency(Consistency::LocalSerial);
     Ok(statement)
 }
 
 /// A serial read from the replicas of all data centres, not of ours alone.
-async fn global_read(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+async fn global_read(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
     let mut statement = read(link, text).await?;
     statement.set_consistency(Consistency::Serial);
     Ok(statement)
 }
 
 /// A compare-and-set among the replicas of all data centres.
-async fn global_write(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+async fn global_write(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
     let mut statement = write(link, text).await?;
     statement.set_serial_consistency(Some(SerialConsistency::Serial));
     Ok(statement)
 }
 
-async fn scan(link: &Link, text: &str) -> Result<PreparedStatement, StoreError> {
+async fn scan(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
     // A scan must not evict the rows that turns read. Only ScyllaDB has the clause.
     let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
-    let mut statement = read(link, &format!("{text}{bypass}")).await?;
+    let mut statement = read(link, format!("{text}{bypass}")).await?;
     statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
     Ok(statement)
 }
