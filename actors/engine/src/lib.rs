@@ -13,4 +13,5 @@ pub mod command;
 pub mod links;
 pub mod large_content;
 pub mod plain_text;
+mod html;
 mod compact;

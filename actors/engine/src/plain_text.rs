@@ -1,7 +1,7 @@
 //! Generates the plain-text part of an e-mail from its rendered HTML.
 
-use html5gum::emitters::callback::{CallbackEmitter, CallbackEvent};
-use html5gum::{Span, Tokenizer};
+use crate::html::tokenize;
+use html5gum::emitters::callback::CallbackEvent;
 use playbook::Value;
 use playbook::mail::html_of;
 
@@ -20,12 +20,7 @@ pub fn with_plain_text(content: Value) -> Value {
 
 fn plain_text(html: &str) -> String {
     let mut writer = TextWriter::default();
-    let mut emitter = CallbackEmitter::new(|event: CallbackEvent<'_>, _: Span<usize>| -> Option<()> {
-        writer.read(&event);
-        None
-    });
-    emitter.naively_switch_states(true);
-    Tokenizer::new_with_emitter(html, emitter).for_each(drop);
+    tokenize(html, &mut |event, _| writer.read(&event));
     let mut lines =
         Vec::from_iter(writer.text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")));
     lines.dedup_by(|line, before| line.is_empty() && before.is_empty());

@@ -2,8 +2,8 @@
 //!
 //! In HTML these are the `href`s of `a` and `area`. Images, fonts and stylesheets are loaded without a click, and are left alone.
 
-use html5gum::emitters::callback::{CallbackEmitter, CallbackEvent};
-use html5gum::{Span, Tokenizer};
+use crate::html::tokenize;
+use html5gum::emitters::callback::CallbackEvent;
 use linkify::{LinkFinder, LinkKind};
 use playbook::base::value::Value;
 use playbook::escaping::TextFormat;
@@ -98,22 +98,19 @@ fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
 
 fn in_html(html: &str) -> Vec<FoundLink> {
     let (mut is_anchor, mut is_href) = (false, false);
-    let mut emitter = CallbackEmitter::new(|event: CallbackEvent<'_>, span: Span<usize>| {
-        match event {
-            CallbackEvent::OpenStartTag { name } => is_anchor = name == b"a" || name == b"area",
-            CallbackEvent::CloseStartTag { .. } => is_anchor = false,
-            CallbackEvent::AttributeName { name } => is_href = name == b"href",
-            CallbackEvent::AttributeValue { value } if is_anchor && is_href => {
-                // As a browser reads it.
-                let url = String::from_utf8_lossy(value).trim().replace(['\t', '\n', '\r'], "");
-                return Some(FoundLink { span: value_at(html, span.start)?, url });
-            }
-            _ => {}
+    let mut links = Vec::new();
+    tokenize(html, &mut |event, start| match event {
+        CallbackEvent::OpenStartTag { name } => is_anchor = name == b"a" || name == b"area",
+        CallbackEvent::CloseStartTag { .. } => is_anchor = false,
+        CallbackEvent::AttributeName { name } => is_href = name == b"href",
+        CallbackEvent::AttributeValue { value } if is_anchor && is_href => {
+            // As a browser reads it.
+            let url = String::from_utf8_lossy(value).trim().replace(['\t', '\n', '\r'], "");
+            links.extend(value_at(html, start).map(|span| FoundLink { span, url }));
         }
-        None
+        _ => {}
     });
-    emitter.naively_switch_states(true);
-    Tokenizer::new_with_emitter(html, emitter).flatten().collect()
+    links
 }
 
 /// The attribute value that begins here, as it is written. The tokenizer's own end is inexact after a character reference.
