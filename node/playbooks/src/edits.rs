@@ -6,7 +6,7 @@
 use crate::http::playbooks::{active_id, check_base};
 use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
-use crate::yaml_edit::{YamlFile, new_file};
+use crate::yaml_edit::{YamlFile, may_have_key, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::written_id};
 use node_api::limits::shortened;
 use node_api::playbook::MistakeAnswer;
@@ -128,7 +128,7 @@ pub(crate) fn apply_all(mut files: PlaybookFiles, edits: &[ItemEdit]) -> Result<
 
 /// The items of a section by id, from the files that contain a word.
 pub(crate) fn items_naming(files: &PlaybookFiles, section: &str, word: &str) -> BTreeMap<String, Json> {
-    let files = files.iter().filter(|(_, text)| text.contains(section) && text.contains(word));
+    let files = files.iter().filter(|(_, text)| may_have_key(text, section) && text.contains(word));
     let lists = files.filter_map(|(_, text)| Some(YamlFile::parse(text)?.to_json().get_mut(section)?.take()));
     let items = lists.flat_map(|list| if let Json::Array(items) = list { items } else { Vec::new() });
     items.map(|item| (plain_text(&item["id"]), item)).collect()
@@ -153,7 +153,7 @@ pub(crate) fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Optio
 /// What each file has of an item.
 fn find_parts(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterator<Item = (usize, Json)> {
     let may_have = move |text: &str| {
-        text.contains(section) && (text.contains(id) || text.contains('\\') || id.contains('\''))
+        may_have_key(text, section) && (text.contains(id) || text.contains('\\') || id.contains('\''))
     };
     files.iter().enumerate().filter(move |(_, (_, text))| may_have(text)).filter_map(
         move |(at, (_, text))| {

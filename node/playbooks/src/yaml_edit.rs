@@ -432,6 +432,18 @@ fn flow(value: &Json) -> String {
     }
 }
 
+/// Whether the file may have this top-level key. Much faster than parsing it: every offer has a key `channels`, too.
+pub(crate) fn may_have_key(text: &str, key: &str) -> bool {
+    let is_content = |line: &&str| !matches!(line.trim(), "" | "---") && !line.trim_start().starts_with('#');
+    let first = text.lines().find(is_content).unwrap_or_default();
+    if first.starts_with(|letter: char| letter.is_ascii_alphabetic()) {
+        // A block mapping without indentation.
+        text.lines().any(|line| !line.starts_with([' ', '-']) && line.contains(key))
+    } else {
+        text.contains(key)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -542,5 +554,20 @@ caps: []
     fn a_line_is_found_by_its_path() {
         let path = |line| YamlFile::parse(FILE).unwrap().path_at(line).join(".");
         assert_eq!([3, 7, 13].map(path), ["offers.0", "offers.1.price", "offers.1.content.sms.text"]);
+    }
+
+    #[test]
+    fn only_files_without_the_top_level_key_are_skipped() {
+        for (text, expected) in [
+            ("# All\n---\noffers:\n  - id: a\n    channels: [sms]\n", false),
+            ("offers:\n- {id: a, channels: [sms]}\n", false),
+            ("offers: []\r\n'channels': {}\r\n", true),
+            ("  offers: []\n  channels: {}\n", true),
+            ("{\n  \"channels\": {}\n}", true),
+            ("--- {channels: {}}", true),
+        ] {
+            let has_key = YamlFile::parse(text).unwrap().to_json().get("channels").is_some();
+            assert_eq!((may_have_key(text, "channels"), has_key), (expected, expected), "{text}");
+        }
     }
 }
