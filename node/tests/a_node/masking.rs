@@ -121,7 +121,7 @@ kpi:"#;
         "/v1/playbooks",
         &json!({"files": draft(&[("kpi:", journey)]), "activate": true}),
     ));
-    let body = json!({"segment": "t.age == 0", "journey": "vip"});
+    let body = json!({"segment": "t.msisdn == '+491705550'", "channel": "sms", "journey": "vip"});
     let exact = setup.post(ADMIN, "/v1/reach", &body).json();
     assert!(exact["customers"] == 2 && exact["would_get"] == 1, "{exact}");
     let masked = setup.post(&setup.token("marketer", None), "/v1/reach", &body).json();
