@@ -23,8 +23,8 @@ pub struct Problem {
     status: StatusCode,
     code: &'static str,
     detail: String,
-    /// Sent with 429 and 503.
-    retry_after_s: u64,
+    /// Sent with 429 and 503. `None` leaves the backoff to the caller.
+    retry_after_s: Option<u64>,
     mistakes: Vec<MistakeAnswer>,
     rejected: Vec<RejectedEvent>,
 }
@@ -33,7 +33,7 @@ impl Problem {
     /// A problem. `code` is one of a closed list; `detail` says what to do.
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
         let (mistakes, rejected) = (Vec::new(), Vec::new());
-        Problem { status, code, detail: detail.into(), retry_after_s: 1, mistakes, rejected }
+        Problem { status, code, detail: detail.into(), retry_after_s: Some(1), mistakes, rejected }
     }
 
     /// An invalid request.
@@ -115,7 +115,7 @@ impl Problem {
     }
 
     pub(crate) fn retry_after(mut self, ms: u64) -> Self {
-        self.retry_after_s = ms.div_ceil(1000).max(1);
+        self.retry_after_s = Some(ms.div_ceil(1000).max(1));
         self
     }
 
@@ -145,8 +145,8 @@ impl Problem {
     pub fn response(&self) -> HttpResponse {
         let mut response = HttpResponse::build(self.status);
         response.content_type("application/problem+json");
-        if self.passes_by_itself() {
-            response.insert_header((RETRY_AFTER, self.retry_after_s));
+        if let Some(seconds) = self.retry_after_s.filter(|_| self.passes_by_itself()) {
+            response.insert_header((RETRY_AFTER, seconds));
         }
         response.body(self.body())
     }
@@ -189,7 +189,7 @@ impl From<CallError> for Problem {
         let problem = Problem::new(status, error.code(), detail);
         match error.retry_after_ms() {
             Some(ms) => problem.retry_after(ms),
-            None => Problem { retry_after_s: 0, ..problem },
+            None => Problem { retry_after_s: None, ..problem },
         }
     }
 }
@@ -264,7 +264,7 @@ mod tests {
         let overloaded = TurnError::Overloaded { what: "shard", retry_after_ms: 1500 };
         check(overloaded.into(), 429, "overloaded", Some("2"));
         check(TurnError::DeadlinePassed.into(), 503, "deadline_passed", Some("1"));
-        check(TurnError::NotOwner { shard: 7 }.into(), 503, "not_owner", Some("0"));
+        check(TurnError::NotOwner { shard: 7 }.into(), 503, "not_owner", None);
         check(TurnError::MaybeApplied("x".into()).into(), 503, "maybe_applied", Some("1"));
         check(TurnError::Unavailable("x".into()).into(), 503, "unavailable", Some("1"));
         check(TurnError::Corrupt("x".into()).into(), 500, "corrupt", None);
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn every_temporary_problem_says_when_to_retry() {
+    fn a_temporary_problem_says_when_to_retry_by_default() {
         for (status, seconds) in [(429, Some("1")), (503, Some("1")), (409, None)] {
             let response = Problem::new(StatusCode::from_u16(status).unwrap(), "unavailable", "").response();
             assert_eq!(response.headers().get(RETRY_AFTER).map(|value| value.to_str().unwrap()), seconds);

@@ -75,7 +75,7 @@ fn refused_requests(remedies: Remedies, codes: &CodeStatuses) -> String {
 fn unanswered_calls(calls: &[CallError], codes: &CodeStatuses) -> String {
     let row = |call: &CallError| {
         let answer = Problem::from(call.clone()).response();
-        let has_time = answer.headers().get(RETRY_AFTER).is_some_and(|seconds| seconds != "0");
+        let has_time = answer.headers().contains_key(RETRY_AFTER);
         let again = match call.applied() {
             _ if call.needs_operator() => "never",
             Applied::Maybe => "with the same ids",
