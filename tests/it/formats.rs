@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 const GOLDEN: &str = "data/formats/declarations.txt";
 /// The versions after that of the golden file. A declaration that names one, in its line or its comment, is left out.
-const UNRELEASED: &[&str] = &["ClusterVersion::TEST"];
+const UNRELEASED: &[&str] = &["ClusterVersion::V2", "ClusterVersion::TEST"];
 /// Their types count only if a stored type refers to them.
 const NOT_STORED: &[&str] = &[
     "node/api/",

@@ -18,8 +18,10 @@ pub struct ClusterVersion(pub u16);
 impl ClusterVersion {
     /// The formats of release 0.2.
     pub const V1: ClusterVersion = ClusterVersion(1);
+    /// The formats of release 0.3.
+    pub const V2: ClusterVersion = ClusterVersion(2);
     /// The formats of this release.
-    pub const LATEST: ClusterVersion = ClusterVersion::V1;
+    pub const LATEST: ClusterVersion = ClusterVersion::V2;
     /// A made-up next release for the upgrade drill. It adds a column, a snapshot section, a peer message and a playbook key.
     pub const TEST: ClusterVersion = ClusterVersion(ClusterVersion::LATEST.0 + 1);
 
