@@ -176,6 +176,19 @@ tests:
           - {labels: '{alertname="RapportHttpCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportErasureUnfinished",severity="ticket"}', value: 1}
 
+  - name: a skipped record raises an alert for an hour, also the first one
+    interval: 1m
+    input_series:
+      - {series: 'node_records_skipped_total{job="rapport",instance="first"}', values: '_x80 1x20'}
+      - {series: 'node_records_skipped_total{job="rapport",instance="again"}', values: '1x80 2x20'}
+      - {series: 'node_records_skipped_total{job="rapport",instance="repaired"}', values: '1x100'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="RapportRecordUnreadable",alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{instance="first"}', value: 1}
+          - {labels: '{instance="again"}', value: 1}
+
   - name: a run is either stalled or failing, and a short interruption is neither
     interval: 1m
     input_series:

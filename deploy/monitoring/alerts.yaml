@@ -18,6 +18,18 @@ groups:
             down, restart them with their data directories.
           runbook_url: docs/how-to/run-a-node.md#health-checks
 
+      - alert: RapportRecordUnreadable
+        # The series appears with the first skipped record.
+        expr: >-
+          increase(node_records_skipped_total{job="rapport"}[1h]) > 0
+          or (node_records_skipped_total{job="rapport"} > 0 unless node_records_skipped_total{job="rapport"} offset 1h)
+        labels: {severity: ticket}
+        annotations:
+          summary: "Lists on {{ $labels.instance }} omit an unreadable record"
+          description: >-
+            The record is corrupt, or a newer release wrote it. Search the node's log for "skipped an unreadable record".
+          runbook_url: docs/how-to/run-a-node.md#unreadable-records
+
       - alert: RapportJobFailing
         expr: node_job_failing{job="rapport"} > 0
         for: 15m

@@ -3,7 +3,7 @@
 //! Blocking, with one connection per thread. Each call has a deadline, and transient errors are retried a limited number of
 //! times. A retry may deliver a request twice, so callers make writes idempotent with an id or a timestamp.
 
-use crate::output::{Shape, print, print_json};
+use crate::output::{Shape, print, print_json, say};
 use node_api::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
 use node_api::event::EventsAnswer;
 use node_api::page::Page;
@@ -402,6 +402,9 @@ impl Client {
             answer.headers().get("retry-after").and_then(|value| value.to_str().ok()?.parse().ok());
         let position = answer.headers().get("x-rapport-position");
         let position = position.and_then(|value| value.to_str().ok().map(str::to_owned));
+        if answer.headers().contains_key("x-rapport-incomplete") {
+            say(&"warning: unreadable records were omitted; see the node's log");
+        }
         let status = answer.status().as_u16();
         let body = answer.body_mut().with_config().limit(self.answer_bytes_max).read_to_vec();
         let body = body.map_err(|error| self.call_error(&error))?;

@@ -139,6 +139,7 @@ pub struct PolicyAnswer {
 
 /// An estimate and its 95 % interval.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "EstimateAnswer2")]
 pub struct EstimateAnswer {
     /// The estimate.
     #[serde(deserialize_with = "lenient::number")]

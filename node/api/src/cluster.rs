@@ -124,7 +124,7 @@ pub struct HandoverAnswer {
 
 /// What should move, in one node's view.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "PlanAnswer")]
+#[schemars(rename = "PlanAnswer2")]
 pub struct MovePlanAnswer {
     /// Whose view it is made of.
     pub node: String,

@@ -103,6 +103,7 @@ pub struct ItemChange {
 
 /// An item as its file has it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ItemAnswer2")]
 pub struct ItemAnswer {
     /// The version that was read; for `began_from`.
     pub playbook: String,

@@ -155,6 +155,7 @@ pub struct AudienceQuery {
 
 /// How many customers a rule holds for, never who.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "AudienceAnswer2")]
 pub struct AudienceAnswer {
     /// The approximate count, to two significant digits; null: fewer than `smallest`.
     pub customers: Option<u64>,

@@ -297,6 +297,7 @@ pub struct KpisAnswer {
 
 /// What agents did with the recommendations of one offer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "FeedbackAnswer2")]
 pub struct FeedbackAnswer {
     /// An agent accepted it, or presented it at the desk and recorded the customer's answer.
     pub followed: u64,

@@ -6,9 +6,10 @@ use crate::run::{CampaignRun, RunState};
 use actix_web::web;
 use engine::decision::reach::may_be_capped;
 use engine::decision::windows::calendar_window;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use node_api::campaign::{CampaignWarning, audience_rule, part_cost};
 use node_api::uses::{Breakage, ItemUser, UsedSection};
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::dependents::{Dependent, Dependents};
 use node_web::error::Problem;
@@ -29,7 +30,7 @@ const OFFERS_MAX: usize = 100;
 pub(crate) async fn open_runs(core: &Core) -> Result<Dependents, Problem> {
     let registry = registry(core);
     let names = registry.open().await?;
-    let runs = try_join_all(names.iter().map(|name| registry.get(name))).await?;
+    let runs = partial::collect(join_all(names.iter().map(|name| registry.get(name))).await)?;
     Ok(runs.into_iter().map(|run| Box::new(run) as Box<dyn Dependent>).collect())
 }
 

@@ -12,7 +12,7 @@ use compiler::text::or_nearest;
 use engine::customer::contact_history::Unit;
 use engine::decision::protection::is_service;
 use engine::decision::reach::has_control_group;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use jiff::tz::TimeZone;
 use learning::active::Active;
 use node_api::campaign::{
@@ -25,6 +25,7 @@ use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
+use node_runtime::store::partial;
 use node_web::admission::{note_dry_run, note_summary};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -130,7 +131,8 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Camp
     let active = core.node.require_playbook()?;
     let mask = TagMask::of_request(&request, &core);
     let runs = registry(&core).all().await?;
-    let campaigns = try_join_all(runs.into_iter().map(|run| answer(&core, &active, &mask, run))).await?;
+    let campaigns =
+        partial::collect(join_all(runs.into_iter().map(|run| answer(&core, &active, &mask, run))).await)?;
     Ok(reply::json(&CampaignsAnswer { campaigns }))
 }
 

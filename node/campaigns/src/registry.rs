@@ -3,6 +3,7 @@
 use super::run::{CampaignRun, RunState};
 use node_delivery::gateway::holds::run_key;
 use node_runtime::store::kv::Document;
+use node_runtime::store::partial;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{Store, StoreError};
@@ -46,6 +47,12 @@ pub enum RunError {
     Store(#[from] StoreError),
 }
 
+impl partial::ReadError for RunError {
+    fn is_unreadable(&self) -> bool {
+        matches!(self, RunError::Store(error) if error.is_unreadable())
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct ListedRun {
     run: String,
@@ -75,7 +82,7 @@ impl RunRegistry {
     pub async fn all(&self) -> Result<Vec<CampaignRun>, RunError> {
         let mut runs = Vec::new();
         for listed in self.list().await?.iter().rev() {
-            runs.extend(self.run(&listed.run).get().await?);
+            runs.extend(partial::skip_unreadable(self.run(&listed.run).get().await)?.flatten());
         }
         Ok(runs)
     }

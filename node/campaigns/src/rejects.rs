@@ -2,6 +2,7 @@
 
 use node_api::campaign::CampaignReject;
 use node_runtime::store::kv::Document;
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, Upgrade, decode, digest, encode, shared, with_prefix};
@@ -24,7 +25,7 @@ pub async fn of_run(core: &Core, run: &str) -> Result<Vec<CampaignReject>, Probl
     ensure_upgraded(core).await?;
     let mut rows = with_prefix(core, &format!("{PREFIX}{run}"), "", REJECTS_MAX).await?;
     rows.sort_by_key(|row| row.version);
-    Ok(rows.iter().map(decode).collect::<Result<_, _>>()?)
+    Ok(partial::collect(rows.iter().map(decode))?)
 }
 
 /// Adds to them. The same customer and reason are listed once.

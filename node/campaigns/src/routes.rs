@@ -9,12 +9,14 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Start a campaign run in the background. Sending the same name again edits the run.")
         .errors(&[400, 409, 413, 422, 503]),
     route!(Get, "/v1/campaigns", "listCampaigns", Report, http::list)
+        .partial()
         .summary("List campaign runs and their progress, newest first.")
         .errors(&[503]),
     route!(Get, "/v1/campaigns/{run}", "showCampaign", Report, http::show)
         .summary("Get a campaign run: its progress, its results and anything that blocks it.")
         .errors(&[400, 404, 503]),
     route!(Get, "/v1/campaigns/{run}/rejects", "listCampaignRejects", List, http::rejects)
+        .partial()
         .summary("List the customers for whom a campaign run could not decide, with the errors.")
         .errors(&[400, 404, 503]),
     route!(Post, "/v1/campaigns/{run}/{verb}", "changeCampaign", Publish, http::change)
@@ -24,12 +26,14 @@ pub(crate) const ROUTES: &[Route] = &[
         )
         .errors(&[400, 404, 409, 503]),
     route!(Get, "/v1/campaign-drafts", "listCampaignDrafts", Draft, drafts::list)
+        .partial()
         .summary("List campaign drafts with their settings.")
         .errors(&[503]),
     route!(Put, "/v1/campaign-drafts/{id}", "saveCampaignDraft", Draft, drafts::save)
         .summary("Save a campaign as a draft. A publisher launches it with POST /v1/campaigns, and discards the draft.")
         .errors(&[400, 413, 503]),
     route!(Delete, "/v1/campaign-drafts/{id}", "discardCampaignDraft", Draft, drafts::discard)
+        .partial()
         .summary("Discard a campaign draft.")
         .errors(&[400, 503]),
     route!(Post, "/v1/campaign-drafts/{id}/submit", "submitCampaignDraft", Draft, drafts::submit)

@@ -16,9 +16,10 @@ use node_api::url::with_query;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
+use node_web::reply::INCOMPLETE;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
@@ -61,12 +62,18 @@ pub struct PageClient {
     core: web::Data<Core>,
     caller: Caller,
     page: HttpRequest,
+    is_incomplete: Cell<bool>,
 }
 
 impl PageClient {
     /// A client that acts as the user who requested `page`.
     pub fn new(api: Rc<OwnApi>, core: web::Data<Core>, caller: Caller, page: HttpRequest) -> Self {
-        PageClient { api, core, caller, page }
+        PageClient { api, core, caller, page, is_incomplete: Cell::new(false) }
+    }
+
+    /// Whether any response so far has omitted unreadable records.
+    pub fn is_incomplete(&self) -> bool {
+        self.is_incomplete.get()
     }
 
     /// What `GET` answers. The path is written with [`encode`](node_api::url::encode) where it holds words of people.
@@ -127,6 +134,9 @@ impl PageClient {
         }
         request.extensions_mut().insert(self.caller.clone());
         let response = service(request).await.map_err(|error| ApiRefusal::ours(&error.to_string()))?;
+        if response.headers().contains_key(INCOMPLETE) {
+            self.is_incomplete.set(true);
+        }
         let status = response.status();
         let body = to_bytes_limited(response.into_body(), ANSWER_BYTES_MAX).await;
         let body = body.ok().and_then(Result::ok);

@@ -92,11 +92,16 @@ impl Visit {
 
     /// A page within the frame, below the message that [`Visit::done`] has left.
     pub fn page(&self, title: &str, place: Place, body: &Markup) -> HttpResponse {
-        let Some(message) = self.notice() else {
-            return self.answer(&layout::page(self, title, place, body));
+        let message = self.notice();
+        let body = html! {
+            @if let Some(message) = &message { (ui::notice(Tone::Good, message)) }
+            @if self.api.is_incomplete() {
+                (ui::notice(Tone::Warn, "Some items can't be read and are not shown. Ask an operator to check the node's log."))
+            }
+            (body)
         };
-        let body = html! { (ui::notice(Tone::Good, message)) (body) };
-        self.with_notice("", self.answer(&layout::page(self, title, place, &body)))
+        let response = self.answer(&layout::page(self, title, place, &body));
+        if message.is_some() { self.with_notice("", response) } else { response }
     }
 
     /// The same with the status 422 if the form has errors.

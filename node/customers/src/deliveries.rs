@@ -14,6 +14,7 @@ use node_api::history::PageQuery;
 use node_api::origin::OriginAnswer;
 use node_api::time::Time;
 use node_api::waiting::WaitingDispatch;
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::customer::{load_customer, load_view};
 use node_web::customer_rows::CustomerRows;
@@ -36,7 +37,9 @@ pub async fn list(
     let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
     let mut entries = BTreeMap::new();
     for row in &found.rows {
-        let (stored, steps) = read_row_with_steps(&row.body)?;
+        let Some((stored, steps)) = partial::skip_unreadable(read_row_with_steps(&row.body))? else {
+            continue;
+        };
         // The row may be of a later turn than the outbox.
         let contact = customer.contacts.get(&stored.id).unwrap_or(&stored);
         if contact.direction == Direction::Outbound {

@@ -11,6 +11,7 @@ use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::time::Time;
 use node_runtime::jobs::{self, Job};
 use node_runtime::routing::Priority;
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -174,8 +175,8 @@ fn is_open(row: &Row) -> bool {
 
 /// The open requests in these rows, oldest first.
 fn read(core: &Core, rows: &[Row]) -> Result<Vec<ErasureRequest>, StoreError> {
-    let mut requests =
-        rows.iter().filter(|row| is_open(row)).map(decode).collect::<Result<Vec<ErasureRequest>, _>>()?;
+    let mut requests: Vec<ErasureRequest> =
+        partial::collect(rows.iter().filter(|row| is_open(row)).map(decode))?;
     let overdue_before = (core.clock)().plus_ms(-i64::from(core.options.erasure_due_days) * DAY_MS);
     for request in &mut requests {
         request.overdue = request.at.0 < overdue_before;

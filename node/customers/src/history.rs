@@ -16,6 +16,7 @@ use node_api::history::{ContactsPage, DecisionsPage, OfferQuery, PageQuery};
 use node_delivery::content::{expand_decision, read_decisions};
 use node_playbooks::Playbooks;
 use node_runtime::store::model_tables::read_table;
+use node_runtime::store::partial;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
@@ -39,7 +40,7 @@ pub async fn contacts(
     let (origin, view) = load_view(&core, &customer).await?;
     let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
     let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
-    let contacts = found.rows.iter().map(|row| contact_answer(&core, row)).collect::<Result<_, _>>()?;
+    let contacts = partial::collect(found.rows.iter().map(|row| contact_answer(&core, row)))?;
     Ok(reply::customer_json(origin, &ContactsPage { contacts, next_cursor }))
 }
 

@@ -26,6 +26,7 @@ pub(crate) const ROUTES: &[Route] = &[
         )
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Get, "/v1/customers/{id}/decisions", "listDecisions", SeeCustomer, history::decisions)
+        .partial()
         .summary("List a customer's decisions, newest first.")
         .errors(&[400, 429, 503]),
     route!(
@@ -117,9 +118,11 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Record a contact that another tool made, with its original time.")
         .errors(&[400, 413, 422, 429, 503]),
     route!(Get, "/v1/customers/{id}/contacts", "listContacts", SeeCustomer, history::contacts)
+        .partial()
         .summary("List a customer's contacts, newest first.")
         .errors(&[400, 429, 503]),
     route!(Get, "/v1/customers/{id}/deliveries", "listDeliveries", SeeCustomer, deliveries::list)
+        .partial()
         .summary(
             "List a customer's messages, newest first: sent, waiting or not sent, with origin and reason.",
         )
@@ -165,6 +168,7 @@ pub(crate) const ROUTES: &[Route] = &[
     .summary("Withdraw an erasure request. No consent is restored.")
     .errors(&[400, 429, 503]),
     route!(Get, "/v1/erasure-requests", "listErasureRequests", Erase, erasure_requests::list)
+        .partial()
         .summary("List open erasure requests. Erasing a customer closes the request.")
         .errors(&[503]),
     route!(Put, "/v1/customers/{id}/aliases/{alias}", "addAlias", Identify, identity::add_alias)

@@ -6,6 +6,7 @@ use engine::decision::log::LoggedDecision;
 use engine::large_content::{expand, playbook_of};
 use engine::links::{has_unsigned_link, with_signed_link};
 use node_playbooks::Playbooks;
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::Value;
@@ -40,9 +41,10 @@ pub async fn expand_decision(core: &Core, mut logged: LoggedDecision) -> Result<
 pub async fn read_decisions(core: &Core, rows: &[DecisionRow]) -> Result<Vec<LoggedDecision>, Problem> {
     let mut decisions = Vec::with_capacity(rows.len());
     for row in rows {
-        match expand_decision(core, LoggedDecision::decode(&row.body)?).await {
+        let Some(logged) = partial::skip_unreadable(LoggedDecision::decode(&row.body))? else { continue };
+        match expand_decision(core, logged).await {
             Err(problem) if problem.code() == "unknown_playbook" => {}
-            expanded => decisions.push(expanded?),
+            expanded => decisions.extend(partial::skip_unreadable(expanded)?),
         }
     }
     Ok(decisions)

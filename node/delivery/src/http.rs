@@ -20,12 +20,15 @@ pub(crate) const ROUTES: &[Route] = &[
         )
         .errors(&[400, 404, 409, 413, 422, 429, 503]),
     route!(Get, "/v1/test-recipients", "listTestRecipients", Draft, test_recipients::list)
+        .partial()
         .summary("List the recipients to whom marketers may send test messages.")
         .errors(&[503]),
     route!(Post, "/v1/test-recipients", "addTestRecipient", Access, test_recipients::add)
+        .partial()
         .summary("Add a test recipient, or rename the one with the same address and customer.")
         .errors(&[400, 413, 429, 503]),
     route!(Delete, "/v1/test-recipients/{id}", "removeTestRecipient", Access, test_recipients::remove)
+        .partial()
         .summary("Remove a test recipient.")
         .errors(&[400, 503]),
     route!(Post, "/v1/message-previews", "previewMessages", SeePlaybooks, message_tests::preview)
@@ -83,6 +86,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Lift the hard bounces or the complaints of a period. An address with another cause stays listed.")
         .errors(&[400, 409, 413, 429, 503]),
     route!(Get, "/v1/vouchers", "listVouchers", Report, vouchers::list)
+        .partial()
         .summary("List voucher pools and their remaining codes.")
         .errors(&[429, 503]),
     route!(Post, "/v1/vouchers/{id}/codes", "addVoucherCodes", Publish, vouchers::add)

@@ -12,6 +12,7 @@ use node_api::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery}
 use node_api::time::Time;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::{Document, Format, unreadable};
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -252,7 +253,8 @@ async fn read<T: DeserializeOwned>(core: &Core, partition: &str) -> Result<Vec<(
             serde_json::from_slice(&row.value).map_err(|error| unreadable(&row.key, &error.to_string()))?;
         Ok((row, value))
     };
-    core.store.rows(RowRange::all(partition), (core.clock)().ms()).await?.into_iter().map(decode).collect()
+    let rows = core.store.rows(RowRange::all(partition), (core.clock)().ms()).await?;
+    partial::collect(rows.into_iter().map(decode))
 }
 
 /// `GET /v1/events/recent`

@@ -18,6 +18,7 @@ pub(crate) const ROUTES: &[Route] = &[
         ])
         .errors(&[400, 413, 415, 429, 503]),
     route!(Get, "/v1/events/recent", "listRecentEvents", Metrics, recent_events::list)
+        .partial()
         .summary(
             "List the latest accepted and refused events, with reasons. Customers are identified by \
              pseudonym.",

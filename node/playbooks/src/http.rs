@@ -16,6 +16,7 @@ use node_web::routes::{JsonObject, Route};
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/proposals", "listProposals", SeeProposals, proposals::list)
+        .partial()
         .summary("List partner proposals and their status. A partner sees only its own."),
     route!(Put, "/v1/proposals/{partner}", "putProposal", Propose, proposals::put)
         .summary("Propose a partner's full set of offers, to replace its active ones.")
@@ -30,6 +31,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Withdraw the files that a partner has proposed.")
         .errors(&[400, 403, 404, 503]),
     route!(Get, "/v1/proposals/{partner}/offers", "listPartnerOffers", SeeProposals, partner_offers::list)
+        .partial()
         .summary("A partner's published and proposed offers.")
         .errors(&[400, 403, 404, 503]),
     route!(Put, "/v1/proposals/{partner}/offers/{offer}", "proposeOffer", Propose, partner_offers::put)
@@ -54,18 +56,22 @@ pub(crate) const ROUTES: &[Route] = &[
     .summary("Reject a proposed offer, with a reason for the partner.")
     .errors(&[400, 403, 404, 413, 503]),
     route!(Get, "/v1/drafts", "listDrafts", SeePlaybooks, drafts::list)
+        .partial()
         .summary("All drafts, with their edits and status.")
         .errors(&[503]),
     route!(Get, "/v1/drafts/{id}", "showDraft", SeePlaybooks, drafts::show)
         .summary("A draft, and its conflicts with the active playbook.")
         .errors(&[404, 503]),
     route!(Delete, "/v1/drafts/{id}", "discardDraft", Draft, drafts::discard)
+        .partial()
         .summary("Discard a draft.")
         .errors(&[404, 409, 503]),
     route!(Post, "/v1/drafts/{id}/edits", "editDraft", Draft, drafts::edit)
+        .partial()
         .summary("Add edits to a draft, or create it with them.")
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Delete, "/v1/drafts/{id}/items/{section}/{item}", "removeDraftItem", Draft, drafts::remove_item)
+        .partial()
         .summary("Take the edit of one item out of a draft.")
         .errors(&[400, 404, 409, 422, 503]),
     route!(Post, "/v1/drafts/{id}/submit", "submitDraft", Draft, drafts::submit)
@@ -75,6 +81,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Apply a draft's edits to the active playbook, now or at a set time.")
         .errors(&[400, 404, 409, 422, 503]),
     route!(Get, "/v1/playbooks", "listPlaybooks", SeePlaybooks, playbooks::list)
+        .partial()
         .summary("List all stored playbooks and the activation history.")
         .errors(&[503]),
     route!(Post, "/v1/playbooks", "postPlaybook", Draft, playbooks::post)
@@ -91,6 +98,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Get a summary of the active playbook.")
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/active/uses", "listPlaybookUses", SeePlaybooks, uses::list)
+        .partial()
         .summary(
             "List what uses each offer, audience, journey or channel. Campaigns need the right `report`.",
         )

@@ -10,6 +10,7 @@ use compiler::source::Source;
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::PARTNER_KEYS;
 use node_runtime::store::kv::Document;
+use node_runtime::store::partial;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -49,7 +50,8 @@ impl Playbooks {
         &self,
         partner: &str,
     ) -> Result<BTreeMap<String, OfferProposal>, PlaybookError> {
-        Ok(self.offer_proposals_document(partner).peek_or_default().await?)
+        let stored = self.offer_proposals_document(partner).peek_or_default().await;
+        Ok(partial::skip_unreadable(stored)?.unwrap_or_default())
     }
 
     /// Removes the proposals that these published edits have approved.
@@ -107,7 +109,8 @@ impl Playbooks {
         partner: &str,
         in_force: &Playbook,
     ) -> Result<Option<(Proposal, bool)>, PlaybookError> {
-        let Some(proposal) = self.proposal_document(partner).get().await? else { return Ok(None) };
+        let stored = partial::skip_unreadable(self.proposal_document(partner).get().await)?;
+        let Some(proposal) = stored.flatten() else { return Ok(None) };
         let (name, files) = (partner.to_owned(), proposal.files.clone());
         let compare = move |source: Source| is_published(&name, &source, &files);
         let is_published = self.with_source(&in_force.id, compare).await?;

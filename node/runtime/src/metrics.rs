@@ -17,6 +17,7 @@ storage::declare_metrics! {
         "calls retried for a moving shard or unavailable owner";
     counter PURGED_ROWS = "node_rows_forgotten_total", "expired rows purged: contact, decision, plan or fact";
     counter PURGE_ROUNDS = "node_forgetting_rounds_total", "completed purge passes over all rows";
+    counter SKIPPED_RECORDS = "node_records_skipped_total", "unreadable records omitted from lists";
     gauge DOUBTFUL_FACTS = "node_doubtful_facts", "in-doubt turns, for which fact readers wait";
     gauge TRACES = "node_store_traces_left", "1 while the embedded store may hold bytes of erased customers";
     gauge CUSTOMERS = "node_resident_customers", "customers in memory";
@@ -39,6 +40,10 @@ storage::declare_metrics! {
 
 pub(crate) fn set_build_info() {
     gauge!(BUILD, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
+}
+
+pub(crate) fn count_skipped_record() {
+    counter!(SKIPPED_RECORDS).increment(1);
 }
 
 /// Expired rows were purged.

@@ -12,6 +12,7 @@ mod data_dir;
 pub mod retention;
 pub(crate) mod fact_log;
 pub mod kv;
+pub mod partial;
 pub mod secret_key;
 pub mod model_tables;
 pub mod offline;

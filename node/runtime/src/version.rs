@@ -20,7 +20,8 @@ const TEST_KEYSPACE_PREFIX: &str = "upgrade_drill_";
 
 const FORMAT: Format<Release> = Format {
     version: 1,
-    encode: |release| Ok(format!("{} {}", release.version, release.name)),
+    since: ClusterVersion::V1,
+    encode: |_, release| Ok(format!("{} {}", release.version, release.name)),
     decode: |_, text| parse(text),
 };
 

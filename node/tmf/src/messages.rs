@@ -17,6 +17,7 @@ use node_api::response::{ResponseReport, ResponseWord};
 use node_customers::decisions::record_response;
 use node_customers::history::contact_answer;
 use node_facts::hubs::message_state;
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -465,7 +466,9 @@ async fn contacts_of(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, P
     let rows = CustomerRows::of_customer(&party.view).contacts(&*core.store, &page).await?.rows;
     let mut contacts = Vec::with_capacity(rows.len());
     for row in &rows {
-        contacts.extend(Some(contact_answer(core, row)?).filter(|contact| !contact.is_inbound()));
+        contacts.extend(
+            partial::skip_unreadable(contact_answer(core, row))?.filter(|contact| !contact.is_inbound()),
+        );
     }
     Ok(contacts)
 }

@@ -7,6 +7,7 @@
 use super::upgrade::ensure_upgraded;
 use actors::serving::rate_limiter::RateLimiter;
 use futures_util::future::try_join_all;
+use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, with_prefix};
@@ -163,7 +164,7 @@ impl ResourceStore {
                 partitions.iter().map(|one| core.store.rows(RowRange::one(one, &key), (core.clock)().ms()));
             rows.extend(try_join_all(reads).await?.into_iter().flatten());
         }
-        rows.iter().map(Resource::of_row).collect()
+        partial::collect(rows.iter().map(Resource::of_row))
     }
 
     pub async fn first(
@@ -179,7 +180,7 @@ impl ResourceStore {
     pub async fn find(self, core: &Core, indexed: &str, name: &str) -> Result<Vec<Resource>, Problem> {
         ensure_upgraded(core).await?;
         let rows = with_prefix(core, &self.index(&digest(indexed)), "", LATEST_MAX).await?;
-        let holders: Vec<CustomerId> = rows.iter().map(decode).collect::<Result<_, _>>()?;
+        let holders: Vec<CustomerId> = partial::collect(rows.iter().map(decode))?;
         let mut found = self.get(core, &holders, name).await?;
         found.sort_by_key(|one| (one.part, -one.version));
         Ok(found)
@@ -196,7 +197,7 @@ impl ResourceStore {
         let (prefix, mut all) = (format!("tmf/{}/", self.0), Vec::new());
         for holder in holders {
             for row in with_prefix(core, &customer_partition(holder.as_str()), &prefix, limit).await? {
-                all.push(Resource::of_row(&row)?);
+                all.extend(partial::skip_unreadable(Resource::of_row(&row))?);
             }
         }
         all.sort_by_key(|one| -one.version);
@@ -207,7 +208,7 @@ impl ResourceStore {
     pub async fn latest_names(self, core: &Core, limit: usize) -> Result<Vec<(CustomerId, String)>, Problem> {
         ensure_upgraded(core).await?;
         let rows = with_prefix(core, &self.list(), "", limit).await?;
-        Ok(rows.iter().map(decode).collect::<Result<_, _>>()?)
+        Ok(partial::collect(rows.iter().map(decode))?)
     }
 
     pub async fn latest(self, core: &Core, limit: usize) -> Result<Vec<Resource>, Problem> {

@@ -13,15 +13,17 @@ const LIMITS: Limits = Limits {
     query_items_max: 1_000,
 };
 
-/// Routes by collection. Each has its method, the rest of its path, its handler, right, operation id and summary.
+/// Routes by collection. Each has its method, the rest of its path, its handler, right, operation id, summary and options.
 macro_rules! collections {
     ($($collection:literal {
-        $($method:ident $($rest:literal)? => $handler:path, $right:ident, $operation:literal, $summary:literal;)+
+        $($method:ident $($rest:literal)? => $handler:path, $right:ident, $operation:literal, $summary:literal
+            $(, $option:ident)?;)+
     })+) => {
         &[$($(
             route!($method, concat!($collection $(, $rest)?), $operation, $right, $handler)
                 .limits(LIMITS)
-                .summary($summary),
+                .summary($summary)
+                $(.$option())?,
         )+)+]
     };
 }
@@ -30,14 +32,16 @@ pub const TMF_ROUTES: &[Route] = collections! {
     "/tmf-api/recommendationManagement/v4/queryProductRecommendation" {
         Post => recommendations::create, Decide, "createQueryProductRecommendation",
             "Request the next best action.";
-        Get => recommendations::list, SeeCustomer, "listQueryProductRecommendations", "List recommendations.";
+        Get => recommendations::list, SeeCustomer, "listQueryProductRecommendations",
+            "List recommendations.", partial;
         Get "/{id}" => recommendations::show, SeeCustomer, "retrieveQueryProductRecommendation",
             "Get a recommendation by id.";
     }
     "/tmf-api/communicationManagement/v4/communicationMessage" {
         Post => messages::create, Ingest, "createCommunicationMessage",
             "Record a message that another tool sends.";
-        Get => messages::list, SeeCustomer, "listCommunicationMessages", "List messages sent to customers.";
+        Get => messages::list, SeeCustomer, "listCommunicationMessages",
+            "List messages sent to customers.", partial;
         Get "/{id}" => messages::show, SeeCustomer, "retrieveCommunicationMessage", "Get a message by id.";
         Patch "/{id}" => messages::update, Respond, "patchCommunicationMessage", "Update a message's state.";
         Delete "/{id}" => messages::remove, Ingest, "deleteCommunicationMessage",
@@ -45,7 +49,8 @@ pub const TMF_ROUTES: &[Route] = collections! {
     }
     "/tmf-api/privacyManagement/v4/partyPrivacyProfile" {
         Post => privacy::create, Consents, "createPartyPrivacyProfile", "Record a customer's consents.";
-        Get => privacy::list, SeeCustomer, "listPartyPrivacyProfiles", "List privacy profiles.";
+        Get => privacy::list, SeeCustomer, "listPartyPrivacyProfiles",
+            "List privacy profiles.", partial;
         Get "/{id}" => privacy::show, SeeCustomer, "retrievePartyPrivacyProfile",
             "Get a privacy profile by id.";
         Patch "/{id}" => privacy::update, Consents, "patchPartyPrivacyProfile", "Change some consents.";
@@ -59,7 +64,8 @@ pub const TMF_ROUTES: &[Route] = collections! {
     }
     "/tmf-api/customerManagement/v4/customer" {
         Post => customers::create, Ingest, "createTmfCustomer", "Create a customer with tags.";
-        Get => customers::list, SeeCustomer, "listTmfCustomers", "List customers with their tags.";
+        Get => customers::list, SeeCustomer, "listTmfCustomers",
+            "List customers with their tags.", partial;
         Get "/{id}" => customers::show, SeeCustomer, "retrieveTmfCustomer",
             "Get a customer and its tags by id.";
         Patch "/{id}" => customers::update, Ingest, "patchTmfCustomer", "Change some tags.";
@@ -67,7 +73,8 @@ pub const TMF_ROUTES: &[Route] = collections! {
     }
     "/tmf-api/productInventory/v4/product" {
         Post => products::create, Ingest, "createProduct", "Record a customer's product.";
-        Get => products::list, SeeCustomer, "listProducts", "List customers' products.";
+        Get => products::list, SeeCustomer, "listProducts",
+            "List customers' products.", partial;
         Get "/{id}" => products::show, SeeCustomer, "retrieveProduct", "Get a product by id.";
         Patch "/{id}" => products::update, Ingest, "patchProduct", "Change a product.";
         Delete "/{id}" => products::remove, Ingest, "deleteProduct", "End a product.";

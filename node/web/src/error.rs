@@ -11,6 +11,7 @@ use node_api::playbook::MistakeAnswer;
 use node_api::problem::ProblemAnswer;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::readiness::NotReady;
+use node_runtime::store::partial::ReadError;
 use playbook::base::command_error::CommandError;
 use playbook::base::unreadable::Unreadable;
 use std::fmt;
@@ -235,6 +236,12 @@ impl From<StoreError> for Problem {
             }
             _ => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", error.to_string()),
         }
+    }
+}
+
+impl ReadError for Problem {
+    fn is_unreadable(&self) -> bool {
+        self.code == "corrupt"
     }
 }
 

@@ -48,9 +48,10 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Enable authentication on all nodes of a store that predates it. Requires an admin token.")
         .errors(&[409, 503]),
     route!(Get, "/v1/audit", "listAudit", Audit, audit::list)
+        .partial()
         .summary("Read the audit log, newest first: user, role, action, customer and result.")
         .errors(&[400, 503]),
-    route!(Get, "/v1/jobs", "listJobs", Metrics, jobs::list).summary(
+    route!(Get, "/v1/jobs", "listJobs", Metrics, jobs::list).partial().summary(
         "The background jobs of this node with their state, lag and last error, and the cluster's scans.",
     ),
     route!(Get, "/v1/jobs/{id}", "showJob", Report, jobs::show)

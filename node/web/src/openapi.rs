@@ -5,7 +5,7 @@
 mod plain;
 
 use crate::access::rights::Right;
-use crate::reply::{EPOCH, REPEATED, REVISION, SHARD};
+use crate::reply::{EPOCH, INCOMPLETE, REPEATED, REVISION, SHARD};
 use crate::routes::{FILE, JSON, LINES, Route, RouteTable, SchemaWriter, shape};
 use actix_web::http::StatusCode;
 use node_api::fact::FactAnswer;
@@ -288,6 +288,10 @@ fn responses(route: &Route, writers: &mut SchemaWriters) -> Json {
         }
         let headers = headers.into_iter().map(|(name, header)| (name.to_string(), header));
         success["headers"] = headers.collect::<Map<_, _>>().into();
+    }
+    if route.is_partial {
+        success["headers"][INCOMPLETE.as_str()] =
+            json!({"description": "Unreadable records were omitted.", "schema": {"type": "boolean"}});
     }
     let status = if route.gives.is_some() { StatusCode::OK } else { StatusCode::NO_CONTENT };
     let mut responses = Map::from_iter([(status.as_str().to_owned(), success)]);

@@ -24,7 +24,7 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
 /// What a page may read beside the body.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
     "retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, x-rapport-node, x-rapport-shard, x-rapport-epoch, \
-     x-rapport-revision, x-rapport-repeated, x-rapport-position",
+     x-rapport-revision, x-rapport-repeated, x-rapport-position, x-rapport-incomplete",
 );
 /// How long a browser may cache a CORS preflight response, in seconds.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("600");

@@ -21,6 +21,8 @@ pub const EPOCH: HeaderName = HeaderName::from_static("x-rapport-epoch");
 pub const REVISION: HeaderName = HeaderName::from_static("x-rapport-revision");
 /// `true` when a decision is the answer to an earlier request with the same id.
 pub const REPEATED: HeaderName = HeaderName::from_static("x-rapport-repeated");
+/// `true` when unreadable records were omitted.
+pub const INCOMPLETE: HeaderName = HeaderName::from_static("x-rapport-incomplete");
 
 /// Where a customer's answer came from.
 #[derive(Clone, Copy, Debug)]

@@ -10,11 +10,13 @@ use crate::handler::{Handler, IntoResponse, ResponseFuture};
 use crate::limits::Limits;
 use crate::metrics::RouteMetrics;
 use crate::openapi;
+use crate::reply::INCOMPLETE;
 use actix_web::dev::{ServiceRequest, ServiceResponse, fn_service};
 use actix_web::guard::{self, GuardContext};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse, web};
+use node_runtime::store::partial;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
@@ -58,6 +60,8 @@ pub struct Route {
     pub errors: &'static [u16],
     /// What it accepts at most.
     pub limits: Limits,
+    /// See [`Route::partial`].
+    pub is_partial: bool,
     handler: fn(&mut Input) -> Result<ResponseFuture, Problem>,
 }
 
@@ -124,6 +128,7 @@ impl Route {
                 Method::Get | Method::Delete | Method::Options => Limits::NO_BODY,
                 Method::Post | Method::Put | Method::Patch => Limits::DOCUMENT,
             },
+            is_partial: false,
             handler,
         };
         route.with_sources(H::SOURCES)
@@ -149,6 +154,8 @@ impl Route {
         let (request, payload) = request.into_parts();
         let mut input = Input { request, payload, pattern: self.path };
         let response = match (self.handler)(&mut input) {
+            // Boxed to keep the future of the other routes small.
+            Ok(call) if self.is_partial => Box::pin(respond_partially(call)).await,
             Ok(call) => call.await,
             Err(problem) => HttpResponse::from_error(problem),
         };
@@ -187,10 +194,23 @@ impl Route {
         Route { gives: Some((content_type, shape::<T>)), ..self }
     }
 
+    /// Omits unreadable records from the lists that it reads, and then sets the header [`INCOMPLETE`].
+    pub const fn partial(self) -> Route {
+        Route { is_partial: true, ..self }
+    }
+
     /// Lists the statuses of its own errors.
     pub const fn errors(self, errors: &'static [u16]) -> Route {
         Route { errors, ..self }
     }
+}
+
+async fn respond_partially(call: ResponseFuture) -> HttpResponse {
+    let (mut response, is_incomplete) = partial::allow(call).await;
+    if is_incomplete {
+        response.headers_mut().insert(INCOMPLETE, HeaderValue::from_static("true"));
+    }
+    response
 }
 
 /// Whether `path` contains `{name}`. Written out, because `str::contains` is not `const`.

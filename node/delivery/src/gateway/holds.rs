@@ -86,7 +86,6 @@ struct StoredHolds {
 /// Format version 1 is what the store's migration makes of the holds of earlier releases: MessagePack in hexadecimal.
 const FORMAT: Format<StoredHolds> = Format {
     version: 2,
-    encode: Format::JSON.encode,
     decode: |version, text| match version {
         1 => {
             let bytes = hex::decode(text).map_err(|error| error.to_string())?;
@@ -95,6 +94,7 @@ const FORMAT: Format<StoredHolds> = Format {
         }
         _ => (Format::JSON.decode)(version, text),
     },
+    ..Format::JSON
 };
 
 /// Applies the holds that other nodes set and release. A node that is alone knows them all.

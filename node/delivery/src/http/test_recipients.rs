@@ -3,6 +3,7 @@
 use actix_web::web;
 use node_api::limits::{self, NAME_BYTES_MAX};
 use node_api::message_test::{TestRecipient, TestRecipients};
+use node_runtime::store::partial;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
@@ -142,7 +143,8 @@ fn customer_of(recipient: &TestRecipient) -> Option<CustomerId> {
 
 async fn load(core: &Core) -> Result<TestRecipients, StoreError> {
     let entry = |row: &Row| decode(row).map(|recipient| (row.key.clone(), recipient));
-    Ok(TestRecipients { recipients: rows(core).await?.iter().map(entry).collect::<Result<_, _>>()? })
+    let entries = partial::collect(rows(core).await?.iter().map(entry))?;
+    Ok(TestRecipients { recipients: entries.into_iter().collect() })
 }
 
 async fn rows(core: &Core) -> Result<Vec<Row>, StoreError> {

@@ -4,6 +4,7 @@ use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
 use actix_web::web;
 use compiler::text::or_nearest;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
+use node_runtime::store::partial;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -21,7 +22,8 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<VoucherPoolsAnswer> {
     let stored = core.state::<VoucherPools>();
     let mut pools = Vec::with_capacity(playbook.vouchers.len());
     for (id, pool) in &playbook.vouchers {
-        pools.push(answer(id, pool, stored.level(id).await?));
+        let level = partial::skip_unreadable(stored.level(id).await)?;
+        pools.extend(level.map(|level| answer(id, pool, level)));
     }
     Ok(reply::json(&VoucherPoolsAnswer { pools }))
 }

@@ -3,7 +3,9 @@
 //! Format version 1 is stored bare, as the first releases wrote it; a later version starts with `#v2 `. A record that can't be
 //! decoded, or has a newer version, is an error that names its key, and is never overwritten.
 
+use super::partial;
 use futures_util::future::try_join_all;
+use playbook::base::version::ClusterVersion;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use storage::key_value::{self, Change};
@@ -14,11 +16,13 @@ const READS_AT_ONCE: usize = 32;
 
 /// How values are stored.
 pub struct Format<T> {
-    /// The version that is written.
+    /// The newest version that can be read.
     pub version: u32,
-    /// Encodes a value in that version.
-    pub encode: fn(&T) -> Result<String, String>,
-    /// Decodes text of that version or an older one.
+    /// Until this cluster version is active, `version - 1` is written.
+    pub since: ClusterVersion,
+    /// Encodes a value in the given version.
+    pub encode: fn(u32, &T) -> Result<String, String>,
+    /// Decodes text of the given version, which is at most `version`.
     pub decode: fn(u32, &str) -> Result<T, String>,
 }
 
@@ -26,15 +30,20 @@ impl<T: Serialize + DeserializeOwned> Format<T> {
     /// JSON, version 1.
     pub const JSON: Self = Format {
         version: 1,
-        encode: |value| serde_json::to_string(value).map_err(|error| error.to_string()),
+        since: ClusterVersion::V1,
+        encode: |_, value| serde_json::to_string(value).map_err(|error| error.to_string()),
         decode: |_, text| serde_json::from_str(text).map_err(|error| error.to_string()),
     };
 }
 
 impl Format<String> {
     /// The text as it is, version 1.
-    pub const TEXT: Self =
-        Format { version: 1, encode: |text| Ok(text.clone()), decode: |_, text| Ok(text.to_owned()) };
+    pub const TEXT: Self = Format {
+        version: 1,
+        since: ClusterVersion::V1,
+        encode: |_, text| Ok(text.clone()),
+        decode: |_, text| Ok(text.to_owned()),
+    };
 }
 
 /// A record as it was last read or written, for [`Document::replace`]. The default is that of a missing record.
@@ -54,7 +63,8 @@ impl<'a, T: Serialize + DeserializeOwned> Document<'a, T> {
         Document::with_format(store, key, Format::JSON)
     }
 
-    /// All documents whose keys have a prefix, such as `/collection/`, in key order. Skips those that have expired by `now_ms`.
+    /// All documents whose keys have a prefix, such as `/collection/`, in key order. Skips those that have expired by `now_ms`,
+    /// and unreadable ones if [`partial`] results are allowed.
     pub async fn scan(
         store: &'a dyn Store,
         prefix: &str,
@@ -64,7 +74,7 @@ impl<'a, T: Serialize + DeserializeOwned> Document<'a, T> {
             let value = Self::new(store, &key).decode(&text)?;
             Ok((key, value))
         };
-        scan_text(store, prefix, now_ms).await?.into_iter().map(decode).collect()
+        partial::collect(scan_text(store, prefix, now_ms).await?.into_iter().map(decode))
     }
 }
 
@@ -142,7 +152,9 @@ impl<'a, T> Document<'a, T> {
     }
 
     fn encode(&self, value: &T) -> Result<String, StoreError> {
-        self.record.wrap((self.format.encode)(value))
+        let Format { version, since, encode, .. } = self.format;
+        let version = if version == 1 || since.is_active() { version } else { version - 1 };
+        self.record.wrap(version, encode(version, value))
     }
 }
 
@@ -226,11 +238,11 @@ impl RawDocument<'_> {
         Ok((version, body))
     }
 
-    fn wrap(&self, body: Result<String, String>) -> Result<String, StoreError> {
+    fn wrap(&self, version: u32, body: Result<String, String>) -> Result<String, StoreError> {
         let body = body.map_err(|why| {
             StoreError::Corrupt(format!("the record {:?} can't be encoded: {why}", self.key))
         })?;
-        Ok(if self.version == 1 { body } else { format!("#v{} {body}", self.version) })
+        Ok(if version == 1 { body } else { format!("#v{version} {body}") })
     }
 }
 

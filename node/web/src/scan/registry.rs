@@ -5,11 +5,12 @@ use super::runner::kind_of;
 use crate::Core;
 use crate::error::Problem;
 use cluster::{Epoch, NodeId, ShardId};
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use node_api::job::{ScanAnswer, ScanState};
 use node_api::time::Time;
 use node_runtime::random::random;
 use node_runtime::store::kv::Document;
+use node_runtime::store::partial;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
@@ -156,7 +157,7 @@ pub async fn get(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
 /// The running scans, and then the latest that have ended.
 pub async fn list(core: &Core) -> Result<Vec<Scan>, StoreError> {
     let ScanList { open, ended } = list_record(core).peek_or_default().await?;
-    let scans = try_join_all(open.iter().chain(&ended).map(|id| get(core, id))).await?;
+    let scans = partial::collect(join_all(open.iter().chain(&ended).map(|id| get(core, id))).await)?;
     Ok(scans.into_iter().flatten().collect())
 }
 

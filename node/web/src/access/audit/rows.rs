@@ -7,6 +7,7 @@ use super::AuditFilter;
 use futures_util::future::try_join_all;
 use node_api::audit::AuditEntry;
 use node_runtime::store::kv::unreadable;
+use node_runtime::store::partial;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
@@ -100,9 +101,9 @@ impl AuditRows {
             let range = RowRange { partition, from: &from, to: to.as_deref(), descending: true, limit };
             let mut rows = self.store.rows(range, now_ms).await?;
             for row in &rows {
-                let entry: AuditEntry = serde_json::from_slice(&row.value)
-                    .map_err(|error| unreadable(&row.key, &error.to_string()))?;
-                found.extend(Some(entry).filter(|entry| filter.accepts(entry)));
+                let entry = serde_json::from_slice::<AuditEntry>(&row.value)
+                    .map_err(|error| unreadable(&row.key, &error.to_string()));
+                found.extend(partial::skip_unreadable(entry)?.filter(|entry| filter.accepts(entry)));
             }
             if rows.len() < limit {
                 break;
