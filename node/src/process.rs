@@ -117,6 +117,7 @@ impl Node {
             })?;
         }
         // Read before the node owns anything: its shards do not wait for it.
+        states.get::<Playbooks>().warm_up().await.map_err(playbook_error)?;
         let is_new = states.get::<Playbooks>().last_activated().await.map_err(playbook_error)?.is_none();
         let finalized =
             finalized.unwrap_or_else(if is_new { version::release } else { cluster::Release::first });
@@ -264,6 +265,7 @@ fn node_state(
         uptime: uptime.clone(),
         way_out: states.get::<Gateway>().sink.clone(),
         addresses: Some(states.get::<Arc<Addresses>>().clone()),
+        definitions: Some(states.get::<Playbooks>().definitions()),
         ..RegionOptions::default()
     };
     let (store, clock, owned) = (Arc::clone(store), Arc::clone(clock), ownership.clone());

@@ -26,6 +26,7 @@ mod partners;
 mod price_plans;
 pub mod proposal;
 pub mod added_offers;
+pub mod excerpt;
 mod languages;
 mod replies;
 mod policy;
@@ -194,8 +195,6 @@ pub struct Outline {
 pub struct OfferOutline {
     /// Unique in the playbook.
     pub id: Name,
-    /// `None`: it has no order, cost or other rarely used key.
-    pub extras: Option<serde::de::IgnoredAny>,
 }
 
 impl Outline {

@@ -1,5 +1,6 @@
 //! A node's active playbook, with its activation time and the current holds.
 
+use crate::definitions::{Definition, DefinitionCache};
 use crate::priors::LearnedTiers;
 use crate::tiers::{Scorer, TierFault};
 use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, scoring_time};
@@ -10,9 +11,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
 use playbook::phases::Phases;
-use playbook::removed_offers::RemovedOffer;
 use playbook::{Journey, Playbook};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,10 +29,8 @@ pub struct Active {
     pub interactions: Option<Arc<InteractionTable>>,
     /// What keeps that from deciding.
     pub fault: Option<TierFault>,
-    /// Journeys of earlier playbooks, for customers who go by them still.
-    pub former: Arc<JourneyVersions>,
-    /// Offers of earlier playbooks, the latest removal first.
-    pub removed: Arc<[Arc<RemovedOffer>]>,
+    /// Journey versions and offers of other playbooks, as far as they are loaded.
+    pub definitions: DefinitionCache,
     /// The phases of its experiments, and of removed ones.
     pub phases: Arc<Phases>,
     /// Which sending is stopped by hand, whatever the playbook.
@@ -43,14 +40,6 @@ pub struct Active {
     /// The length of this node's short links before their token; 0: links are not shortened.
     pub link_prefix_chars: u16,
 }
-
-/// Versions of journeys by id and version.
-pub type JourneyVersions = BTreeMap<(Name, Name), Arc<Journey>>;
-
-/// Versions of journeys kept at most, some kilobytes each; beyond that, those who go by another one leave it.
-const FORMER_MAX: usize = 4_096;
-/// Removed offers that are kept, about a kilobyte each.
-pub const REMOVED_MAX: usize = 4_096;
 
 impl Active {
     /// A playbook with its priors as they are written.
@@ -65,8 +54,7 @@ impl Active {
             evidence: None,
             interactions: None,
             fault: None,
-            former: Arc::default(),
-            removed: Arc::default(),
+            definitions: DefinitionCache::default(),
             phases: Arc::default(),
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
@@ -80,38 +68,23 @@ impl Active {
         hold.filter(|hold| !self.phases.is_outdated_stop(hold))
     }
 
-    /// The journey that a customer goes by; `None`: nobody knows that version any more.
+    /// The journey that a customer goes by; `None`: that version is not loaded.
     #[inline]
     pub fn journey(&self, id: &Name, version: &Name) -> Option<&Arc<Journey>> {
         let current = self.playbook.journeys.get(id).filter(|journey| journey.version == *version);
-        current.or_else(|| self.former.get(&(Name::clone(id), Name::clone(version))))
+        current.or_else(|| self.definitions.journey(id, version))
     }
 
-    /// The same playbook, beside journeys of others that customers may go by still. Of too many the first are kept.
+    /// The same playbook, beside journeys of others that customers may go by still.
     #[must_use]
-    pub fn with_former<'a>(self, journeys: impl IntoIterator<Item = &'a Arc<Journey>>) -> Self {
-        let mut former = JourneyVersions::clone(&self.former);
-        for journey in journeys {
-            let key = (Name::clone(&journey.id), Name::clone(&journey.version));
-            if former.len() < FORMER_MAX || former.contains_key(&key) {
-                former.insert(key, Arc::clone(journey));
-            }
-        }
-        Active { former: Arc::new(former), ..self }
+    pub fn with_former<'a>(mut self, journeys: impl IntoIterator<Item = &'a Arc<Journey>>) -> Self {
+        self.definitions.insert(journeys.into_iter().cloned().map(Definition::Journey));
+        self
     }
 
     /// An offer that a customer may accept: of this playbook, or removed from an earlier one.
     pub fn offer_or_removed(&self, id: &str) -> Option<&Offer> {
-        let mut removed = self.removed.iter().map(|one| &one.offer);
-        self.playbook.offer(id).or_else(|| removed.find(|offer| *offer.id == *id))
-    }
-
-    /// Adds offers that were removed before those that it has.
-    #[must_use]
-    pub fn with_removed(self, older: &[Arc<RemovedOffer>]) -> Self {
-        let all = self.removed.iter().chain(older).filter(|one| self.playbook.offer(&one.offer.id).is_none());
-        let removed = all.take(REMOVED_MAX).cloned().collect();
-        Active { removed, ..self }
+        self.playbook.offer(id).or_else(|| Some(&self.definitions.offer(id)?.offer))
     }
 
     /// The same playbook with its priors as this evidence moves them.
@@ -172,9 +145,11 @@ impl ActivePlaybook {
     /// Activates another playbook from the next turn on. Learned state and holds carry over.
     pub fn switch(&self, next: Active) {
         let before = self.current();
-        let next = next.with_former(before.playbook.journeys.iter().chain(before.former.values()));
+        let mut definitions = before.definitions;
+        definitions.remove_offers(|id| next.playbook.offer(id).is_some());
         let removed = before.playbook.removed_offers(&|id| next.playbook.offer(id).is_none());
-        let next = next.with_removed(&removed).with_removed(&before.removed);
+        definitions.insert(removed.into_iter().map(Definition::Offer));
+        let next = Active { definitions, ..next }.with_former(before.playbook.journeys.iter());
         let next = match (&next.evidence, before.evidence) {
             (None, Some(evidence)) => next.learned(evidence),
             _ => next,
@@ -190,6 +165,14 @@ impl ActivePlaybook {
         let mut active = self.write();
         *active =
             Active { holds: Arc::clone(&active.holds), link_prefix_chars: active.link_prefix_chars, ..next };
+    }
+
+    /// Adds a definition that was loaded while `playbook_id` was active. After a switch it may be outdated, and is dropped.
+    pub fn cache_definition(&self, definition: Definition, playbook_id: &str) {
+        let mut active = self.write();
+        if *active.playbook.id == *playbook_id && !active.definitions.contains(&definition) {
+            active.definitions.insert([definition]);
+        }
     }
 
     /// Sets [`Active::link_prefix_chars`], for later playbooks too. Call it before the first turn.
@@ -234,7 +217,8 @@ impl ActivePlaybook {
             // Another playbook may have come into force meanwhile, or something else been learned.
             if Arc::ptr_eq(&active.playbook, &before.playbook) && Arc::ptr_eq(&active.priors, &before.priors)
             {
-                *active = Active { holds: Arc::clone(&active.holds), ..after };
+                let definitions = active.definitions.clone();
+                *active = Active { holds: Arc::clone(&active.holds), definitions, ..after };
                 return;
             }
         }

@@ -38,6 +38,7 @@ pub mod scoring_time;
 mod smoothing;
 pub mod priors;
 pub mod active;
+pub mod definitions;
 pub mod lift;
 
 pub use counts::{OutcomeChange, OutcomeCounts, Outcomes, PairCounts};

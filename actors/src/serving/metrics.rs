@@ -4,10 +4,12 @@
 //! before the first turn.
 
 use crate::serving::error::TurnError;
+use crate::serving::shard::definitions::LoadResult;
 use engine::command::Command;
 use engine::customer::orders::Order;
 use engine::customer::plans::LedgerEntry;
 use engine::decision::Decision;
+use learning::definitions::DefinitionKey;
 use metrics::{Counter, Histogram};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -24,6 +26,8 @@ storage::declare_metrics! {
         "state changes of orders to other systems, by state: waiting (created), taken, done or failed";
     counter JOURNEYS_TURNED_AWAY = "actors_journeys_turned_away_total",
         "journeys that were not entered because their customers were in too many others";
+    counter DEFINITION_LOADS = "actors_definition_loads_total",
+        "journey versions and removed offers that turns did not find in memory, by kind (journey or offer) and outcome: loaded, absent or failed";
     counter EVIDENCE_ROUNDS = "actors_evidence_rounds_total",
         "attempts to store outcome counts, by outcome: kept or failed";
     counter EVIDENCE_TABLES = "actors_evidence_tables_total",
@@ -51,6 +55,19 @@ pub(crate) fn journeys_turned_away(count: usize) {
     if count > 0 {
         metrics::counter!(JOURNEYS_TURNED_AWAY).increment(count as u64);
     }
+}
+
+pub(crate) fn record_definition_load(key: &DefinitionKey, result: &LoadResult) {
+    let kind = match key {
+        DefinitionKey::Journey { .. } => "journey",
+        DefinitionKey::Offer(_) => "offer",
+    };
+    let outcome = match result {
+        Ok(Some(_)) => "loaded",
+        Ok(None) => "absent",
+        Err(_) => "failed",
+    };
+    metrics::counter!(DEFINITION_LOADS, "kind" => kind, "outcome" => outcome).increment(1);
 }
 
 /// Counts fired and failed timers.

@@ -2,6 +2,7 @@
 
 use crate::serving::address_book::AddressBook;
 use crate::serving::backlog::Backlog;
+use crate::serving::shard::definitions::DefinitionSource;
 use engine::command::send_and_retry::OutboundMessage;
 use playbook::base::timestamp::Timestamp;
 use std::fmt;
@@ -37,6 +38,8 @@ pub struct RegionOptions {
     pub way_out: MessageSink,
     /// The blocklists and the address index; none by default: no address is listed.
     pub addresses: Option<Arc<dyn AddressBook>>,
+    /// Supplies journey versions and removed offers that are not in memory; none by default.
+    pub definitions: Option<Arc<dyn DefinitionSource>>,
 }
 
 /// A monotonic clock: milliseconds since it began.
@@ -102,6 +105,7 @@ impl Default for RegionOptions {
             uptime: Uptime::since(Instant::now()),
             way_out: MessageSink::new(|_, _| {}),
             addresses: None,
+            definitions: None,
         }
     }
 }

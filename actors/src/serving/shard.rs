@@ -8,6 +8,7 @@ mod due;
 pub mod unsent_index;
 mod totals;
 mod addresses;
+pub mod definitions;
 pub mod passivation;
 pub(crate) mod turn;
 mod shared_turn;

@@ -392,13 +392,23 @@ fn who_is_led_to_the_end_has_migrated() {
 }
 
 #[test]
-fn a_version_that_nobody_knows_any_more_ends() {
+fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
+    let original = ann.active.clone();
     let without = JOURNEYS.replace("id: sports-4g", "id: sports-5g");
     ann.active = learning::active::Active::new(playbook_of(&without), ann.now);
     pass(&mut ann, 15 * DAY_MS);
-    assert_eq!(ended(&ann), [("sports-4g".into(), "definition_gone".into())]);
+    let step_counts = |ann: &Subject| {
+        Vec::from_iter(ann.customer().journeys.under_way().map(|instance| instance.step_count))
+    };
+    assert_eq!(step_counts(&ann), [1]);
+    assert!(ann.customer().next_due() > Some(ann.now), "its timer must not spin");
+    assert_eq!(ann.active.definitions.take_misses().len(), 1);
+
+    ann.active = ann.active.clone().with_former(original.playbook.journeys.iter());
+    pass(&mut ann, DAY_MS);
+    assert_ne!(step_counts(&ann), [1]);
 }
 
 #[test]

@@ -52,6 +52,7 @@ mod identities;
 mod incremental;
 mod merges;
 mod retired_ids;
+mod excerpts;
 mod sign_ins;
 mod tiers;
 mod central;

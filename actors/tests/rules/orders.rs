@@ -441,5 +441,5 @@ fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     assert_eq!(money, FactFields::new().with("cost", 1.0).with("partner", "cafe").with("partner_pays", 2.0));
     assert!(ann.apply(&said).orders.is_empty());
     node.switch(Active::new(playbook_of(PLAYBOOK), ann.now));
-    assert!(node.current().removed.iter().all(|one| *one.offer.id != *"pass-7"), "it is back");
+    assert!(node.current().definitions.offer("pass-7").is_none(), "it is back");
 }

@@ -51,6 +51,7 @@ impl Playbooks {
                 let detail = "it has not confirmed this node's shard ownership for too long";
                 return Err(StoreError::Unavailable(detail.into()).into());
             }
+            self.archive.record_change(active.as_ref(), &whole).await?;
             let phases = self.checkpoint_phases(active.as_deref()).await?;
             let checked = async |noted: &[Activation]| {
                 let last = noted.last().map(|last| last.playbook_id.as_str());
@@ -62,6 +63,7 @@ impl Playbooks {
             node.activate_playbook(Active { phases, ..Active::new(whole, self.learning_since(&noted)) });
             return Ok(());
         }
+        self.archive.record_change(active.as_ref(), &whole).await?;
         self.checkpoint_phases(active.as_deref()).await?;
         self.agree(&next, node.ownership(), scheduled).await?;
         // Committed. The job that follows the cluster repairs any failure from here on.
@@ -126,9 +128,8 @@ impl Playbooks {
     ) -> Result<Option<String>, PlaybookError> {
         let _one_at_a_time = self.changing.lock().await;
         let Some(id) = self.last_decided(node.ownership()).await? else { return Ok(None) };
-        // With the journeys of earlier playbooks: customers are still in them.
         let noted = self.store.activations().await?;
-        let mut active = self.with_former_journeys(&id, &noted).await?;
+        let mut active = Active::new(self.with_catalogue(&id).await?, self.learning_since(&noted));
         active.phases = self.phases(&active.playbook, &noted).await?;
         node.activate_playbook(match evidence {
             Some(evidence) => active.learned(evidence),

@@ -59,6 +59,7 @@ impl Playbooks {
         let _one_at_a_time = self.changing.lock().await;
         if let Some(active) = node.playbook().filter(is_behind) {
             let next = self.with_catalogue(&active.playbook.id).await?;
+            self.archive.record_change(Some(&active.playbook), &next).await?;
             node.activate_playbook(Active {
                 phases: active.phases,
                 ..Active::new(next, active.learning_since)

@@ -1,10 +1,11 @@
-//! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, and aliases for other spellings of ids.
+//! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, the archive, and aliases for other spellings of ids.
 
 use crate::catalogue::log::HEAD_KEY;
 use crate::{PlaybookError, Playbooks, activation_preflight, schedule, spelling_links};
-use node_runtime::jobs::Job;
+use node_runtime::jobs::{Job, is_owner};
 use node_web::Core;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
@@ -20,6 +21,9 @@ const PAUSE_FACTOR: u32 = 3;
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How often the catalogue's log is compacted, if that is due.
 const COMPACT_EVERY: Duration = Duration::from_secs(3_600);
+const BACKFILL_JOB: &str = "playbook_archive";
+/// How often a node checks whether the backfill has become its job. The check reads nothing from the store.
+const BACKFILL_EVERY: Duration = Duration::from_secs(5);
 
 pub(crate) fn start(core: &Arc<Core>) {
     let job = Job::periodic(schedule::JOB, SCHEDULE_EVERY).watching(schedule::KEY);
@@ -60,6 +64,20 @@ pub(crate) fn start(core: &Arc<Core>) {
     core.singleton(Job::periodic("catalogue_compaction", COMPACT_EVERY), async |core, _| {
         let kept_ms = (i64::from(core.options.decision_rows_days) + 1) * DAY_MS;
         Ok(core.state::<Playbooks>().catalogue().compact(kept_ms).await?)
+    });
+    core.on_every_node(Job::periodic(BACKFILL_JOB, BACKFILL_EVERY), async |core, job| {
+        let mut completed_under = None;
+        loop {
+            let version = ClusterVersion::active();
+            // Until finalisation, each node has an archive of its own.
+            let is_responsible =
+                version < ClusterVersion::V2 || is_owner(BACKFILL_JOB, core.node.ownership());
+            if is_responsible && completed_under != Some(version) {
+                core.state::<Playbooks>().archive.backfill().await?;
+                completed_under = Some(version);
+            }
+            job.idle().await;
+        }
     });
     spelling_links::start_job(core);
 }

@@ -1,7 +1,7 @@
 //! Validates, stores and activates playbooks, and loads old ones to explain past decisions.
 //!
 //! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
-//! (`succession`), [`approvals`], `former_journeys`, simulation on stored customers ([`preflight`], `activation_preflight`), id
+//! (`succession`), [`approvals`], the `archive`, simulation on stored customers ([`preflight`], `activation_preflight`), id
 //! normalisation ([`spelling_links`]), original source files ([`sent_files`], `chunks`), diffs ([`difference`], [`patch`]), `lineage`,
 //! what depends on a playbook (`uses`, `breaks`),
 //! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), and catalogue offers ([`editions`]).
@@ -17,7 +17,7 @@ mod activation;
 mod schedule;
 mod succession;
 mod approvals;
-mod former_journeys;
+mod archive;
 mod phases;
 mod preflight;
 mod activation_preflight;
@@ -46,13 +46,14 @@ mod reconcile;
 use crate::catalogue::Catalogue;
 use crate::destinations::DestinationPolicy;
 use actors::serving::options::Clock;
+use actors::serving::shard::definitions::DefinitionSource;
+use archive::Archive;
 use cluster::state::Refusal;
 use compiler::compile::{self, from_canonical};
 use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
 use editions::{edition_in, written_id};
 use endpoints::Overrides;
-use former_journeys::FormerJourneys;
 use learning::active::Active;
 pub use lineage::draft_use;
 use node_outbound::kafka;
@@ -64,7 +65,7 @@ pub use schedule::ScheduledPlaybook;
 use sent_files::SentFiles;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use storage::{Activation, PlaybookRow, Store, StoreError, StoredDictionary};
+use storage::{PlaybookRow, Store, StoreError, StoredDictionary};
 
 /// Playbooks, the catalogue, preflights and partners' proposals.
 pub const FEATURE: Feature = Feature {
@@ -208,13 +209,14 @@ pub struct Playbooks {
     changing: tokio::sync::Mutex<()>,
     /// The most recently used first.
     kept: Mutex<VecDeque<Arc<Playbook>>>,
-    former_journeys: tokio::sync::Mutex<FormerJourneys>,
+    archive: Arc<Archive>,
 }
 
 impl Playbooks {
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Playbooks {
             catalogue: Catalogue::new(Arc::clone(&store), Arc::clone(&clock)),
+            archive: Arc::new(Archive::new(Arc::clone(&store), Arc::clone(&clock))),
             policy: None,
             overrides: Overrides::default(),
             inputs_days: u32::MAX,
@@ -222,7 +224,6 @@ impl Playbooks {
             clock,
             changing: tokio::sync::Mutex::default(),
             kept: Mutex::default(),
-            former_journeys: tokio::sync::Mutex::default(),
         }
     }
 
@@ -230,7 +231,8 @@ impl Playbooks {
     pub async fn last_activated(&self) -> Result<Option<Active>, PlaybookError> {
         let noted = self.store.activations().await?;
         let Some(last) = noted.last() else { return Ok(None) };
-        self.with_former_journeys(&last.playbook_id, &noted).await.map(Some)
+        let playbook = self.with_catalogue(&last.playbook_id).await?;
+        Ok(Some(Active::new(playbook, self.learning_since(&noted))))
     }
 
     /// The same as its author wrote it.
@@ -239,15 +241,14 @@ impl Playbooks {
         self.by_id(&last.playbook_id).await.map(Some)
     }
 
-    /// A stored playbook, beside the journeys of those that were noted before.
-    async fn with_former_journeys(&self, id: &str, noted: &[Activation]) -> Result<Active, PlaybookError> {
-        let playbook = self.with_catalogue(id).await?;
-        let dictionary = Arc::new(self.dictionary().await?.1);
-        let mut former = self.former_journeys.lock().await;
-        let journeys = former.read(&*self.store, dictionary, &playbook, noted).await?;
-        Ok(Active::new(playbook, self.learning_since(noted))
-            .with_former(&journeys)
-            .with_removed(&former.removed))
+    /// The journey versions and removed offers of all playbooks.
+    pub fn definitions(&self) -> Arc<dyn DefinitionSource> {
+        Arc::clone(&self.archive) as _
+    }
+
+    /// Prepares [`Playbooks::definitions`], for a bounded time. Call it before the node owns shards.
+    pub async fn warm_up(&self) -> Result<(), PlaybookError> {
+        self.archive.warm_up().await
     }
 
     /// Says whether a playbook is valid; stores nothing.
@@ -379,12 +380,7 @@ impl Playbooks {
     }
 
     async fn dictionary(&self) -> Result<(u64, Dictionary), PlaybookError> {
-        match self.store.dictionary().await? {
-            None => Ok((0, Dictionary::default())),
-            Some(stored) => Dictionary::decode(&stored.body)
-                .map(|dictionary| (stored.version, dictionary))
-                .map_err(|error| PlaybookError::Unreadable(error.to_string())),
-        }
+        read_dictionary(&*self.store).await
     }
 
     fn recently_used(&self, id: &str) -> Option<Arc<Playbook>> {
@@ -416,62 +412,12 @@ fn find_line(files: &PlaybookFiles, text: &str) -> (String, usize) {
     found.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use playbook::Timestamp;
-    use std::collections::HashSet;
-    use storage::Memory;
-
-    /// A playbook with a journey that waits so many days, and one that never changes.
-    fn playbook(days: u32) -> PlaybookFiles {
-        let text = format!(
-            "tags: [{{id: age, type: int}}]\nevents: [{{type: begin}}]\n\
-             offers: [{{id: a, channels: [app], value: {{clv: \"{days}\"}}}}]\nkpi: {{active: clv}}\njourneys:\n  \
-             - {{id: long, entry: {{on: begin}}, steps: [{{id: rest, wait: {{for: {}d}}, then: end}}]}}\n  \
-             - {{id: same, entry: {{on: begin}}, steps: [{{id: rest, wait: {{for: 9d}}, then: end}}]}}\n",
-            days.min(40)
-        );
-        vec![("all.yaml".to_owned(), text)]
-    }
-
-    #[actix_web::test]
-    async fn a_started_node_knows_the_journeys_of_many_playbooks_ago() {
-        let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let clock: Clock = Arc::new(|| Timestamp::from_ms(0));
-        let playbooks = Playbooks::new(Arc::clone(&store), Arc::clone(&clock));
-        let mut versions = HashSet::new();
-        for days in 1..=60 {
-            let accepted = playbooks.accept(playbook(days).into()).await.expect("valid");
-            let long = accepted.playbook.journeys.get("long").expect("a journey");
-            versions.insert(Name::clone(&long.version));
-            let noted = Activation { playbook_id: accepted.playbook.id.to_string(), at_ms: 0 };
-            store.activate(noted, u64::from(days) - 1).await.expect("noted");
-        }
-        assert_eq!(versions.len(), 40);
-        let started = Playbooks::new(store, clock).last_activated().await.expect("read").expect("in force");
-        for version in &versions {
-            assert!(started.journey(&"long".into(), version).is_some(), "{version}");
-        }
-        assert_eq!(started.former.len(), 39, "each once, and none that is in force");
-    }
-
-    #[actix_web::test]
-    async fn a_started_node_knows_the_last_terms_of_removed_offers() {
-        let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let clock: Clock = Arc::new(|| Timestamp::from_ms(0));
-        let playbooks = Playbooks::new(Arc::clone(&store), Arc::clone(&clock));
-        let versions = [["a, cost: 1", "b, cost: 1"], ["a, cost: 2", "b"], ["c, cost: 3", "d"], ["d", "e"]];
-        for (number, offers) in (0..).zip(versions) {
-            let offers =
-                offers.map(|keys| format!("{{id: {keys}, channels: [app], value: {{clv: 1}}}}")).join(", ");
-            let text = format!("tags: [{{id: age, type: int}}]\nkpi: {{active: clv}}\noffers: [{offers}]\n");
-            let accepted = playbooks.accept(vec![("all.yaml".to_owned(), text)].into()).await.expect("valid");
-            let noted = Activation { playbook_id: accepted.playbook.id.to_string(), at_ms: 0 };
-            store.activate(noted, number).await.expect("noted");
-        }
-        let started = Playbooks::new(store, clock).last_activated().await.expect("read").expect("active");
-        let costs = ["a", "b", "c"].map(|id| started.offer_or_removed(id)?.extras.as_ref()?.cost);
-        assert_eq!(costs, [Some(2.0), None, Some(3.0)]);
+/// The stored dictionary and its version.
+async fn read_dictionary(store: &dyn Store) -> Result<(u64, Dictionary), PlaybookError> {
+    match store.dictionary().await? {
+        None => Ok((0, Dictionary::default())),
+        Some(stored) => Dictionary::decode(&stored.body)
+            .map(|dictionary| (stored.version, dictionary))
+            .map_err(|error| PlaybookError::Unreadable(error.to_string())),
     }
 }

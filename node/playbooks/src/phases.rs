@@ -5,7 +5,6 @@
 
 use super::compiling::run_blocking;
 use super::editions::written_id;
-use super::former_journeys::{FORMER_BYTES_MAX, FORMER_PLAYBOOKS_MAX};
 use super::{PlaybookError, Playbooks};
 use compiler::source::Source;
 use node_api::uses::{Breakage, ItemUser, NEW_PHASE};
@@ -19,6 +18,10 @@ use storage::{Activation, StoreError};
 use tracing::warn;
 
 const KEY: &str = "experiment phases";
+/// Playbooks that are searched for the experiments of earlier releases: a year of daily activations.
+const FORMER_PLAYBOOKS_MAX: usize = 366;
+/// Their total size, so that a node starts within seconds.
+const FORMER_BYTES_MAX: usize = 512 << 20;
 
 /// The phases after a number of activations.
 #[derive(Clone, Default, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
-//! Makes the dictionary and the catalogue usable after their tables were restored from different times.
+//! Makes the dictionary, the archive and the catalogue usable after their tables were restored from different times.
 
+use crate::archive;
 use crate::catalogue::log::Log;
 use actors::serving::options::Clock;
 use compiler::compile::from_canonical;
@@ -25,6 +26,7 @@ pub(crate) async fn reconcile(store: &Arc<dyn Store>, clock: &Clock) -> Result<(
             store.put_dictionary(StoredDictionary { version: stored.version + 1, body }).await?;
         }
     }
+    archive::reset_progress(&**store, clock).await?;
     Log { store: Arc::clone(store), clock: Arc::clone(clock) }.reconcile().await
 }
 

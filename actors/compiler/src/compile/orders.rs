@@ -42,13 +42,14 @@ pub fn orders(
     let read = |order: &Written| {
         let about = format!("order {}", order.id.value);
         let to = receiver(order, channels, pools, &about, look_up);
-        let template = template(order, &event_fields(order, source, events), to, &about, look_up);
+        let template =
+            template(order, &event_fields(leading_events(order, source), events), to, &about, look_up);
         Some((order.id.value.as_str().into(), template?))
     };
     source.orders.iter().filter_map(read).collect()
 }
 
-fn template(
+pub(super) fn template(
     order: &Written,
     event_fields: &BTreeMap<Name, DataField>,
     to: Option<Name>,
@@ -118,12 +119,8 @@ fn done_when(order: &Written, about: &str, look_up: &mut LookUp<'_>) -> DoneWhen
     DoneWhen::Reported { within_ms }
 }
 
-/// The fields of the events that lead to this order, in journeys and in offers that events accept.
-fn event_fields(
-    order: &Written,
-    source: &Source,
-    events: &HashMap<Name, EventType>,
-) -> BTreeMap<Name, DataField> {
+/// The events that lead to this order, in journeys and in offers that events accept.
+pub(super) fn leading_events<'a>(order: &Written, source: &'a Source) -> Vec<&'a Text> {
     let orders = |text: &Option<Text>| text.as_ref().is_some_and(|named| named.value == order.id.value);
     let mut leading: Vec<&Text> = Vec::new();
     for extras in source.offers.iter().filter_map(|offer| offer.extras.as_deref()) {
@@ -138,6 +135,14 @@ fn event_fields(
         let awaited = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
         leading.extend(journey.entry.on.iter().chain(awaited));
     }
+    leading
+}
+
+/// The fields of an order's [`leading_events`].
+pub(super) fn event_fields<'a>(
+    leading: impl IntoIterator<Item = &'a Text>,
+    events: &HashMap<Name, EventType>,
+) -> BTreeMap<Name, DataField> {
     let declared = leading.into_iter().filter_map(|event| events.get(event.value.as_str()));
     declared.flat_map(|event| &event.data).map(|(name, field)| (Name::clone(name), *field)).collect()
 }

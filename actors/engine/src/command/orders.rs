@@ -134,8 +134,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<Order> {
         let playbook = &turn.active.playbook;
-        let mut of_removed = turn.active.removed.iter().filter_map(|one| one.orders.get(order));
-        let template = playbook.orders.get(order).or_else(|| cause.offer.and_then(|_| of_removed.next()))?;
+        let from_removed_offer = || turn.active.definitions.offer(&cause.offer?.id)?.orders.get(order);
+        let template = playbook.orders.get(order).or_else(from_removed_offer)?;
         let known = JourneyFacts::for_purpose("service", self, None, turn);
         let facts = OrderFacts { known, cause: &cause };
         let field = |(field, formula): &(Name, _)| {

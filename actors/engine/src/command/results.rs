@@ -99,8 +99,10 @@ impl Customer {
         }
         if is_counted {
             let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
-            let terms = turn.active.offer_or_removed(id).filter(|_| is_offer);
-            let cost = acceptance_cost(terms, contact).filter(|_| response.kind == ResponseKind::Accepted);
+            let terms = || if is_offer { turn.active.offer_or_removed(id) } else { None };
+            let cost = (response.kind == ResponseKind::Accepted)
+                .then(|| acceptance_cost(terms(), contact))
+                .flatten();
             let worth = cost.map_or(0.0, |cost| -cost);
             let what = response.kind.word().into();
             counts.extend(self.credit_response(

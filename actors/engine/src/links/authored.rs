@@ -33,8 +33,7 @@ impl AuthoredUrls {
         if let Some(offer) = active.playbook.offer(about) {
             all.extend(offer.variants().iter().map(|variant| &variant.content).chain([&offer.content]));
         }
-        let former = active.former.range((Name::clone(about), Name::from(""))..);
-        let former = former.take_while(|((id, _), _)| id == about).map(|(_, journey)| journey);
+        let former = active.definitions.journey_versions(about);
         for step in former.chain(active.playbook.journeys.get(about)).flat_map(|journey| &journey.steps) {
             if let Action::Message(message) = &step.action {
                 urls.add(message.content.clone());

@@ -8,6 +8,7 @@ use crate::serving::error::TurnError;
 use crate::serving::leases::Shortage;
 use crate::serving::shard::Shard;
 use crate::serving::shard::addresses::TurnAddresses;
+use crate::serving::shard::definitions::TurnDefinitions;
 use crate::serving::shard::turn::{ActiveCustomer, with_store_timeout};
 use engine::command::entry::EntryAfter;
 use engine::command::outcome::Outcome;
@@ -26,8 +27,15 @@ impl Shard {
     ) -> Result<(Outcome, EntryAfter), TurnError> {
         let (mut left, mut rounds) = (self.shared.leases.sold_out(), 0);
         let mut addresses = TurnAddresses::default();
+        let mut definitions = TurnDefinitions::default();
         loop {
-            let (outcome, after) = self.apply(call, active, &left, &addresses.lookups)?;
+            let (outcome, after) =
+                self.apply(call, active, &left, &addresses.lookups, &mut definitions.misses)?;
+            if !definitions.misses.is_empty()
+                && Box::pin(self.load_definitions(&mut definitions, call.deadline)).await?
+            {
+                continue;
+            }
             let wanted = addresses.lookups.take_wanted();
             if !wanted.is_empty() {
                 Box::pin(self.look_up(wanted, &mut addresses, call)).await;

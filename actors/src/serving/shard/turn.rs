@@ -19,6 +19,7 @@ use engine::customer::trace::row_with_steps;
 use engine::decision::holds::active_for;
 use engine::decision::log::{CHAIN_SPAN_MS, Frame, LoggedDecision};
 use engine::decision::totals::UnitsLeft;
+use learning::definitions::DefinitionKey;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
 use playbook::base::timestamp::Timestamp;
@@ -197,6 +198,7 @@ impl Shard {
         active: &ActiveCustomer,
         left: &[UnitsLeft],
         lookups: &AddressLookups,
+        misses: &mut Vec<DefinitionKey>,
     ) -> Result<(Outcome, EntryAfter), TurnError> {
         let before = active.snapshot.as_ref().map_err(TurnError::clone)?;
         let playbook = self.shared.playbook.current();
@@ -210,7 +212,9 @@ impl Shard {
             };
             let addresses = self.shared.options.addresses.as_ref().map(|_| lookups);
             let turn = Turn { active: &own, now, before: before.bytes(), left, addresses };
-            entry.apply(id, &call.command, call.via.as_ref(), turn)
+            let applied = entry.apply(id, &call.command, call.via.as_ref(), turn);
+            *misses = own.definitions.take_misses();
+            applied
         }));
         let (outcome, after) = applied.map_err(|_| {
             tracing::error!(shard = self.id.0, customer = call.customer.pseudonym(), "a turn panicked");

@@ -4,6 +4,7 @@
 //! Otherwise nothing changes, and the offer remains a candidate for other requests. For delivery, see
 //! [`crate::command::send_and_retry`].
 
+use super::steps::DEFINITION_RETRY_MS;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::PendingRequest;
 use crate::customer::Customer;
@@ -52,6 +53,7 @@ impl Customer {
                     self.revise_withheld(&instance, withheld, turn.now, outcome);
                     next
                 }
+                None if journey.is_none() => NextAttempt::At(turn.now.plus_ms(DEFINITION_RETRY_MS)),
                 _ => NextAttempt::Never,
             };
             outcome.changed = true;

@@ -20,7 +20,7 @@ use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::{MINUTE_MS, Timestamp};
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, OfferStep, StepTarget};
 use playbook::offer::Offer;
@@ -30,6 +30,8 @@ use std::sync::Arc;
 
 /// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.
 const STEPS_PER_TURN_MAX: usize = 128;
+/// The timer interval of an instance whose version is not available.
+pub(super) const DEFINITION_RETRY_MS: i64 = HOUR_MS;
 /// Written beside the tags that steps set.
 const SOURCE: &str = "journey";
 
@@ -175,7 +177,7 @@ impl Customer {
         self.send_journey_offers(turn, outcome);
     }
 
-    /// Computes and takes the next step of each running journey. Migrations apply first; an instance of an unknown version ends.
+    /// Computes and takes the next step of each running journey. Migrations apply first; an instance whose version is not loaded stays.
     pub(super) fn advance_each_instance(
         &mut self,
         turn: Turn<'_>,
@@ -187,15 +189,18 @@ impl Customer {
         while left > 0 {
             left -= 1;
             let Some(mut instance) = self.journeys.under_way.get(place).cloned() else { return };
-            let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
-                self.take_out(place, outcome);
-                self.end_journey(instance, "definition_gone".into(), turn, outcome);
-                continue;
-            };
             if let Some((newer, target)) = migration_target(&instance, turn) {
                 self.switch_journey_version(place, &newer, target, turn, outcome);
                 continue;
             }
+            let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
+                if instance.due_at.is_some_and(|at| at <= turn.now) {
+                    self.journeys.under_way[place].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    outcome.changed = true;
+                }
+                place += 1;
+                continue;
+            };
             let step = journey.step(&instance.step);
             let leads = step.map_or(NextStep::End("definition_gone".into()), |step| {
                 next(self, &mut instance, &journey, &step.action)

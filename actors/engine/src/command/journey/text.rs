@@ -123,8 +123,14 @@ impl Customer {
 }
 
 fn check_while(message: &MessageStep, facts: &CaseFacts<'_>) -> Result<(), Unwritten> {
-    let failed = message.only_while.as_ref().filter(|rule| rule.holds(facts) != Some(true));
-    failed.map_or(Ok(()), |rule| Err(Unwritten::Pointless(rule.public_text().to_owned())))
+    let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(facts) != Some(true)) else {
+        return Ok(());
+    };
+    // A tag may have become private since this version of the journey was published.
+    let text = rule.public_text();
+    let mut tags = rule.reads_tags().filter_map(|number| facts.playbook.tags.get(&number));
+    let names_private_tag = tags.any(|tag| tag.private && text.contains(&format!("t.{}", tag.id)));
+    Err(Unwritten::Pointless(if names_private_tag { "its condition holds" } else { text }.to_owned()))
 }
 
 fn arm_of<'a>(facts: &CaseFacts<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
