@@ -8,7 +8,7 @@ use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::Kernel;
 use engine::decision::offer_checks::Case;
-use engine::decision::{Moment, Ranker, decide_by};
+use engine::decision::{Moment, Ranker, Revision, decide_by};
 use learning::active::Active;
 use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
@@ -86,6 +86,7 @@ fn known(active: &Active) -> (Customer, Moment) {
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,
+        revision: Revision::active(),
     };
     (customer, moment)
 }

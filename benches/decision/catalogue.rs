@@ -7,6 +7,7 @@ use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::Moment;
+use engine::decision::Revision;
 use learning::active::Active;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -71,6 +72,7 @@ impl Catalogue {
             priors: Arc::clone(&active.priors),
             holds: Arc::default(),
             address: None,
+            revision: Revision::active(),
         };
         Catalogue { playbook, id, snapshots, request, moment }
     }

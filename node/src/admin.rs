@@ -46,6 +46,7 @@ pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     if core.router.peers().is_some() {
         metrics::set_member_gauges(node.ownership(), &core.options.data_dir);
     }
+    metrics::set_playbook_failing(node.playbook_failure().is_some());
     Gateway::update_metrics(&core);
     node_analytics::metrics::update_model_age(&core);
     core.jobs.update_metrics();
@@ -85,7 +86,10 @@ pub async fn openapi(core: web::Data<Core>) -> JsonResponse<JsonObject> {
 
 /// `GET /v1/cluster`: the cluster as this node sees it.
 pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
-    let consumers = lag::consumers(&core.jobs, &*core.store, &core.router, (core.clock)()).await;
+    let (consumers, playbook_failures) = tokio::join!(
+        lag::consumers(&core.jobs, &*core.store, &core.router, (core.clock)()),
+        crate::playbook_failure::warnings(&core)
+    );
     let node = &core.node;
     let (ownership, residency) = (node.ownership(), node.residency());
     let count = ownership.shard_count();
@@ -118,7 +122,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         consumers,
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|why| why.to_string()),
-        configuration_warnings: crate::configuration::warnings(&core),
+        configuration_warnings: [playbook_failures, crate::configuration::warnings(&core)].concat(),
         token_warnings: core.access.exposure_warnings(),
         time_zones: zones_in_use().to_owned(),
         access: core.access.auth_mode().word().into(),

@@ -8,6 +8,7 @@ pub mod harness;
 mod test_clock;
 mod admin;
 mod configuration;
+mod playbook_failure;
 mod reference;
 mod routes;
 

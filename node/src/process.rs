@@ -118,7 +118,11 @@ impl Node {
         }
         // Read before the node owns anything: its shards do not wait for it.
         states.get::<Playbooks>().warm_up().await.map_err(playbook_error)?;
-        let is_new = states.get::<Playbooks>().last_activated().await.map_err(playbook_error)?.is_none();
+        let is_new = match states.get::<Playbooks>().last_activated().await {
+            // `resume_playbook` reports it.
+            Err(node_playbooks::PlaybookError::Unreadable(_)) => false,
+            result => result.map_err(playbook_error)?.is_none(),
+        };
         let finalized =
             finalized.unwrap_or_else(if is_new { version::release } else { cluster::Release::first });
         let (ClaimedShards { ownership, renewal }, member) = match is_member {

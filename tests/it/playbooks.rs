@@ -362,3 +362,16 @@ fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() 
     assert_eq!(say(&["apply", dir, "--began-from", &first[..8]]).exit_code, 1);
     say(&["apply", dir, "--began-from", &active(node.client())[..8]]).done();
 }
+
+#[test]
+fn validate_lists_what_an_edition_would_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = "tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]\n\
+                suppress: [{on: rejected, count: 300, scope: offer, then: 1d}]\n";
+    let validate = |text: &str| {
+        fs::write(dir.path().join("all.yaml"), text).unwrap();
+        rapport(&["playbook", "validate", dir.path().to_str().unwrap(), "--edition", "2"]).done().stdout
+    };
+    assert!(validate(text).contains("all.yaml:3: an error in edition 2"));
+    assert!(validate(&text.replace("300", "3")).contains("edition 2 would change nothing"));
+}

@@ -43,12 +43,14 @@ mod journeys;
 mod experiments;
 mod outcomes;
 mod stages;
+mod edition_changes;
 
+pub use edition_changes::edition_changes;
 pub use mails::with_builtin_layout;
 pub use times::{DAYS, duration_ms, span_minutes};
 
 use crate::source::{self, Source};
-use crate::text::{self, FilePosition, Findings};
+use crate::text::{self, FilePosition, Findings, VersionLimit};
 use look_up::LookUp;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
@@ -97,7 +99,8 @@ pub fn compile_stored(
     files: &[(String, String)],
     dictionary: &Dictionary,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
-    compile_with(files, dictionary, Findings::of_stored())
+    // The files are stored too, and may have a new key that leaves the id as it is.
+    compile_with(files, dictionary, Findings::of_stored().with_limit(VersionLimit::Active))
 }
 
 fn compile_with(

@@ -9,4 +9,5 @@
 mod parallel;
 pub mod text;
 pub mod source;
+pub mod edition;
 pub mod compile;

@@ -25,8 +25,14 @@ use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
+
+/// Every key (`offers.kind`) and enumerated value (`offers.kind = survey`), with the version that introduced it.
+pub fn declarations() -> Vec<(String, ClusterVersion)> {
+    keys::PLAYBOOK.declarations("", ClusterVersion::V1)
+}
 
 /// A value with its source position. The position is not part of the canonical form.
 #[derive(Clone, Debug, Default)]
@@ -136,6 +142,9 @@ pub struct Source {
     pub audiences: Vec<Audience>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub layouts: Vec<Layout>,
+    /// Since `ClusterVersion::V2`. `None` for edition 1, whose ids predate the key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<Located<i64>>,
     /// Since `ClusterVersion::TEST`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_release: Option<Located<i64>>,

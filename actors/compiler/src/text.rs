@@ -9,8 +9,11 @@ pub use yaml::plain as plain_scalar;
 
 use crate::parallel::cut_at;
 use playbook::base::typed_text::{BOM, Damage, find_damage, is_invisible};
+use playbook::base::version::ClusterVersion;
 use playbook::diagnostic::{Diagnostic, Severity};
+use playbook::rules::Fault;
 use std::collections::HashSet;
+use std::sync::Arc;
 
 /// About 14,000 offers with thirty affinities each. A larger catalogue is spread over files.
 pub const FILE_BYTES_MAX: usize = 32 << 20;
@@ -95,6 +98,18 @@ fn reveal(text: String) -> String {
     revealed
 }
 
+/// The newest cluster version whose keys, values, functions and filters the input may use.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum VersionLimit {
+    /// For new input, which every node must be able to compile.
+    #[default]
+    Active,
+    /// For stored input: the node that accepted it may have learned of a new version first.
+    Supported,
+    /// A version for each line of one file. The other files are stored input.
+    PerLine { file: u32, versions: Arc<[ClusterVersion]> },
+}
+
 /// Collects diagnostics.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
@@ -106,6 +121,7 @@ pub struct Findings {
     /// Unknown names that were reported as warnings.
     pub tolerated: Vec<Diagnostic>,
     error_count: usize,
+    version_limit: VersionLimit,
     /// Whether to keep all errors and skip advice.
     is_errors_only: bool,
     /// Suggestions, reported only if there are no errors.
@@ -118,7 +134,36 @@ const DIAGNOSTICS_MAX: usize = 1000;
 impl Findings {
     /// For a stored playbook, which must still load: unknown names are only warnings.
     pub fn of_stored() -> Findings {
-        Findings { unknown_words: Severity::Warning, ..Findings::default() }
+        Findings {
+            unknown_words: Severity::Warning,
+            version_limit: VersionLimit::Supported,
+            ..Findings::default()
+        }
+    }
+
+    pub(crate) fn with_limit(self, version_limit: VersionLimit) -> Findings {
+        Findings { version_limit, ..self }
+    }
+
+    pub(crate) fn allowed_version(&self, at: FilePosition) -> ClusterVersion {
+        match &self.version_limit {
+            VersionLimit::Active => ClusterVersion::active(),
+            VersionLimit::PerLine { file, versions } if *file == at.file => versions[at.line as usize],
+            VersionLimit::Supported | VersionLimit::PerLine { .. } => ClusterVersion::supported(),
+        }
+    }
+
+    /// Reports a feature that is too new for this input.
+    pub(crate) fn require_version(&mut self, at: FilePosition, feature: &str, since: ClusterVersion) {
+        if since > self.allowed_version(at) {
+            let Fault { what, fix } = Fault::needs_version(feature, since);
+            self.error(at, what, fix);
+        }
+    }
+
+    /// Adds an error for a new playbook, or a warning for a stored one.
+    pub(crate) fn error_unless_stored(&mut self, at: FilePosition, what: String, fix: String) {
+        self.push(self.unknown_words, at, what, fix);
     }
 
     /// For callers that filter out invalid items: keeps all errors and skips advice.
@@ -182,6 +227,7 @@ impl Findings {
     pub fn apart(&self) -> Findings {
         let (is_errors_only, unknown_words) = (self.is_errors_only, self.unknown_words);
         Findings { files: self.files.clone(), is_errors_only, unknown_words, ..Findings::default() }
+            .with_limit(self.version_limit.clone())
     }
 
     /// Merges separately collected diagnostics.

@@ -47,6 +47,7 @@ pub(crate) mod targets;
 pub mod explanation;
 mod why;
 pub mod log;
+mod revision;
 pub mod examples;
 pub mod fallback;
 pub mod obstacle;
@@ -85,6 +86,7 @@ use exploration::Draw;
 use incremental::{Steered, choose_and_steer};
 use kernel::Kernel;
 use playbook::arms;
+pub use revision::Revision;
 use std::sync::Arc;
 use totals::{TakenUnit, UnitsLeft};
 use voice::Voice;
@@ -105,6 +107,7 @@ pub struct Moment {
     pub holds: Arc<Holds>,
     /// What is known of the customer's address on the request's channel; `None`: it was not looked up.
     pub address: Option<blocklists::AddressCheck>,
+    pub revision: Revision,
 }
 
 /// A decision and its changes to the customer.

@@ -2,7 +2,22 @@
 //! `engine::decision::wording`.
 
 use crate::address_forms::PhoneStyle;
+use crate::base::version::{ClusterVersion, VersionedNames, introduced_in};
 use crate::locale::{DAY_DIRECTIVES, TIME_DIRECTIVES, has_only_directives};
+use crate::rules::Fault;
+
+/// All filters. The parser rejects any other.
+pub const FILTERS: &VersionedNames = &[
+    ("default", ClusterVersion::V1),
+    ("date", ClusterVersion::V1),
+    ("money", ClusterVersion::V1),
+    ("round", ClusterVersion::V1),
+    ("upcase", ClusterVersion::V1),
+    ("downcase", ClusterVersion::V1),
+    ("capitalize", ClusterVersion::V1),
+    ("phone", ClusterVersion::V1),
+    ("test_release", ClusterVersion::TEST),
+];
 
 /// Each filter may copy the value, so their number is bounded.
 const FILTERS_MAX: usize = 8;
@@ -74,6 +89,20 @@ pub fn placeholders(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
     })
 }
 
+/// Rejects a text that uses a filter newer than `version`. Call it on new input only: stored texts must always load.
+pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), Fault> {
+    if version >= ClusterVersion::supported() {
+        return Ok(());
+    }
+    for filter in placeholders(text).flat_map(|placeholder| split_filters(placeholder.filters)) {
+        let (name, _) = split_argument(filter);
+        if let Some(since) = introduced_in(FILTERS, name).filter(|since| *since > version) {
+            return Err(Fault::needs_version(&format!("the filter {name}"), since));
+        }
+    }
+    Ok(())
+}
+
 impl<'a> Piece<'a> {
     /// As it is written.
     pub fn source(self) -> &'a str {
@@ -116,41 +145,46 @@ impl<'a> Filter<'a> {
         if let Some(default) = unquote(text) {
             return Some(Filter::Default(default));
         }
-        Some(
-            match text
-                .split_once(':')
-                .map_or((text, None), |(name, argument)| (name.trim(), Some(argument.trim())))
-            {
-                ("default", Some(number)) if number.parse::<f64>().is_ok_and(f64::is_finite) => {
-                    Filter::Default(number)
-                }
-                ("default", Some(text)) => Filter::Default(unquote(text)?),
-                ("date", None) => Filter::Date(None),
-                ("date", Some(format)) if has_only_directives(format, &[DAY_DIRECTIVES, TIME_DIRECTIVES]) => {
-                    Filter::Date(Some(unquote(format)?))
-                }
-                ("money", None) => Filter::Money,
-                ("round", decimals) => Filter::Round(
-                    decimals.unwrap_or("0").parse::<u8>().ok().filter(|count| *count <= DECIMALS_MAX)?,
-                ),
-                ("upcase", None) => Filter::Upcase,
-                ("downcase", None) => Filter::Downcase,
-                ("capitalize", None) => Filter::Capitalize,
-                ("phone", Some(style)) => Filter::Phone(PhoneStyle::named(unquote(style)?)?),
-                _ => return None,
-            },
-        )
+        let (name, argument) = split_argument(text);
+        introduced_in(FILTERS, name)?;
+        Some(match (name, argument) {
+            ("default", Some(number)) if number.parse::<f64>().is_ok_and(f64::is_finite) => {
+                Filter::Default(number)
+            }
+            ("default", Some(text)) => Filter::Default(unquote(text)?),
+            ("date", None) => Filter::Date(None),
+            ("date", Some(format)) if has_only_directives(format, &[DAY_DIRECTIVES, TIME_DIRECTIVES]) => {
+                Filter::Date(Some(unquote(format)?))
+            }
+            ("money", None) => Filter::Money,
+            ("round", decimals) => Filter::Round(
+                decimals.unwrap_or("0").parse::<u8>().ok().filter(|count| *count <= DECIMALS_MAX)?,
+            ),
+            ("upcase" | "test_release", None) => Filter::Upcase,
+            ("downcase", None) => Filter::Downcase,
+            ("capitalize", None) => Filter::Capitalize,
+            ("phone", Some(style)) => Filter::Phone(PhoneStyle::named(unquote(style)?)?),
+            _ => return None,
+        })
     }
 }
 
 /// `None` for each that is not valid.
 fn read_filters(text: &str) -> impl Iterator<Item = Option<Filter<'_>>> {
+    split_filters(text).map(Filter::read)
+}
+
+fn split_argument(filter: &str) -> (&str, Option<&str>) {
+    filter.split_once(':').map_or((filter, None), |(name, argument)| (name.trim(), Some(argument.trim())))
+}
+
+fn split_filters(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {
         let text = rest?;
         let end = find_unquoted(text, "|");
         rest = end.map(|end| &text[end + 1..]);
-        Some(Filter::read(text[..end.unwrap_or(text.len())].trim()))
+        Some(text[..end.unwrap_or(text.len())].trim())
     })
 }
 

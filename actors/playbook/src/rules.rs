@@ -18,6 +18,7 @@ pub mod facts_map;
 use crate::audiences::Audience;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
+use crate::base::version::ClusterVersion;
 use crate::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
 use crate::{DataField, Tag};
 pub use expr::{Comparison, Literal, PastResponse};
@@ -172,6 +173,16 @@ pub struct Fault {
     pub what: String,
     /// What to do about it.
     pub fix: String,
+}
+
+impl Fault {
+    /// For a feature that some nodes may not support yet.
+    pub fn needs_version(feature: &str, since: ClusterVersion) -> Fault {
+        Fault {
+            what: format!("{feature} needs cluster version {}", since.0),
+            fix: "finish the upgrade with `rapport cluster finalize`, then submit it again".into(),
+        }
+    }
 }
 
 /// A compiled condition. Cheap to clone.

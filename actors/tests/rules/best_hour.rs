@@ -5,7 +5,7 @@ use crate::fixture::{Subject, at, response};
 use engine::command::outcome::Outcome;
 use engine::command::respond::Response;
 use engine::command::{Command, Reply};
-use engine::decision::{Decision, Moment, decide};
+use engine::decision::{Decision, Moment, Revision, decide};
 use learning::PriorTable;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{Delivery, Direction};
@@ -192,6 +192,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
         priors: Arc::new(PriorTable::written(playbook)),
         holds: Arc::default(),
         address: None,
+        revision: Revision::active(),
     };
     assert_eq!(decide(&customer, playbook, &logged.request, &moment).decision, *logged.decision);
 }

@@ -4,7 +4,7 @@ use crate::fixture::{Subject, at, id, playbook_with, request};
 use crate::turns::{Bench, bench, usage};
 use engine::command::{Command, Reply};
 use engine::decision::fallback::decide_without_turn;
-use engine::decision::{Decision, Moment};
+use engine::decision::{Decision, Moment, Revision};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
@@ -33,6 +33,7 @@ fn fall_back(subject: &Subject, reading: Reading, direction: Direction) -> Decis
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
         address: None,
+        revision: Revision::active(),
     };
     let customer = subject.customer();
     let saved = (reading == Reading::Saved).then_some(&customer);

@@ -4,7 +4,7 @@ use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, questio
 use crate::fixture::{Subject, playbook_of, request};
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
-use engine::decision::{DecisionEffects, Moment, Ranker, Withheld, decide_by};
+use engine::decision::{DecisionEffects, Moment, Ranker, Revision, Withheld, decide_by};
 use learning::active::Active;
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
@@ -37,6 +37,7 @@ fn decided(
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
         address: None,
+        revision: Revision::active(),
     };
     let decided = decide_by(way, &customer, &subject.active.playbook, request, &moment);
     let bytes = rmp_serde::to_vec(&decided.decision).expect("plain data");

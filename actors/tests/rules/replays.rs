@@ -5,6 +5,7 @@ use crate::fixture::{Subject, playbook_of, request};
 use crate::many_contacts::contacted;
 use engine::command::Command;
 use engine::customer::overrides::{Override, OverrideAction};
+use engine::decision::Revision;
 use engine::decision::log::LoggedDecision;
 use engine::decision::totals::UnitsLeft;
 use engine::decision::{Arm, Decision, Treatment, Withheld};
@@ -13,6 +14,7 @@ use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::base::zones::zones_in_use;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -249,4 +251,18 @@ fn a_replay_differs_by_arm_offer_rank_priority_probability_or_price() {
     assert!(!matches_after(|logged| logged.items[1].propensity += 0.001));
     assert!(!matches_after(|logged| logged.items[1].shown_probability += 0.001));
     assert!(!matches_after(|logged| logged.items[1].price = Some(123.45)));
+}
+
+#[test]
+fn a_decision_logs_the_revision_of_the_cluster_version() {
+    assert_eq!(
+        [ClusterVersion::V1, ClusterVersion::V2].map(Revision::for_version),
+        [Revision(1), Revision(2)]
+    );
+    // Another test in this process may activate a version meanwhile.
+    let before = Revision::active();
+    let mut ann = Subject::consenting(crate::fixture::playbook());
+    ann.decide("app", Direction::Inbound);
+    let logged = LoggedDecision::decode(&ann.logged[0].encode()).expect("readable");
+    assert!([before, Revision::active()].contains(&Revision(logged.revision)));
 }

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, request};
 use compiler::compile::compile;
 use engine::decision::log::LoggedDecision;
-use engine::decision::{Moment, decide};
+use engine::decision::{Moment, Revision, decide};
 use learning::active::{Active, ActivePlaybook};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
@@ -222,6 +222,7 @@ pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,
+        revision: Revision::active(),
     }
 }
 

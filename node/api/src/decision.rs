@@ -167,7 +167,7 @@ pub struct DecisionAnswer {
     pub at: Time,
     /// When it expires.
     pub expires_at: Time,
-    /// The playbook it was taken with; after a dot the edition of the catalogue, if that had offers on sale.
+    /// The playbook it was taken with; after a dot the catalogue version, if that had offers on sale.
     pub playbook: Name,
     /// Where it is shown or sent.
     pub channel: Name,

@@ -25,7 +25,7 @@ use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
-use node_web::scan::read_segment;
+use node_web::scan::read_stored_segment;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Rule, Timestamp};
 use storage::Page;
@@ -56,7 +56,7 @@ pub async fn explain(
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let customer = load_customer(&core, &view.customer).await?;
     let rule = audience_rule(run.question.audience.as_deref(), run.question.segment.as_deref());
-    let rule = rule.map(|text| read_segment(&text, &active)).transpose()?;
+    let rule = rule.map(|text| read_stored_segment(&text, &active)).transpose()?;
     let since_start = run.entry().map(|entry| RunEntry { since: run.created_at, ..entry });
     let journey = run.question.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
     let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));

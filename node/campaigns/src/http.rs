@@ -32,7 +32,7 @@ use node_web::masks::TagMask;
 use node_web::masks::runs::private_tags;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Scan, compile_segment, read_segment};
+use node_web::scan::{self, Scan, compile_segment, read_segment, read_stored_segment};
 use node_web::{Core, origin_totals, path_parameter};
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::OfferChoice;
@@ -262,7 +262,7 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
         compile_segment(&rule, playbook).map_err(unknown)?;
     }
     if let Some(segment) = &ask.segment {
-        read_segment(segment, active)?;
+        read_stored_segment(segment, active)?;
     }
     Ok(CampaignAsk { question, ..ask })
 }

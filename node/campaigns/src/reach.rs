@@ -19,7 +19,7 @@ use node_web::masks::runs::{RunRule, RunSelection, private_tags};
 use node_web::masks::{TagAccess, TagMask};
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Part, Scan, ScanKind, Sums, fold_page, read_segment};
+use node_web::scan::{self, Part, Scan, ScanKind, Sums, fold_page, read_segment, read_stored_segment};
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
@@ -78,7 +78,7 @@ pub async fn page(
     body: Body<ReachBody>,
 ) -> ApiResult<ReachPage> {
     let (ask, page) = body.read(&core).await?.read()?;
-    let dry_run = DryRun::new(&core, ask, core.node.require_playbook()?)?;
+    let dry_run = DryRun::from_request(&core, ask)?;
     let mask = TagMask::of_request(&request, &core);
     let roundings = dry_run.roundings(&request, &mask, page.after.as_ref().map(ScanCursor::as_str))?;
     // A pseudonym, or the number of examples, would undo the rounding.
@@ -106,7 +106,7 @@ pub async fn begin(
     if body.limit.is_some() || body.cursor.is_some() {
         return Err(Problem::bad("bad_request", "a count reads all customers; omit limit and cursor"));
     }
-    let dry_run = DryRun::new(&core, body.clone().read()?.0, core.node.require_playbook()?)?;
+    let dry_run = DryRun::from_request(&core, body.clone().read()?.0)?;
     dry_run.roundings(&request, &TagMask::of_request(&request, &core), None)?;
     let private_tags = private_tags(dry_run.segment.as_ref(), &dry_run.active.playbook);
     let scan = scan::start_count(&core, KIND.name, json!(ScanParams { body, private_tags })).await?;
@@ -159,9 +159,18 @@ async fn count_part(core: &Core, part: &mut Part) -> JobResult {
 }
 
 impl DryRun {
+    /// Unlike a stored count, a request is limited to the active cluster version.
+    fn from_request(core: &Core, ask: CampaignAsk) -> Result<DryRun, Problem> {
+        let active = core.node.require_playbook()?;
+        if let Some(segment) = &ask.segment {
+            read_segment(segment, &active)?;
+        }
+        DryRun::new(core, ask, active)
+    }
+
     fn new(core: &Core, ask: CampaignAsk, active: Active) -> Result<DryRun, Problem> {
         let CampaignAsk { segment, question, journey, .. } = check_ask(ask, &active)?;
-        let segment = segment.map(|text| read_segment(&text, &active)).transpose()?;
+        let segment = segment.map(|text| read_stored_segment(&text, &active)).transpose()?;
         let links = Arc::clone(&core.state::<Gateway>().links);
         let now = (core.clock)();
         let entry = journey.zip(question.run.as_ref()).map(|(journey, terms)| {

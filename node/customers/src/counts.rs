@@ -9,7 +9,7 @@ use node_runtime::jobs::JobResult;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Part, Scan, ScanKind, Sums, read_segment};
+use node_web::scan::{self, Part, Scan, ScanKind, Sums, read_segment, read_stored_segment};
 use node_web::{Core, path_parameter};
 use playbook::{Name, Playbook, Rule, Timestamp};
 use serde::Deserialize;
@@ -63,7 +63,7 @@ pub async fn show(
 /// Masked for this caller, who need not be the one who started it.
 fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAnswer> {
     let active = core.node.require_playbook()?;
-    let rule = scan.params["segment"].as_str().map(|text| read_segment(text, &active)).transpose()?;
+    let rule = scan.params["segment"].as_str().map(|text| read_stored_segment(text, &active)).transpose()?;
     let rounding = TagMask::of_request(request, core).count(request, rule.as_ref(), None)?;
     let sum = |name: &str| scan.sums.get(name).copied().unwrap_or(0);
     // The steps of a growing count would undo its rounding.
@@ -79,7 +79,7 @@ fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAns
 async fn count(core: &Core, part: &mut Part) -> JobResult {
     let CountBody { segment, channel } = CountBody::deserialize(&part.scan().params)?;
     let active = core.node.require_playbook()?;
-    let Ok(rule) = segment.map(|text| read_segment(&text, &active)).transpose() else {
+    let Ok(rule) = segment.map(|text| read_stored_segment(&text, &active)).transpose() else {
         // A later playbook lacks a tag of the rule.
         scan::cancel(core, &part.scan().id).await?;
         return Ok(());

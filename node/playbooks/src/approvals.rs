@@ -192,13 +192,22 @@ impl Playbooks {
         let (mut needed, mut seen) = (0, HashSet::new());
         while let Some(id) = ids.pop() {
             if seen.insert(id) {
-                needed = needed.max(self.by_id(id).await?.approvals);
+                needed = needed.max(self.approvals_required_by(id).await?);
             }
             if !ids.contains(&id) {
                 break;
             }
         }
         Ok(needed)
+    }
+
+    /// The requirement also holds on a node that can't compile the playbook.
+    async fn approvals_required_by(&self, id: &str) -> Result<usize, PlaybookError> {
+        if let Some(playbook) = self.by_id_if_readable(id).await? {
+            return Ok(playbook.approvals);
+        }
+        let count = self.with_source(id, |source| source.approvals.map_or(0, |count| count.value)).await?;
+        usize::try_from(count).map_err(|error| PlaybookError::Unreadable(format!("approvals: {error}")))
     }
 
     /// `change` says whether it changed anything; it may be asked several times.

@@ -118,5 +118,5 @@ fn crowded() -> StoreError {
 }
 
 fn unreadable(error: impl std::fmt::Display) -> StoreError {
-    StoreError::Corrupt(format!("an edition of the catalogue: {error}"))
+    StoreError::Corrupt(format!("a catalogue version: {error}"))
 }

@@ -238,7 +238,15 @@ impl Playbooks {
     /// The same as its author wrote it.
     async fn last_activated_playbook(&self) -> Result<Option<Arc<Playbook>>, PlaybookError> {
         let Some(last) = self.store.activations().await?.pop() else { return Ok(None) };
-        self.by_id(&last.playbook_id).await.map(Some)
+        self.by_id_if_readable(&last.playbook_id).await
+    }
+
+    /// `None` if this node can't compile the playbook, which must not prevent its replacement.
+    async fn by_id_if_readable(&self, id: &str) -> Result<Option<Arc<Playbook>>, PlaybookError> {
+        match self.by_id(id).await {
+            Err(PlaybookError::Unreadable(_)) => Ok(None),
+            result => result.map(Some),
+        }
     }
 
     /// The journey versions and removed offers of all playbooks.

@@ -82,7 +82,10 @@ impl Playbooks {
             let at = Timestamp::from_ms(*at_ms);
             match compiled.filter(|playbook| written_id(&playbook.id) == id) {
                 Some(playbook) => checkpoint.phases.activate(id, playbook, at),
-                None => checkpoint.phases.activate(id, &*self.by_id(id).await?, at),
+                None => match self.by_id_if_readable(id).await? {
+                    Some(playbook) => checkpoint.phases.activate(id, &playbook, at),
+                    None => warn!(playbook = id, "experiment phases skip a playbook that does not compile"),
+                },
             }
             checkpoint.activations += 1;
         }

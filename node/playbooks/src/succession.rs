@@ -27,7 +27,14 @@ impl Playbooks {
         if *next.id == *in_force || noted.iter().any(|one| one.playbook_id == *next.id) {
             return Ok(());
         }
-        let skipped = skipped(&*self.by_id(in_force).await?, next);
+        // If the active playbook does not compile here, stages continue from its predecessor.
+        let mut previous = self.by_id_if_readable(in_force).await?;
+        if previous.is_none()
+            && let Some(earlier) = noted.iter().rfind(|activation| activation.playbook_id != in_force)
+        {
+            previous = self.by_id_if_readable(&earlier.playbook_id).await?;
+        }
+        let skipped = previous.map(|previous| skipped(&previous, next)).unwrap_or_default();
         if !skipped.is_empty() {
             return Err(PlaybookError::StageSkipped(skipped));
         }

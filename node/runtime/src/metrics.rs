@@ -24,6 +24,7 @@ storage::declare_metrics! {
     gauge BYTES = "node_resident_bytes" in Bytes, "encoded size of the customers in memory";
     gauge CALLS = "node_calls_in_hand", "calls in flight";
     gauge READY = "node_ready", "1 while the node serves customers";
+    gauge PLAYBOOK_FAILING = "node_playbook_failing", "1 while the node can't compile the active playbook";
     gauge MEMBERS = "node_cluster_members", "members, running or not";
     gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes, "free disk space for a member's Raft log";
     gauge CERTIFICATE = "node_certificate_days_left",
@@ -103,6 +104,10 @@ pub fn set_node_gauges(residency: Residency, in_flight: usize, ready: bool) {
     gauge!(VERSION_SUPPORTED).set(f64::from(ClusterVersion::supported().0));
     gauge!(CALLS).set(in_flight as f64);
     gauge!(READY).set(f64::from(u8::from(ready)));
+}
+
+pub fn set_playbook_failing(is_failing: bool) {
+    gauge!(PLAYBOOK_FAILING).set(f64::from(u8::from(is_failing)));
 }
 
 /// The state of a cluster's member at this moment.

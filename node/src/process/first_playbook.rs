@@ -2,6 +2,7 @@
 //! only where there never was one.
 
 use super::membership::Membership;
+use crate::playbook_failure;
 use actix_web::rt;
 use node_playbooks::Playbooks;
 use node_playbooks::{PlaybookError, directory, list_diagnostics};
@@ -33,8 +34,15 @@ pub(super) async fn resume_playbook(
         }
     }
     let evidence = actors::serving::evidence::evidence_before(&*core.store, (core.clock)()).await?;
-    let Some(in_force) = playbooks.resume(&core.node, evidence).await.map_err(playbook_error)? else {
-        return Ok(false);
+    let in_force = match (playbooks.resume(&core.node, evidence).await, before) {
+        (Ok(Some(id)), _) => id,
+        (Ok(None), _) => return Ok(false),
+        // A restart would fail again, and a rollback needs a running node.
+        (Err(PlaybookError::Unreadable(diagnostics)), Some(id)) => {
+            playbook_failure::record(core, &id, &diagnostics);
+            return Ok(true);
+        }
+        (Err(error), _) => return Err(playbook_error(error)),
     };
     if let Some(dir) = core.options.playbook_dir.clone() {
         // Beside the first calls: a large catalogue takes seconds to read.

@@ -3,6 +3,7 @@
 //! The first node claims the keyspace and founds the cluster; others ask to join. Consensus is in [`cluster::member`]; this
 //! module supplies its files, clock and connections, and activates the agreed playbook. For calls, see [`node_runtime::routing`].
 
+use crate::playbook_failure;
 use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
 use cluster::command::Ask;
@@ -250,6 +251,7 @@ impl Membership {
             }
             Ok(())
         });
+        playbook_failure::start_job(core);
         let stored = RefCell::new(None);
         core.on_every_node(Job::periodic("playbook_record", COMPARE_PLAYBOOK_EVERY), async move |core, _| {
             // The node that had it activated may have ended before it could store this. A cluster that is recovered finds it there.
@@ -361,10 +363,16 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
                 match core.state::<Playbooks>().follow_cluster(&core.node).await {
                     Ok(()) if is_new => info!(playbook = wanted, "activated the playbook of the cluster"),
                     Ok(()) => followed_version = Some(state.version),
+                    Err(PlaybookError::Unreadable(diagnostics)) if is_new => {
+                        playbook_failure::record(core, wanted, &diagnostics);
+                    }
                     Err(error) => {
                         warn!(playbook = wanted, %error, "could not activate the playbook of the cluster");
                     }
                 }
+            }
+            if core.node.playbook().is_some_and(|active| written_id(&active.playbook.id) == wanted) {
+                core.node.set_playbook_failure(None);
             }
         }
         // Compared now and then besides: the playbook may not have been readable the first time.

@@ -29,6 +29,7 @@ mod counting;
 mod phases;
 mod incremental;
 mod activations;
+mod playbook_failure;
 mod archive;
 mod access;
 mod opt_outs;

@@ -46,6 +46,9 @@ const OF_PROXIES: [HeaderName; 6] = [
 ];
 /// Where SDKs send their calls.
 const SEGMENT: &str = "/segment/";
+/// The routes that `rapport playbook rollback`, `apply` and `approve` need.
+const PLAYBOOK_REPAIR_PATHS: [&str; 4] =
+    ["/v1/playbooks", "/v1/playbooks/active", "/v1/playbooks/{id}/activate", "/v1/playbooks/{id}/approve"];
 /// The delay before an invalid token is rejected.
 const REFUSAL_TAKES: Duration = Duration::from_millis(500);
 /// Refusals that wait at once; more are turned away unheard.
@@ -159,7 +162,7 @@ pub async fn pass_right(
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
-    let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route.right)) {
+    let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route)) {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
         refused => refused,
     };
@@ -177,10 +180,12 @@ pub async fn pass_right(
 }
 
 /// A node that is still loading its playbook would respond as if there were none. It serves only operators, and fallback decisions.
-fn require_loaded(core: &Core, right: Right) -> Result<(), Problem> {
+/// One that can't compile its playbook also serves the routes that replace it.
+fn require_loaded(core: &Core, route: &Route) -> Result<(), Problem> {
     use Right::{Access, Audit, Decide, Describe, Health, Hold, Metrics, Operate};
-    match right {
+    match route.right {
         Health | Describe | Metrics | Operate | Access | Audit | Hold | Decide => Ok(()),
+        _ if PLAYBOOK_REPAIR_PATHS.contains(&route.path) && core.node.playbook_failure().is_some() => Ok(()),
         _ => Ok(core.node.check_loaded()?),
     }
 }

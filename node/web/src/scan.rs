@@ -22,6 +22,8 @@ use engine::customer::Customer;
 use learning::active::Active;
 use node_api::scan::ScanPage;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
+use playbook::rules::parse::check_version;
 use playbook::{Playbook, Rule};
 use storage::{CustomerPage, ScanCursor, StoredCustomer};
 
@@ -92,8 +94,16 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
     Customer::decode(&id, &stored.snapshot).ok()
 }
 
-/// A segment as a rule.
+/// Compiles the segment of a request, which every node must be able to compile too.
 pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
+    check_version(text, ClusterVersion::active()).map_err(|fault| {
+        Problem::invalid("bad_segment", format!("segment: {}; {}", fault.what, fault.fix))
+    })?;
+    read_stored_segment(text, active)
+}
+
+/// Compiles a segment that a node has accepted, perhaps under a cluster version that is not active here yet.
+pub fn read_stored_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
     let unclear = |why| Problem::invalid("bad_segment", format!("segment: {why}"));
     compile_segment(text, &active.playbook).map_err(unclear)
 }

@@ -12,6 +12,7 @@ use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
 use clap::Subcommand;
 use compiler::compile::{self, CompiledPlaybook};
+use compiler::edition::Edition;
 use diff::Changes;
 use files::Files;
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
@@ -33,6 +34,9 @@ pub enum PlaybookCommand {
     Validate {
         /// Directory of YAML or JSON files
         dir: PathBuf,
+        /// Also list what this edition would change in the playbook
+        #[arg(long, value_parser = clap::value_parser!(i64).range(1..=Edition::LATEST.0))]
+        edition: Option<i64>,
         /// Print one JSON document instead of lines
         #[arg(long)]
         json: bool,
@@ -128,7 +132,9 @@ const LOOKED_AT_MAX: u64 = 10_000;
 /// Runs one verb.
 pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     match command {
-        PlaybookCommand::Validate { dir, json } => validate(&dir, Shape::of(json)),
+        PlaybookCommand::Validate { dir, edition, json } => {
+            validate(&dir, edition.map(Edition), Shape::of(json))
+        }
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::TestChannel { channel, call } => {
@@ -167,7 +173,7 @@ fn open(call: &CallArgs) -> (Client, Shape) {
 }
 
 /// Every mistake on stdout, then a sentence; fails when one of them is more than a warning.
-fn validate(dir: &Path, shape: Shape) -> Result<(), Failure> {
+fn validate(dir: &Path, edition: Option<Edition>, shape: Shape) -> Result<(), Failure> {
     let Directory { files, ignored } = files::read_all(dir)?;
     let (playbook, findings) = match compile::compile(&files, &Dictionary::default()) {
         Ok(compiled) => match node_tables::folder::check_mappings(&compiled.playbook, &files) {
@@ -176,12 +182,19 @@ fn validate(dir: &Path, shape: Shape) -> Result<(), Failure> {
         },
         Err(mistakes) => (None, mistakes),
     };
+    let changes =
+        edition.filter(|_| playbook.is_some()).map(|edition| compile::edition_changes(&files, edition));
     match shape {
         Shape::Json => print_json(&json!({
             "valid": playbook.is_some(), "id": playbook.as_ref().map(|it| it.id.as_ref()), "findings": findings,
-            "ignored": ignored,
+            "ignored": ignored, "edition_changes": changes,
         })),
-        Shape::Text => findings.iter().for_each(|mistake| print(mistake)),
+        Shape::Text => {
+            findings.iter().for_each(|mistake| print(mistake));
+            if let Some((edition, changes)) = edition.zip(changes) {
+                print_edition_changes(edition, &changes);
+            }
+        }
     }
     match playbook {
         Some(playbook) => {
@@ -199,6 +212,19 @@ fn validate(dir: &Path, shape: Shape) -> Result<(), Failure> {
             say(&format_args!("not valid: {} in {} files", count_of_errors(&findings), files.len()));
             Err(Failure::AlreadyPrinted)
         }
+    }
+}
+
+fn print_edition_changes(Edition(number): Edition, changes: &[Diagnostic]) {
+    if changes.is_empty() {
+        print(&format_args!("edition {number} would change nothing"));
+    }
+    for Diagnostic { severity, file, line, what, fix } in changes {
+        let effect = match severity {
+            Severity::Error => "an error",
+            Severity::Warning => "a new default",
+        };
+        print(&format_args!("{file}:{line}: {effect} in edition {number}: {what}; {fix}"));
     }
 }
 

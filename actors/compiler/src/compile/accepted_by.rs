@@ -74,7 +74,7 @@ fn counted(
     let sum = match &written.sum {
         Some(text) => {
             let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
-            Some(look_up.sound(compiled, text.at, about)?)
+            Some(look_up.sound(compiled, text, about)?)
         }
         None => None,
     };

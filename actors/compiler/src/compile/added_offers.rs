@@ -2,9 +2,11 @@
 //! the playbook nor the other offers.
 
 use super::{compiled, tags};
+use crate::edition::resolve_defaults;
 use crate::source::{self, Source};
-use crate::text::{FilePosition, Findings, Node, NodeKind};
+use crate::text::{FilePosition, Findings, Node, NodeKind, VersionLimit};
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::{AddedOffers, Diagnostic, Dictionary, Playbook, Severity};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashSet};
@@ -15,19 +17,31 @@ const ADDED: u32 = 1;
 /// Removing offers can expose further errors. After this many rounds all added offers are dropped.
 const ROUNDS_MAX: usize = 4;
 
+/// An offer from a catalogue.
+pub struct AddedOffer {
+    /// Its id.
+    pub id: Name,
+    /// The offer as it would be written under `offers`.
+    pub node: Node,
+    /// The cluster version when it was stored. If it uses anything newer, every release skips it, also in replays.
+    pub version: ClusterVersion,
+}
+
 /// The position that all nodes of the added offer at this index must have.
 pub fn position_of(place: usize) -> FilePosition {
     FilePosition { file: ADDED, line: u32::try_from(place).unwrap_or(u32::MAX) }
 }
 
-/// The playbook, without an id, with those of the offers that fit. Each comes with its id, as it would be written under `offers`.
+/// The playbook, without an id, with those of the offers that fit.
 pub fn compile_with_added(
     mut source: Source,
-    offers: Vec<(Name, Node)>,
+    offers: Vec<AddedOffer>,
     dictionary: &Dictionary,
 ) -> Result<Playbook, Vec<Diagnostic>> {
-    let (ids, nodes): (Vec<Name>, Vec<Node>) = offers.into_iter().unzip();
-    let mut sieve = OfferSieve { ids, left_out: BTreeMap::new() };
+    let limit =
+        VersionLimit::PerLine { file: ADDED, versions: offers.iter().map(|offer| offer.version).collect() };
+    let (ids, nodes): (Vec<Name>, Vec<Node>) = offers.into_iter().map(|offer| (offer.id, offer.node)).unzip();
+    let mut sieve = OfferSieve { ids, limit, left_out: BTreeMap::new() };
     sieve.add(nodes, &mut source);
     // Uses an empty dictionary: the stored one grows, and a replay must skip the same offers.
     let (_, strictly) = sieve.compile(&mut source, &Dictionary::default(), Findings::default());
@@ -51,6 +65,7 @@ pub fn compile_with_added(
 
 struct OfferSieve {
     ids: Vec<Name>,
+    limit: VersionLimit,
     left_out: BTreeMap<Name, String>,
 }
 
@@ -63,8 +78,9 @@ impl OfferSieve {
         );
         let node = |kind| Node { at: FilePosition::default(), kind };
         let file = node(NodeKind::Map(vec![("offers".to_owned(), node(NodeKind::List(nodes)))]));
-        let findings = RefCell::new(Findings::default().errors_only(&FILES));
+        let findings = RefCell::new(Findings::default().errors_only(&FILES).with_limit(self.limit.clone()));
         source.offers.extend(source::read(&[file], &findings).offers);
+        resolve_defaults(source);
         source.sort();
         self.note(&findings.into_inner().diagnostics);
     }
@@ -77,7 +93,7 @@ impl OfferSieve {
     ) -> (Option<Playbook>, Findings) {
         let is_left_out = |id: &source::Text| id.at.file == ADDED && self.left_out.contains_key(&*id.value);
         source.offers.retain(|offer| !is_left_out(&offer.id));
-        let mut findings = findings.errors_only(&FILES);
+        let mut findings = findings.errors_only(&FILES).with_limit(self.limit.clone());
         let dictionary = tags::dictionary(source, dictionary, &mut findings);
         (dictionary.map(|dictionary| compiled(source, dictionary, &mut findings)), findings)
     }

@@ -76,7 +76,7 @@ fn audience(written: &Written, look_up: &mut LookUp<'_>) -> Option<Audience> {
     match (&written.matches, written.list) {
         (Some(text), false) => {
             let compiled = Audience::compile(&text.value, look_up.scope());
-            look_up.sound(compiled, text.at, about)
+            look_up.sound(compiled, text, about)
         }
         (None, true) => look_up
             .dictionary()

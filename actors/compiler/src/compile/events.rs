@@ -147,7 +147,7 @@ impl<'a> UpdateSource<'a> {
         if let "own" | "disown" = verb.as_str() {
             self.terms(verb, look_up)?;
             let compiled = Formula::text_value(&text.value, &look_up.scope().with_data(self.data));
-            let product = look_up.sound(compiled, text.at, &self.about)?;
+            let product = look_up.sound(compiled, text, &self.about)?;
             return Some(if verb == "own" {
                 EventChange::Own(product)
             } else {
@@ -222,7 +222,7 @@ impl<'a> UpdateSource<'a> {
             "set" | "last" => {
                 let compiled = Formula::for_tag(&text.value, &scope, number);
                 return look_up
-                    .sound(compiled, text.at, &self.about)
+                    .sound(compiled, text, &self.about)
                     .map(|formula| EventChange::Set(number, formula));
             }
             "unset" | "count" if text.value != "true" => {
@@ -237,7 +237,7 @@ impl<'a> UpdateSource<'a> {
             "distinct" => {
                 let compiled = Formula::thing(&text.value, &scope);
                 return look_up
-                    .sound(compiled, text.at, &self.about)
+                    .sound(compiled, text, &self.about)
                     .map(|formula| EventChange::Thing(number, formula));
             }
             _ if !matches!(tag.kind, TagKind::Int | TagKind::Number) => {
@@ -247,12 +247,12 @@ impl<'a> UpdateSource<'a> {
             _ => {}
         }
         let compiled = Formula::number(if verb == "count" { "1" } else { &text.value }, &scope);
-        let formula = look_up.sound(compiled, text.at, &self.about)?;
+        let formula = look_up.sound(compiled, text, &self.about)?;
         if verb == "crosses" {
             let percent_of = match self.written.terms.get("of") {
                 Some(of) => {
                     let compiled = Formula::number(&of.value, &scope);
-                    Some(look_up.sound(compiled, of.at, &self.about)?)
+                    Some(look_up.sound(compiled, of, &self.about)?)
                 }
                 None => None,
             };
@@ -278,7 +278,7 @@ impl<'a> UpdateSource<'a> {
         let mut degrees = |name: &str| {
             let text = self.written.terms.get(name)?;
             let compiled = Formula::number(&text.value, &look_up.scope().with_data(self.data));
-            look_up.sound(compiled, text.at, &self.about)
+            look_up.sound(compiled, text, &self.about)
         };
         let (lat, lon) = (degrees("lat"), degrees("lon"));
         Some(EventChange::Seen { tag, lat: lat?, lon: lon? })
@@ -303,9 +303,9 @@ impl<'a> UpdateSource<'a> {
         let (mut key, mut cause_key) = (None, None);
         if let Some(on) = self.written.terms.get("on") {
             let here = Formula::thing(&on.value, &look_up.scope().with_data(self.data));
-            key = Some(look_up.sound(here, on.at, &self.about)?);
+            key = Some(look_up.sound(here, on, &self.about)?);
             let there = Formula::thing(&on.value, &look_up.scope().with_data(data));
-            cause_key = Some(look_up.sound(there, on.at, format_args!("{} near {event}", self.about))?);
+            cause_key = Some(look_up.sound(there, on, format_args!("{} near {event}", self.about))?);
         }
         let there = EventChange::Cause { tag: tag.number, key: cause_key };
         causes.push((event, Update { when: None, change: there }));

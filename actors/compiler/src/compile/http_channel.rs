@@ -145,6 +145,7 @@ impl Compiler<'_, '_> {
     }
 
     fn template(&mut self, text: &Text, syntax: Syntax) -> Template {
+        self.look_up.check_filters(&text.value, text.at, &self.about);
         for found in placeholders(&text.value) {
             let known = || PLACEHOLDERS.split_whitespace();
             let is_known = match found.name.split_once('.') {

@@ -262,7 +262,7 @@ impl JourneySource<'_, '_> {
         let reentry = match (&entry.reentry, &entry.key) {
             (Some(text), Some(key)) if text.value == "per key" => {
                 let compiled = Formula::thing(&key.value, &look_up.scope().with_data(data));
-                Reentry::PerKey(look_up.sound(compiled, key.at, &about)?)
+                Reentry::PerKey(look_up.sound(compiled, key, &about)?)
             }
             (Some(text), None) if text.value == "per key" => {
                 return look_up.fail(

@@ -2,6 +2,7 @@
 
 use super::rule_words::{ContactOrigin, RuleWords};
 use super::times::duration;
+use crate::edition::Edition;
 use crate::parallel::in_halves;
 use crate::source::{Located, Offer, Source, Text};
 use crate::text::{FilePosition, Findings, nearest, typo_of};
@@ -9,7 +10,8 @@ use playbook::base::nearest::suggest;
 use playbook::base::spelling::is_same_word;
 use playbook::base::value::{Name, Value};
 use playbook::conditions::Conditions;
-use playbook::rules::{Fault, Scope};
+use playbook::placeholder;
+use playbook::rules::{Fault, Scope, parse};
 use playbook::vocabulary::PURPOSES;
 use playbook::{DataField, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Vocabulary};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -101,6 +103,15 @@ impl<'a> LookUp<'a> {
         self.findings.warning(at, what, fix);
     }
 
+    /// Reports an error from `edition` on. It is a warning in earlier editions, and in a stored playbook.
+    pub fn error_since(&mut self, edition: Edition, at: FilePosition, what: String, fix: String) {
+        if Edition::from_source(self.source) >= edition {
+            self.findings.error_unless_stored(at, what, fix);
+        } else {
+            self.warning(at, what, fix);
+        }
+    }
+
     pub fn advise(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         self.findings.advise(at, what, fix);
     }
@@ -154,7 +165,7 @@ impl<'a> LookUp<'a> {
                 compiled
             }
         };
-        let rule = self.sound(compiled, text.at, &about)?;
+        let rule = self.sound(compiled, text, &about)?;
         self.check_words(&rule, whose, text.at, about);
         Some(rule)
     }
@@ -167,7 +178,7 @@ impl<'a> LookUp<'a> {
         about: impl Display,
     ) -> Option<Rule> {
         let compiled = Rule::compile(&text.value, &self.scope.with_data(data));
-        let rule = self.sound(compiled, text.at, &about)?;
+        let rule = self.sound(compiled, text, &about)?;
         self.check_words(&rule, ContactOrigin::Ours, text.at, about);
         Some(rule)
     }
@@ -270,7 +281,7 @@ impl<'a> LookUp<'a> {
                 compiled
             }
         };
-        let formula = self.sound(compiled, text.at, &about)?;
+        let formula = self.sound(compiled, text, &about)?;
         if !formula.reads_context().is_empty() {
             for fault in self.rule_words.faults(formula.expr(), ContactOrigin::Ours) {
                 self.findings.unknown_word(text.at, format!("{about}: {}", fault.what), fault.fix);
@@ -282,7 +293,7 @@ impl<'a> LookUp<'a> {
     /// Compiles a formula of any type over customer and event data.
     pub fn thing(&mut self, text: &Text, data: &BTreeMap<Name, DataField>, about: &str) -> Option<Formula> {
         let compiled = Formula::thing(&text.value, &self.scope.with_data(data));
-        let formula = self.sound(compiled, text.at, about)?;
+        let formula = self.sound(compiled, text, about)?;
         self.serve_all_purposes(formula.reads_tags(), text.at, about);
         for fault in self.rule_words.faults(formula.expr(), ContactOrigin::Ours) {
             self.findings.unknown_word(text.at, format!("{about}: {}", fault.what), fault.fix);
@@ -304,9 +315,11 @@ impl<'a> LookUp<'a> {
     pub fn sound<T>(
         &mut self,
         compiled: Result<T, Vec<Fault>>,
-        at: FilePosition,
+        text: &Text,
         about: impl Display,
     ) -> Option<T> {
+        let at = text.at;
+        self.check_functions(&text.value, at, &about);
         match compiled {
             Ok(compiled) => Some(compiled),
             Err(faults) => {
@@ -315,6 +328,20 @@ impl<'a> LookUp<'a> {
                 }
                 None
             }
+        }
+    }
+
+    /// Reports a function that is too new for the cluster.
+    pub fn check_functions(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
+        if let Err(fault) = parse::check_version(rule, self.findings.allowed_version(at)) {
+            self.error(at, format!("{about}: {}", fault.what), fault.fix);
+        }
+    }
+
+    /// Reports a filter that is too new for the cluster.
+    pub fn check_filters(&mut self, text: &str, at: FilePosition, about: &dyn Display) {
+        if let Err(fault) = placeholder::check_version(text, self.findings.allowed_version(at)) {
+            self.error(at, format!("{about}: {}", fault.what), fault.fix);
         }
     }
 

@@ -77,7 +77,7 @@ fn outcome(
     let mut formula = |text: &Option<Text>| {
         let Some(text) = text else { return Some(None) };
         let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
-        look_up.sound(compiled, text.at, &about).map(Some)
+        look_up.sound(compiled, text, &about).map(Some)
     };
     let (amount, worth) = (formula(&written.amount)?, formula(&written.worth)?);
     let within_ms = optional(&written.within, |text| look_up.duration(text, &about))?.unwrap_or(WITHIN_MS);

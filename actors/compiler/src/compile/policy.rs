@@ -4,6 +4,7 @@ use super::campaigns::check_exclusive;
 use super::look_up::{LookUp, optional};
 use super::tenant_default;
 use super::times::{Edge, moment};
+use crate::edition::Edition;
 use crate::source::{
     Cap as WrittenCap, Holdout as WrittenHoldout, Located, Offer, SHARED, Source,
     Suppress as WrittenSuppress, Text,
@@ -16,6 +17,7 @@ use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::{
     CalendarEntry, CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, Suppress, SuppressScope,
@@ -272,10 +274,9 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
         let fix = format!("give a number from 1 to {RESPONSES_MAX}");
         look_up.error(count.at, format!("{about}: count is {}", count.value), fix);
     } else if count.value > RESPONSES_MAX as i64 {
-        // Not an error: it is harmless, and an active playbook may contain it.
         let what =
             format!("{about}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
-        look_up.warning(count.at, what, format!("count {RESPONSES_MAX} at most"));
+        look_up.error_since(Edition::SECOND, count.at, what, format!("count {RESPONSES_MAX} at most"));
     }
     let within_ms = optional(&written.within, |text| look_up.duration(text, about));
     if let (Some(text), Some(Some(ms))) = (&written.within, within_ms)
@@ -441,6 +442,7 @@ pub fn learning(source: &Source, look_up: &mut LookUp<'_>) -> Learning {
     let model = source
         .learning_model
         .as_ref()
+        .filter(|text| !(text.value == "test_release" && ClusterVersion::TEST.is_supported()))
         .and_then(|text| look_up.word(text, "model of learning", &ModelChoice::WORDS));
     Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
 }

@@ -1,8 +1,9 @@
 //! Validates a partner's proposed offers by substituting them for its current ones in the active playbook.
 
 use super::{compiled, tags};
+use crate::edition::resolve_defaults;
 use crate::source::{self, Offer, Source};
-use crate::text::{self, FilePosition, Findings, NodeKind};
+use crate::text::{self, FilePosition, Findings, NodeKind, VersionLimit};
 use playbook::base::msgpack;
 use playbook::base::value::Name;
 use playbook::diagnostic::{Diagnostic, Severity};
@@ -28,7 +29,7 @@ pub fn propose(
     files: &[(String, String)],
     dictionary: &Dictionary,
 ) -> Result<ValidProposal, Vec<Diagnostic>> {
-    let mut findings = Findings::of_stored();
+    let mut findings = Findings::of_stored().with_limit(VersionLimit::Active);
     findings.file(ACTIVE_PLAYBOOK);
     let nodes = text::read_all(files, &mut findings);
     for (name, node) in nodes.iter().filter_map(|file| sections(&file.kind)).flatten() {
@@ -51,6 +52,7 @@ pub fn propose(
     let offers: Vec<Name> = proposed.iter().map(|offer| offer.id.value.as_str().into()).collect();
     active.offers.retain(|offer| !is_of(offer, &owner));
     active.offers.extend(proposed);
+    resolve_defaults(&mut active);
     active.sort();
     if !findings.has_errors()
         && let Some(dictionary) = tags::dictionary(&active, dictionary, &mut findings)
@@ -69,6 +71,8 @@ pub fn is_published(partner: &str, active: &Source, files: &[(String, String)]) 
     let mut findings = Findings::of_stored();
     let nodes = text::read_all(files, &mut findings);
     let mut proposed = source::read(&nodes, &RefCell::new(findings));
+    proposed.edition.clone_from(&active.edition);
+    resolve_defaults(&mut proposed);
     proposed.sort();
     let owner = format!("partner:{partner}");
     let own: Vec<&Offer> = active.offers.iter().filter(|offer| is_of(offer, &owner)).collect();

@@ -60,6 +60,7 @@ pub fn content_key(written: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
 
 /// Warns of placeholders in a title. They are filled in only for customers.
 pub fn check_title(title: &Text, about: &str, look_up: &mut LookUp<'_>) {
+    look_up.check_filters(&title.value, title.at, &about);
     if rules_in(&title.value).next().is_some() {
         look_up.unknown_word(
             title.at,
@@ -113,6 +114,7 @@ fn check_text(
     if !text.contains('{') {
         return;
     }
+    look_up.check_filters(text, at, &about);
     // Errors in conditions are tolerated in stored playbooks, for which `{%` was literal text.
     if select_branches(text, &mut |_| Some(true)).is_none() {
         let fix = "write {% if RULE %}, any {% elsif RULE %}, at most one {% else %}, and {% endif %}";
@@ -123,6 +125,7 @@ fn check_text(
             Token::Piece(piece) => piece,
             Token::Tag { rule: "", .. } => continue,
             Token::Tag { rule, source, .. } => {
+                look_up.check_functions(rule, at, &about);
                 match compile_condition(rule, names, look_up) {
                     Ok(compiled) => {
                         look_up.check_words(&compiled, ContactOrigin::Ours, at, about);

@@ -82,7 +82,7 @@ impl<'a> Fields<'a> {
         }
         for (key, node) in self.entries {
             if let Some(declared) = self.declared.get(key) {
-                declared.check_version(node.at, self.findings);
+                declared.check_version(node, self.findings);
             } else if !self.is_open {
                 let known = self.declared.names();
                 let fix =

@@ -78,6 +78,8 @@ keys! {
         "pauses": List(&Object(&PAUSE));
         /// Weights that boost offers in some contexts, such as in a shop.
         "context_weights": List(&Object(&CONTEXT_WEIGHT));
+        /// The [edition](README.md#editions), which selects defaults and how strictly the playbook is validated.
+        "edition": Int, min(1), max(2), since(ClusterVersion::V2) => 1;
         /// Maximum number of offers of one family in a list.
         "family_max": Int => 3;
         /// How many people besides its author must approve the next playbook.
@@ -788,7 +790,8 @@ keys! {
         "strength": Number => 200;
         /// Which [model tier](../models.md#model-tiers) scores the offers. `auto`: the highest healthy tier. `central`: the same, and a policy [may hold
         /// marketing back](../models.md#now-later-or-never).
-        "model": OneOf(&["auto", "bayes", "interactions", "touchpoint", "central", "trees"]) => "auto";
+        "model": OneOf(&["auto", "bayes", "interactions", "touchpoint", "central", "trees"]),
+            values_since(&[("test_release", ClusterVersion::TEST)]) => "auto";
         /// What offers are ranked by. `acceptance`: propensity times value. `incremental`: the [effect of a contact](../models.md#incremental-value) on the
         /// `worth` of the outcomes, less its cost.
         "objective": OneOf(&["acceptance", "incremental"]) => "acceptance";

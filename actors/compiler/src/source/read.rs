@@ -7,6 +7,7 @@ use super::{
     Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, TagWords, Tenant, Text, Update,
     Voucher, channels, extras, read_policy,
 };
+use crate::edition;
 use crate::parallel::in_halves;
 use crate::text::{FilePosition, Findings, Node, NodeKind};
 use playbook::base::nearest::suggest;
@@ -30,7 +31,7 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
         };
         for (name, node) in sections {
             if let Some(key) = PLAYBOOK.get(name) {
-                key.check_version(node.at, findings);
+                key.check_version(node, findings);
             }
             // Lists may be spread over files; every other section stands in one place.
             if PLAYBOOK.get(name).is_some_and(|section| !matches!(section.shape, Shape::List(_)))
@@ -58,6 +59,7 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
         source.offers.extend(read);
         findings.borrow_mut().join(found);
     }
+    edition::resolve_defaults(&mut source);
     source
 }
 
@@ -65,6 +67,10 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
     let list = |item: &'static str| Items { node, item, keys: PLAYBOOK.inner(name), findings };
     match name {
         _ if matches!(node.kind, NodeKind::Null) => {}
+        "edition" => {
+            let number = whole_number(name, node, findings);
+            source.edition = number.and_then(|number| edition::check(number, &mut findings.borrow_mut()));
+        }
         "tenant" => source.tenant = tenant(node, findings),
         "kpi" => {
             if let Some(mut fields) = Fields::section(node, "kpi", findings) {

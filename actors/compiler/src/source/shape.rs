@@ -5,9 +5,11 @@
     allow(dead_code, reason = "descriptions, defaults and bounds are read by the schema generator, a test")
 )]
 
-use crate::text::{FilePosition, Findings};
-use playbook::base::version::ClusterVersion;
+use crate::text::{Findings, Node, NodeKind};
+use playbook::base::spelling::is_same_word;
+use playbook::base::version::{ClusterVersion, VersionedNames};
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// What the value of a key looks like.
 #[derive(Clone, Copy)]
@@ -43,6 +45,16 @@ impl Shape {
         }
     }
 
+    /// The enumerated values that this is, or holds.
+    fn values(self) -> Vec<&'static str> {
+        match self {
+            Shape::OneOf(values) => values.to_vec(),
+            Shape::List(inner) | Shape::Map(inner) => inner.values(),
+            Shape::Either(first, second) => [first.values(), second.values()].concat(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Whether a value of this shape may be read as `wanted`, whatever is inside lists and maps.
     pub(super) fn is_read_as(self, wanted: Shape) -> bool {
         match (self, wanted) {
@@ -60,6 +72,24 @@ pub(super) struct Keys {
 }
 
 impl Keys {
+    /// See [`super::declarations`]. Nothing is older than its parent.
+    pub(super) fn declarations(&self, prefix: &str, parent: ClusterVersion) -> Vec<(String, ClusterVersion)> {
+        let mut declarations = Vec::new();
+        for key in self.keys {
+            let path = format!("{prefix}{}", key.name);
+            let since = key.since.max(parent);
+            let mut values = BTreeMap::from_iter(key.shape.values().into_iter().map(|value| (value, since)));
+            values.extend(key.values_since.iter().copied());
+            declarations.push((path.clone(), since));
+            declarations
+                .extend(values.into_iter().map(|(value, since)| (format!("{path} = {value}"), since)));
+            if let Some(inner) = key.shape.keys() {
+                declarations.extend(inner.declarations(&format!("{path}."), since));
+            }
+        }
+        declarations
+    }
+
     pub(super) fn supported(&self) -> impl Iterator<Item = &'static Key> {
         self.keys.iter().filter(|key| key.since.is_supported())
     }
@@ -100,6 +130,8 @@ pub(super) struct Key {
     pub(super) min: Option<i64>,
     pub(super) max: Option<i64>,
     since: ClusterVersion,
+    /// The enumerated values that are newer than the key.
+    values_since: &'static VersionedNames,
 }
 
 impl Key {
@@ -114,15 +146,23 @@ impl Key {
             min: None,
             max: None,
             since: ClusterVersion::V1,
+            values_since: &[],
         }
     }
 
-    /// Reports a key that nodes of the previous release would ignore.
-    pub(super) fn check_version(&self, at: FilePosition, findings: &RefCell<Findings>) {
-        if !self.since.is_active() {
-            let what = format!("{} needs cluster version {}", self.name, self.since.0);
-            findings.borrow_mut().error(at, what, "finish the upgrade with `rapport cluster finalize`");
+    /// Reports a key that nodes of the previous release would ignore, or a value that they would reject.
+    pub(super) fn check_version(&self, node: &Node, findings: &RefCell<Findings>) {
+        let mut findings = findings.borrow_mut();
+        findings.require_version(node.at, self.name, self.since);
+        for (value, since) in self.values_since {
+            if since.is_supported() && contains_value(node, value) {
+                findings.require_version(node.at, &format!("{}: {value}", self.name), *since);
+            }
         }
+    }
+
+    pub(super) const fn values_since(self, values_since: &'static VersionedNames) -> Key {
+        Key { values_since, ..self }
     }
 
     pub(super) const fn since(self, since: ClusterVersion) -> Key {
@@ -151,5 +191,14 @@ impl Key {
 
     pub(super) const fn max(self, max: i64) -> Key {
         Key { max: Some(max), ..self }
+    }
+}
+
+fn contains_value(node: &Node, value: &str) -> bool {
+    match &node.kind {
+        NodeKind::Text(text) => is_same_word(text, value),
+        NodeKind::List(items) => items.iter().any(|item| contains_value(item, value)),
+        NodeKind::Map(entries) => entries.iter().any(|(_, item)| contains_value(item, value)),
+        _ => false,
     }
 }

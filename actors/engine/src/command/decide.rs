@@ -8,12 +8,12 @@ use crate::customer::contact_history::ContactHistory;
 use crate::customer::dedupe::{IdHash, UsedFor};
 use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
-use crate::decision::log::{LoggedDecision, REVISION};
+use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::trial::Trial;
-use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide};
+use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, Revision, best_hour, central, decide};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
@@ -88,6 +88,7 @@ impl Customer {
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),
             address: None,
+            revision: Revision::active(),
         }
     }
 
@@ -186,7 +187,7 @@ impl Customer {
             fallback: moment.priors.fallback_text(),
             address: moment.address,
             trial,
-            revision: REVISION,
+            revision: moment.revision.0,
             inputs_expired: false,
         };
         let mut outcome = Outcome {

@@ -5,6 +5,7 @@
 //! is tried more often, and so is one with far fewer outcomes than the others. One sample in ten is uniform over all eligible
 //! offers. Sampling is seeded by the decision id, so it can be replayed.
 
+use crate::decision::Revision;
 use crate::decision::Selection;
 use crate::decision::arbitration::ScoredOffer;
 use crate::decision::offer_checks::Case;
@@ -132,7 +133,7 @@ fn weigh_gaps(case: &Case<'_>, model: &OfferModel, list: &[ScoredOffer]) -> Smal
         / list.len() as f64;
     let weight = |one: &ScoredOffer| {
         let doubt = with_outcomes(best).zip(with_outcomes(one)).map_or(0.0, |(best, one)| doubt(best, one));
-        let outcomes = model.outcomes_of(one.ix).filter(|_| !case.replays_revision_0);
+        let outcomes = model.outcomes_of(one.ix).filter(|_| case.revision >= Revision::R1);
         let floor = outcomes.map_or(0.0, |outcomes| floor(outcomes, mean, best.propensity));
         doubt.max(floor).max(1.0 / (list.len() as f64 + narrow * gap(one)))
     };

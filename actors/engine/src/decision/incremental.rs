@@ -12,7 +12,9 @@ use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::trial::Trial;
-use crate::decision::{Arm, Choice, LeadingOffer, ListedOffer, Moment, Ranker, Selection, explore_or_choose};
+use crate::decision::{
+    Arm, Choice, LeadingOffer, ListedOffer, Moment, Ranker, Revision, Selection, explore_or_choose,
+};
 use playbook::arms;
 use playbook::base::decision_request::Direction;
 use playbook::offer::{Offer, OfferKind};
@@ -111,7 +113,7 @@ fn steering(
         Some(lead) => Some(lead).filter(|_| is_resent)?,
         None => selection.list.first()?,
     };
-    if case.replays_revision_0 {
+    if case.revision < Revision::R1 {
         return steering_of_revision_0(case, best);
     }
     let (probability, reason) = match (is_harmful(case, first), is_harmful(case, best)) {
@@ -147,7 +149,7 @@ fn explore_under_nothing(
     choice: &mut Choice,
     way: &mut impl Ranker,
 ) -> Option<Trial> {
-    let any = &case.facts.playbook.offers[selection.any.filter(|_| !case.replays_revision_0)?];
+    let any = &case.facts.playbook.offers[selection.any.filter(|_| case.revision >= Revision::R1)?];
     let scored = way.select(case, Some(Lead::Chosen(&any.id))).lead?;
     let probability = contrary_share(case);
     let is_treated = is_sampled(case, Some(governed(case, &scored)?), probability);
@@ -177,7 +179,7 @@ fn contrary_share(case: &Case<'_>) -> f64 {
 
 fn has_useful_rest(case: &Case<'_>, choice: &Choice) -> bool {
     case.facts.request.direction == Direction::Inbound
-        && !case.replays_revision_0
+        && case.revision >= Revision::R1
         && choice.list[1..].iter().any(|one| !is_harmful(case, &one.scored))
 }
 

@@ -15,7 +15,7 @@ use crate::decision::offer_checks::Case;
 use crate::decision::open_experiment::stopped;
 use crate::decision::totals::{UnitsLeft, is_total};
 use crate::decision::trial::Trial;
-use crate::decision::{CapUse, Decision, Item, Moment, central, decide};
+use crate::decision::{CapUse, Decision, Item, Moment, Revision, central, decide};
 use learning::PriorTable;
 use learning::active::Active;
 use playbook::Playbook;
@@ -30,11 +30,6 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-
-/// The revision of the decision rules. 1 added withholding per offer and the exploration floor, and stopped deferring a run's holdouts.
-pub const REVISION: u8 = 1;
-/// Passed with the totals to replay a decision of revision 0. Their names contain `@`, so none collides.
-pub(super) const REVISION_0: &str = "revision-0";
 
 /// Up to this many contacts (about 3 KB) are logged in full. Beyond that, only what the decision derived from them.
 const CONTACTS_LOGGED_MAX: usize = 16;
@@ -73,7 +68,7 @@ pub struct LoggedDecision {
     /// The trial, under the incremental objective. A trailing field.
     #[serde(skip)]
     pub trial: Option<Trial>,
-    /// The [`REVISION`] that took the decision. A trailing field.
+    /// The [`Revision`] that took the decision. A trailing field.
     #[serde(skip)]
     pub revision: u8,
     /// Whether `snapshot` has expired, so that the decision can be neither replayed nor learned from.
@@ -165,7 +160,7 @@ impl LoggedDecision {
     /// [`Unreadable`] when the logged customer can't be read.
     pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
         let (mut customer, mut moment) = self.before(customer, &active.playbook, &active.priors)?;
-        moment.left.retain(|one| *one.name != *REVISION_0);
+        moment.revision = Revision::active();
         customer.changed_for_decisions();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &moment).decision)
@@ -185,7 +180,6 @@ impl LoggedDecision {
         {
             left.extend(playbook.experiments.iter().map(stopped));
         }
-        left.extend((self.revision == 0).then(|| UnitsLeft { name: REVISION_0.into(), units: 0 }));
         let moment = Moment {
             now: self.decision.at,
             decision_id: self.decision.decision_id.clone(),
@@ -194,6 +188,7 @@ impl LoggedDecision {
             priors: Arc::clone(priors),
             holds: Arc::new(Holds::of(self.decision.held.clone())),
             address: self.address.clone(),
+            revision: Revision(self.revision),
         };
         Ok((self.customer(id, playbook)?, moment))
     }

@@ -12,7 +12,6 @@ use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::{Marketing, withholding_run};
 use crate::decision::holds::marks_of_offer;
-use crate::decision::log::REVISION_0;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
 use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
@@ -21,7 +20,7 @@ use crate::decision::script::check_text;
 use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, total_use, units_of};
 use crate::decision::voice::Voice;
 use crate::decision::windows::{quiet_until, quiet_until_all};
-use crate::decision::{Basis, CapUse, Moment, QuietHold, extras, open_experiment, trigger};
+use crate::decision::{Basis, CapUse, Moment, QuietHold, Revision, extras, open_experiment, trigger};
 use jiff::tz::TimeZone;
 use learning::PriorTable;
 use learning::offer_model::CustomerFeatures;
@@ -89,8 +88,7 @@ pub struct Case<'a> {
     barred: Vec<TagNumber>,
     /// Whether use cases are taken as if they had reached everybody.
     lets_all_in: bool,
-    /// Whether to sample as before [`REVISION`](super::log::REVISION) 1.
-    pub(crate) replays_revision_0: bool,
+    pub(crate) revision: Revision,
 }
 
 impl<'a> Case<'a> {
@@ -187,11 +185,11 @@ impl<'a> Case<'a> {
             barred: customer.barred(playbook, now),
             zone,
             lets_all_in: false,
-            replays_revision_0: moment.left.iter().any(|one| *one.name == *REVISION_0),
+            revision: moment.revision,
         };
         // Nor is a holdout that covers all offers of the run.
         let is_held_out = request.run.is_some() && !case.quiet.is_empty() && case.holds_out_all();
-        if is_held_out && !case.replays_revision_0 { case.undeferred() } else { case }
+        if is_held_out && case.revision >= Revision::R1 { case.undeferred() } else { case }
     }
 
     /// The same case, without the quiet hours that would only defer a campaign run's message.
@@ -262,7 +260,7 @@ impl<'a> Case<'a> {
     /// Whether exploration reaches beyond the best offers.
     pub(crate) fn explores_all_offers(&self) -> bool {
         self.priors.model().is_some()
-            || self.facts.playbook.objective.window_ms().is_some() && !self.replays_revision_0
+            || self.facts.playbook.objective.window_ms().is_some() && self.revision >= Revision::R1
     }
 
     /// Whether a learned model scores the best offers again.

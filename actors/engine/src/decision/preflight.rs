@@ -10,7 +10,7 @@ use crate::decision::coverage::{Coverage, CoverageReport};
 use crate::decision::protection::is_service;
 use crate::decision::reach::{OfferReach, Outlook, moment, request_for, sending_channels};
 use crate::decision::reason::ExclusionReason;
-use crate::decision::{Basis, Moment, decide, extras, relations};
+use crate::decision::{Basis, Moment, Revision, decide, extras, relations};
 use learning::active::Active;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
@@ -233,6 +233,7 @@ impl Preflight {
                 priors: std::sync::Arc::clone(&self.active.priors),
                 holds: std::sync::Arc::default(),
                 address: None,
+                revision: Revision::active(),
             };
             let playbook = &self.active.playbook;
             let decision = decide(customer, playbook, &question(channel.clone()), &moment).decision;

@@ -14,7 +14,7 @@ use crate::decision::preflight::rules_let_through;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
-use crate::decision::{Basis, Moment, decide, presented};
+use crate::decision::{Basis, Moment, Revision, decide, presented};
 use crate::links::parts_sent;
 use learning::active::Active;
 use playbook::Playbook;
@@ -237,5 +237,6 @@ pub(crate) fn moment(active: &Active, now: Timestamp) -> Moment {
         priors: Arc::clone(&active.priors),
         holds: Arc::clone(&active.holds),
         address: None,
+        revision: Revision::active(),
     }
 }

@@ -1,7 +1,8 @@
 //! The cluster version, which determines the formats that this process may write.
 //!
 //! Code that writes anything that the previous release cannot read, or would lose, first asks [`ClusterVersion::is_active`]. Code
-//! that reads never asks, because another node may have learned of the new version first. Neither does a decision, which must replay.
+//! that reads never asks, because another node may have learned of the new version first. Neither does a decision, which must replay:
+//! it is passed its revision.
 //!
 //! The version is global, like the binary that it describes, and only rises. `node_runtime::version` sets it.
 
@@ -22,7 +23,8 @@ impl ClusterVersion {
     pub const V2: ClusterVersion = ClusterVersion(2);
     /// The formats of this release.
     pub const LATEST: ClusterVersion = ClusterVersion::V2;
-    /// A made-up next release for the upgrade drill. It adds a column, a snapshot section, a peer message and a playbook key.
+    /// A made-up next release for the upgrade drill. It adds a column, a snapshot section, a peer message, and to playbooks a
+    /// key, a value, a function, a filter and an edition.
     pub const TEST: ClusterVersion = ClusterVersion(ClusterVersion::LATEST.0 + 1);
 
     /// Whether this version's formats may be written: all nodes can read them, and none can be rolled back.
@@ -58,4 +60,15 @@ impl ClusterVersion {
     pub fn support_test_release() {
         SUPPORTED.store(ClusterVersion::TEST.0, Ordering::Release);
     }
+}
+
+/// The names in a part of the playbook language, each with the version that introduced it.
+pub type VersionedNames = [(&'static str, ClusterVersion)];
+
+/// The version that introduced a name; `None` if this release does not know the name.
+pub fn introduced_in(names: &VersionedNames, name: &str) -> Option<ClusterVersion> {
+    names
+        .iter()
+        .find(|(candidate, since)| *candidate == name && since.is_supported())
+        .map(|(_, since)| *since)
 }

@@ -177,6 +177,7 @@ impl Checker<'_> {
     fn call(&mut self, name: &str, args: &[RuleTree]) -> Option<(Expr, ExprType)> {
         match (name, args) {
             ("now", []) => Some((Expr::Now, ExprType::Time)),
+            ("test_release", []) => Some((Expr::Literal(Literal::Bool(true)), ExprType::Bool)),
             ("owns", [product]) => {
                 Some((Expr::Owns(Box::new(self.wanting(product, ExprType::Text)?)), ExprType::Bool))
             }

@@ -7,7 +7,19 @@ mod lex;
 
 use super::Fault;
 use super::expr::{Comparison, Operation};
+use crate::base::version::{ClusterVersion, VersionedNames, introduced_in};
 use lex::Token;
+
+/// All functions. The parser rejects any other.
+pub const FUNCTIONS: &VersionedNames = &[
+    ("has", ClusterVersion::V1),
+    ("owns", ClusterVersion::V1),
+    ("in_audience", ClusterVersion::V1),
+    ("responded", ClusterVersion::V1),
+    ("days_since", ClusterVersion::V1),
+    ("now", ClusterVersion::V1),
+    ("test_release", ClusterVersion::TEST),
+];
 
 /// A rule of this length fills a screen; longer ones hold a list that belongs into a tag.
 pub const RULE_BYTES_MAX: usize = 4096;
@@ -73,6 +85,21 @@ pub fn parse(text: &str) -> Result<RuleTree, Fault> {
         Some(word) => Err(reader
             .broken(&format!("found {} where an operator or the end was expected", describe_token(&word)))),
     }
+}
+
+/// Rejects a rule or formula that calls a function newer than `version`. Call it on new input only: stored rules must always load.
+pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), Fault> {
+    if version >= ClusterVersion::supported() {
+        return Ok(());
+    }
+    for tokens in lex::words(text).unwrap_or_default().windows(2) {
+        if let [Token::Name(name), Token::Sign("(")] = tokens
+            && let Some(since) = introduced_in(FUNCTIONS, name).filter(|since| *since > version)
+        {
+            return Err(Fault::needs_version(&format!("the function {name}()"), since));
+        }
+    }
+    Ok(())
 }
 
 struct Reader<'a> {
@@ -270,10 +297,12 @@ impl Reader<'_> {
     }
 
     fn call(&mut self, name: String) -> ParseResult {
-        if !matches!(name.as_str(), "has" | "owns" | "in_audience" | "responded" | "days_since" | "now") {
+        if introduced_in(FUNCTIONS, &name).is_none() {
+            let supported = FUNCTIONS.iter().filter(|(_, since)| since.is_supported());
+            let names = Vec::from_iter(supported.map(|(name, _)| *name)).join(", ");
             return Err(fault(
                 format!("there is no function {name}()"),
-                "the functions are has, owns, in_audience, responded, days_since and now",
+                &format!("the functions are {names}"),
             ));
         }
         let call = self.listed(")", |args| RuleTree::Call(name, args))?;

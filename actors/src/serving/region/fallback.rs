@@ -9,7 +9,7 @@ use engine::command::entry::StoredEntry;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
-use engine::decision::{Decision, Moment};
+use engine::decision::{Decision, Moment, Revision};
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
@@ -57,6 +57,7 @@ impl Region {
             priors: active.priors,
             holds: active.holds,
             address: None,
+            revision: Revision::active(),
         };
         let playbook = &active.playbook;
         let Some((mut customer, line)) = saved else {

@@ -4,6 +4,7 @@ use super::edition::{CatalogueEntry, Edition};
 use super::resource::{ResourceKind, check_size};
 use node_api::merge_patch::merged;
 use node_api::time::Time;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value as Json, json};
@@ -115,6 +116,7 @@ impl CatalogueChange {
             heard: heard.take(SEEN_EVENTS_MAX).cloned().collect(),
             is_on_sale,
             body,
+            cluster_version: ClusterVersion::V2.is_active().then(|| ClusterVersion::active().0),
         });
         Ok(MadeChange { before, after, entry })
     }

@@ -33,6 +33,9 @@ pub struct CatalogueEntry {
     pub is_on_sale: bool,
     /// `None`: it was deleted.
     pub body: Option<Box<RawValue>>,
+    /// The cluster version when it was written, which limits its rules and texts. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_version: Option<u16>,
 }
 
 impl CatalogueEntry {

@@ -4,10 +4,11 @@
 
 use super::edition::{CatalogueEntry, Edition};
 use super::resource::{ResourceKind, is_among};
-use compiler::compile::added_offers::{compile_with_added, position_of};
+use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
 use compiler::source::Source;
 use compiler::text::{FilePosition, Node, NodeKind};
 use playbook::base::spelling::is_same_word;
+use playbook::base::version::ClusterVersion;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use serde_json::{Value as Json, json};
 
@@ -27,8 +28,11 @@ pub fn add_offerings(
     let (mut offers, mut left_out) = (Vec::new(), Vec::new());
     for entry in edition.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
         let id = Name::clone(&entry.id);
+        let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
         match write_offer(&entry.resource().unwrap_or_default(), edition, &source) {
-            Ok(offer) => offers.push((id, node(offer, position_of(offers.len())))),
+            Ok(offer) => {
+                offers.push(AddedOffer { id, node: node(offer, position_of(offers.len())), version })
+            }
             Err(why) => left_out.push((id, why)),
         }
     }

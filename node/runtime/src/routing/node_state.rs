@@ -42,6 +42,7 @@ pub struct NodeState {
     has_lost_claim: AtomicBool,
     /// Why the store takes no writes; `None`: it does.
     store_failure: RwLock<Option<String>>,
+    playbook_failure: RwLock<Option<String>>,
     is_leaving: AtomicBool,
     waits_for_no_owner: AtomicBool,
     refuses_calls: AtomicBool,
@@ -61,6 +62,7 @@ impl NodeState {
             store_answers: AtomicBool::new(true),
             has_lost_claim: AtomicBool::new(false),
             store_failure: RwLock::default(),
+            playbook_failure: RwLock::default(),
             is_leaving: AtomicBool::new(false),
             waits_for_no_owner: AtomicBool::new(false),
             refuses_calls: AtomicBool::new(false),
@@ -80,8 +82,18 @@ impl NodeState {
                 let playbook = ActivePlaybook::new(Active { holds: self.holds(), ..next });
                 let started = (self.start_region)(playbook.clone());
                 *region = Some(Arc::new(LocalRegion { region: started, playbook }));
+                self.set_playbook_failure(None);
             }
         }
+    }
+
+    /// The reason why this node can't compile the playbook that should be active, with advice for operators.
+    pub fn playbook_failure(&self) -> Option<String> {
+        self.playbook_failure.read().clone()
+    }
+
+    pub fn set_playbook_failure(&self, failure: Option<String>) {
+        *self.playbook_failure.write() = failure;
     }
 
     /// Stops and releases sending: for turns from the next one on, and for what is about to leave.
@@ -155,15 +167,20 @@ impl NodeState {
         match (self.region(), is(&self.has_started), &view.state.playbook) {
             (Some(_), ..) => Ok(()),
             (None, false, _) => Err(NotReady::Starting),
-            (None, true, Some(agreed)) => Err(NotReady::PlaybookPending(agreed.clone())),
-            (None, true, None) => Err(NotReady::NoPlaybook),
+            (None, true, agreed) => Err(match self.playbook_failure() {
+                Some(failure) => NotReady::PlaybookFailed(failure),
+                None => agreed.clone().map_or(NotReady::NoPlaybook, NotReady::PlaybookPending),
+            }),
         }
     }
 
     /// Fails until the node has loaded its playbook, or knows that there is none.
     pub fn check_loaded(&self) -> Result<(), NotReady> {
-        let has_none =
-            || self.has_started.load(Ordering::Acquire) && self.ownership.view().state.playbook.is_none();
+        let has_none = || {
+            self.has_started.load(Ordering::Acquire)
+                && self.ownership.view().state.playbook.is_none()
+                && self.playbook_failure.read().is_none()
+        };
         let has_one = self.region.read().is_some();
         if has_one || has_none() { Ok(()) } else { self.check_ready() }
     }

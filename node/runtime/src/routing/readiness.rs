@@ -63,6 +63,9 @@ pub enum NotReady {
          long, the log says why"
     )]
     PlaybookPending(String),
+    /// It started while a playbook was active that it can't compile.
+    #[error("{0}")]
+    PlaybookFailed(String),
     /// There never was a playbook.
     #[error("no playbook is active; post one to /v1/playbooks, as `rapport playbook apply DIR` does")]
     NoPlaybook,
@@ -81,7 +84,9 @@ impl NotReady {
             NotReady::ClaimLost | NotReady::StoreUnavailable => CallError::StoreUnavailable,
             NotReady::StoreTakesNoWrites(why) => TurnError::Unavailable(why.clone()).into(),
             NotReady::Starting | NotReady::Waiting(_) => CallError::Starting,
-            NotReady::PlaybookPending(_) | NotReady::NoPlaybook => CallError::NoPlaybook,
+            NotReady::PlaybookPending(_) | NotReady::PlaybookFailed(_) | NotReady::NoPlaybook => {
+                CallError::NoPlaybook
+            }
         }
     }
 }

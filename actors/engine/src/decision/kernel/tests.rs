@@ -5,7 +5,7 @@ use crate::command::Command;
 use crate::command::outcome::Turn;
 use crate::command::tags::TagPatch;
 use crate::customer::Customer;
-use crate::decision::{Moment, decide};
+use crate::decision::{Moment, Revision, decide};
 use compiler::compile::compile;
 use learning::active::Active;
 use playbook::Dictionary;
@@ -78,6 +78,7 @@ fn the_first_decision_sizes_the_memory_and_no_later_one_makes_it_grow() {
             priors: Arc::clone(&active.priors),
             holds: Arc::default(),
             address: None,
+            revision: Revision::active(),
         };
         let decided = decide(&customer, &active.playbook, &request, &moment);
         assert!(decided.decision.items.len() <= 13);

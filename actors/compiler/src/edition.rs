@@ -1,0 +1,88 @@
+//! Playbook editions. An edition may only change the defaults of keys, and turn warnings into errors.
+//!
+//! Its defaults are written into the source when files are read. They therefore enter the playbook's id and its journeys' versions,
+//! and neither a stored playbook nor the engine depends on this module. For warnings, see `LookUp::error_since`.
+
+use crate::source::{Located, Source};
+use crate::text::{FilePosition, Findings};
+use playbook::base::version::ClusterVersion;
+use std::fmt::Display;
+
+/// All editions, each with the cluster version that introduced it.
+const EDITIONS: [(Edition, ClusterVersion); 3] = [
+    (Edition::FIRST, ClusterVersion::V1),
+    (Edition::SECOND, ClusterVersion::V2),
+    (Edition::TEST, ClusterVersion::TEST),
+];
+
+/// The value of a playbook's key `edition`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Edition(pub i64);
+
+impl Edition {
+    /// The edition of a playbook without the key.
+    pub const FIRST: Edition = Edition(1);
+    /// The edition of release 0.3.
+    pub const SECOND: Edition = Edition(2);
+    /// The newest edition of this release.
+    pub const LATEST: Edition = Edition::SECOND;
+    /// The edition of [`ClusterVersion::TEST`].
+    pub const TEST: Edition = Edition(Edition::LATEST.0 + 1);
+
+    pub(crate) fn from_source(source: &Source) -> Edition {
+        source.edition.as_ref().map_or(Edition::FIRST, |number| Edition(number.value))
+    }
+}
+
+/// An omitted key that received its edition's default.
+pub(crate) struct ResolvedDefault {
+    pub at: FilePosition,
+    pub description: String,
+}
+
+/// Validates the key `edition`, and returns its canonical form.
+pub(crate) fn check(number: Located<i64>, findings: &mut Findings) -> Option<Located<i64>> {
+    let edition = Edition(number.value);
+    let Some((_, since)) =
+        EDITIONS.iter().find(|(candidate, since)| *candidate == edition && since.is_supported())
+    else {
+        let fix = format!("give a number from 1 to {}", Edition::LATEST.0);
+        findings.error(number.at, format!("there is no edition {}", edition.0), fix);
+        return None;
+    };
+    // The gate of the key itself covers the editions that came with it.
+    if edition > Edition::SECOND {
+        findings.require_version(number.at, &format!("edition {}", edition.0), *since);
+    }
+    (edition > Edition::FIRST).then_some(number)
+}
+
+/// Sets the omitted keys whose default differs from that of edition 1. Call it again after adding items to a source.
+pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
+    let mut resolver = Resolver::default();
+    if Edition::from_source(source) >= Edition::TEST {
+        resolver.set_default(&mut source.family_max, 1, FilePosition { file: 0, line: 1 }, "family_max");
+    }
+    resolver.resolved
+}
+
+#[derive(Default)]
+struct Resolver {
+    resolved: Vec<ResolvedDefault>,
+}
+
+impl Resolver {
+    /// `at` is the position of the item that has the key.
+    fn set_default<T: Display>(
+        &mut self,
+        key: &mut Option<Located<T>>,
+        value: T,
+        at: FilePosition,
+        name: impl Display,
+    ) {
+        if key.is_none() {
+            self.resolved.push(ResolvedDefault { at, description: format!("{name} defaults to {value}") });
+            *key = Some(Located { value, at });
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Revisions of the decision logic. See "Change a decision" in CONTRIBUTING.md.
+
+use playbook::base::version::ClusterVersion;
+
+/// Selects the logic of a decision. It is logged with the decision, and a replay uses the logged one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Revision(pub u8);
+
+impl Revision {
+    /// Release 0.2. It added withholding per offer and the exploration floor, and stopped deferring a run's holdouts.
+    pub const R1: Revision = Revision(1);
+    /// Release 0.3.
+    pub const R2: Revision = Revision(2);
+
+    /// The revision of new decisions. Decision logic reads [`super::Moment::revision`] instead.
+    #[inline]
+    pub fn active() -> Revision {
+        Revision::for_version(ClusterVersion::active())
+    }
+
+    /// The newest revision that all nodes of a cluster at this version implement.
+    #[inline]
+    pub fn for_version(version: ClusterVersion) -> Revision {
+        if version >= ClusterVersion::V2 { Revision::R2 } else { Revision::R1 }
+    }
+}

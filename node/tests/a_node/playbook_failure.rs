@@ -1,0 +1,123 @@
+//! Nodes that can't compile the active playbook.
+
+use super::jobs::{Setup, start, wait_until};
+use super::{Client, Json, PLAYBOOK, Reply, json};
+use compiler::source::Source;
+use futures_util::FutureExt;
+use node::NodeOptions;
+use playbook::Dictionary;
+use playbook::base::msgpack;
+use std::time::Duration;
+use storage::PlaybookRow;
+
+#[test]
+fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
+    let setup = start(2);
+    let first = activate_unreadable(&setup);
+    let [publisher, other] = &setup.clients[..] else { panic!("two nodes") };
+    wait_until("both nodes report it", || {
+        [publisher, other].iter().all(|client| reports_failure(client, "n1"))
+    });
+    assert!(!reports_failure(other, "n0"));
+    assert_eq!(other.get("/readyz").status, 200);
+
+    roll_back(other, &first);
+    wait_until("the report expires", || {
+        setup.clock.advance(Duration::from_secs(20));
+        !reports_failure(publisher, "n1")
+    });
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn a_restarted_member_owns_no_shards_until_the_rollback() {
+    let mut setup = start(3);
+    let first = activate_unreadable(&setup);
+    let client = restart(&mut setup, 2);
+    wait_until("it has drained", || {
+        let status = status(&client);
+        status["agreed"]["members"][2]["phase"] == "draining" && status["owned_shards"] == 0
+    });
+    assert!(reports_failure(&client, "n2"));
+    assert_eq!(client.get("/readyz").status, 503);
+
+    roll_back(&client, &first);
+    wait_until("it owns shards again", || status(&client)["owned_shards"] != 0);
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn a_standalone_node_starts_and_accepts_a_rollback_or_a_corrected_playbook() {
+    for is_rollback in [true, false] {
+        let mut setup = start(1);
+        let first = activate_unreadable(&setup);
+        let client = restart(&mut setup, 0);
+        assert!(reports_failure(&client, "n0"));
+        assert!(client.get("/readyz").json()["detail"].as_str().unwrap().contains("can't compile"));
+        if is_rollback {
+            roll_back(&client, &first);
+        } else {
+            assert_ok(&publish(&client, &PLAYBOOK.replace("18", "25")));
+        }
+        assert_ok(&client.get("/readyz"));
+        assert!(!reports_failure(&client, "n0"));
+        setup.cluster.stop().unwrap();
+    }
+}
+
+/// Activates a playbook that only `n0` has compiled: its stored form calls an unknown function. Returns the id of the one before.
+fn activate_unreadable(setup: &Setup) -> String {
+    let first = status(&setup.clients[0])["playbook"].as_str().unwrap().to_owned();
+    let text = format!("{PLAYBOOK}pauses: [{{id: minors, when: 't.age < 18'}}]\n");
+    let compiled =
+        compiler::compile::compile(&[("all.yaml".into(), text.clone())], &Dictionary::default()).unwrap();
+    let mut source = Source::from_canonical(&compiled.canonical).unwrap();
+    source.pauses[0].when.value = "is_minor()".into();
+    let row = PlaybookRow {
+        id: compiled.playbook.id.to_string(),
+        stored_at_ms: 0,
+        body: msgpack::to_vec_named(&source).into(),
+    };
+    setup.store.put_playbook(row).now_or_never().unwrap().unwrap();
+    assert_ok(&publish(&setup.clients[0], &text));
+    first
+}
+
+fn restart(setup: &mut Setup, number: usize) -> Client {
+    let Setup { cluster, store, clock, _dir: dir, .. } = setup;
+    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
+    cluster.restart(number, dir.path(), &options, store, clock).unwrap();
+    Client(cluster.nodes[number].address())
+}
+
+/// Makes the calls of `rapport playbook rollback`.
+fn roll_back(client: &Client, id: &str) {
+    wait_until("the metric reports it", || client.metric("node_playbook_failing") == Some(1.0));
+    assert_ok(&client.get("/v1/playbooks"));
+    assert_ok(&client.send("POST", &format!("/v1/playbooks/{id}/activate"), &[], b""));
+    wait_until("the failure ends", || client.metric("node_playbook_failing") == Some(0.0));
+    assert_eq!(status(client)["playbook"], id);
+    assert_ok(&client.get("/v1/playbooks"));
+}
+
+fn publish(client: &Client, text: &str) -> Reply {
+    client.json(
+        "POST",
+        "/v1/playbooks",
+        &json!({"files": [{"name": "all.yaml", "text": text}], "activate": true}),
+    )
+}
+
+fn reports_failure(client: &Client, node: &str) -> bool {
+    let warnings = status(client)["configuration_warnings"].to_string();
+    warnings.contains(&format!("{node} can't compile")) && warnings.contains("is_minor()")
+}
+
+fn status(client: &Client) -> Json {
+    client.get("/v1/cluster").json()
+}
+
+#[track_caller]
+fn assert_ok(reply: &Reply) {
+    assert_eq!(reply.status, 200, "{}", reply.json());
+}
