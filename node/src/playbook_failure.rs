@@ -14,7 +14,9 @@ use std::cell::Cell;
 use std::sync::Arc;
 use tracing::error;
 
-/// Each value is the text of a warning. It needs no cluster version: earlier releases never read these rows, and they expire.
+/// Each value is the text of a warning.
+///
+/// Since `ClusterVersion::V2`, but written before it is active: earlier releases never read these rows, and they expire.
 const ROWS: StatusRows = StatusRows { partition: "playbooks/failures" };
 
 /// Records a failure, and logs it if it is new.
