@@ -1,13 +1,25 @@
 //! Until an upgrade is finalised, the hand-written encodings produce the bytes of the previous release.
 
-use crate::fixture::request;
+use crate::fixture::{Subject, map, request};
 use crate::golden_sample::with_a_past;
 use engine::command::Command;
+use engine::customer::alias::ALIAS_VERSION;
+use engine::customer::contact_history::ContactHistory;
 use engine::customer::fact;
-use playbook::base::decision_request::Direction;
+use engine::customer::plans::{Cancelled, LedgerEntry};
+use engine::customer::section::SectionFormat;
+use engine::customer::trace::{Trace, TraceEvent, row_with_steps};
+use learning::difference::difference;
+use learning::{InteractionTable, OutcomeChange, OutcomeCounts, Outcomes};
+use playbook::Timestamp;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::msgpack;
+use playbook::base::origin::Origin;
+use playbook::base::response::ResponseBy;
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
 use std::fs;
+use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
 /// The version of the golden file.
@@ -41,5 +53,61 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
     let frames = ann.customer().log_decisions(&ann.logged);
     samples.extend(frames.into_iter().map(|frame| ("logged decision", frame.bytes)));
     samples.push(("snapshot delta", storage::delta::diff(&samples[0].1, &ann.snapshot)));
+    samples.extend(rows(&ann));
+    samples.extend(models(ann.now));
+    samples.extend(values());
     samples
+}
+
+fn rows(subject: &Subject) -> Vec<(&'static str, Vec<u8>)> {
+    let customer = subject.customer();
+    let contact = customer.contacts.iter().next().unwrap();
+    let mut trace = Trace::default();
+    trace.note(&contact.id, TraceEvent::Refused, subject.now, Some("busy"));
+    let mut history = ContactHistory::clone(&customer.contacts);
+    history.pack(0);
+    let mut packed = Vec::new();
+    history.write_form(&mut packed);
+    let cancelled = Cancelled { instance: "p1".into(), at: subject.now, reason: None, by: ResponseBy::Agent };
+    let link = ChainLink { chain_ms: 1_000, serial: 300, index: 2 };
+    vec![
+        ("contact row", row_with_steps(contact, trace.steps())),
+        ("packed contacts", packed),
+        ("plan row", LedgerEntry::Cancelled(cancelled).to_row()),
+        ("decision row", subject.logged.last().unwrap().encode()),
+        ("chain link", link.body(5_000, b"frame", 5).to_vec()),
+        ("chain link with inputs", link.body(5_000, b"frame", 3).to_vec()),
+        ("dictionary", subject.active.playbook.dictionary.encode()),
+        ("alias version", vec![ALIAS_VERSION]),
+    ]
+}
+
+fn models(now: Timestamp) -> Vec<(&'static str, Vec<u8>)> {
+    let mut counts = OutcomeCounts::default();
+    counts.add(&OutcomeChange {
+        offer: "data".into(),
+        channel: "sms".into(),
+        outcomes: Outcomes::new(3, 2, 1),
+        impression: Default::default(),
+    });
+    let model = InteractionTable::learn(&[], 7, now, Default::default(), Default::default());
+    vec![
+        ("outcome counts", counts.encode()),
+        ("model", model.bytes().to_vec()),
+        ("model difference", difference("base", &[1; 64], &[[1; 64], [2; 64]].concat())),
+    ]
+}
+
+/// Types with a hand-written `Serialize` or conversion.
+fn values() -> Vec<(&'static str, Vec<u8>)> {
+    let scalars =
+        vec![Value::Null, Value::Bool(true), Value::Int(-1), Value::Number(0.5), Value::Text("a".into())];
+    let short = request("sms", Direction::Outbound);
+    let full = DecisionRequest { made_by: Some(Box::new(Origin::Trigger)), ..short.clone() };
+    let events = Vec::from_iter((0..10).chain(32..39).map(|number| TraceEvent::from(number).word()));
+    vec![
+        ("value", msgpack::to_vec(&map(&[("list", Value::List(scalars))]))),
+        ("requests", msgpack::to_vec_named(&[short, full])),
+        ("trace events", events.join(" ").into_bytes()),
+    ]
 }

@@ -34,6 +34,7 @@ mod archive;
 mod access;
 mod opt_outs;
 mod shared_state;
+mod records;
 mod imports;
 mod tmf;
 mod masking;
