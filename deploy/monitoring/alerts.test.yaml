@@ -132,6 +132,7 @@ tests:
       - {series: 'up{job="rapport",instance="n3"}', values: '1x200'}
       - {series: 'node_ready{job="rapport",instance="n1"}', values: '1x200'}
       - {series: 'node_ready{job="rapport",instance="n3"}', values: '0x200'}
+      - {series: 'node_playbook_failing{job="rapport",instance="n1"}', values: '1x200'}
       - {series: 'node_job_failing{job="rapport",instance="n1",name="results"}', values: '1x200'}
       - {series: 'node_http_requests_total{job="rapport",route="/v1/events",status="2xx"}', values: '0+90x200'}
       - {series: 'node_http_requests_total{job="rapport",route="/v1/events",status="5xx"}', values: '0+10x200'}
@@ -158,6 +159,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="RapportNodeAway",instance="n2",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportNodeAway",instance="n3",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportPlaybookFailing",instance="n1",severity="page"}', value: 1}
           - {labels: '{alertname="RapportJobFailing",instance="n1",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCallsFail",severity="page"}', value: 1}
           - {labels: '{alertname="RapportRouteFails",severity="ticket"}', value: 1}

@@ -30,6 +30,17 @@ groups:
             The record is corrupt, or a newer release wrote it. Search the node's log for "skipped an unreadable record".
           runbook_url: docs/how-to/run-a-node.md#unreadable-records
 
+      - alert: RapportPlaybookFailing
+        expr: node_playbook_failing{job="rapport"} > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot compile the active playbook"
+          description: >-
+            The node decides with an outdated playbook, or serves no customers. `rapport cluster status` shows the error.
+            Roll back with `rapport playbook rollback ID`.
+          runbook_url: docs/how-to/change-the-playbook.md#if-a-node-cannot-compile-the-playbook
+
       - alert: RapportJobFailing
         expr: node_job_failing{job="rapport"} > 0
         for: 15m

@@ -31,7 +31,7 @@ pub fn add_offerings(
         let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
         match write_offer(&entry.resource().unwrap_or_default(), edition, &source) {
             Ok(offer) => {
-                offers.push(AddedOffer { id, node: node(offer, position_of(offers.len())), version })
+                offers.push(AddedOffer { id, node: node(offer, position_of(offers.len())), version });
             }
             Err(why) => left_out.push((id, why)),
         }
