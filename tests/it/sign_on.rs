@@ -33,7 +33,7 @@ impl Provider {
     /// The same for people who sign in to the console of the node at this address.
     fn start_for(port: u16, node: &str) -> Provider {
         let child = Command::new("node")
-            .arg(tools::npm_install("sign-on").join("provider.js"))
+            .arg(tools::npm_install("servers/sign-on").join("provider.js"))
             .arg(port.to_string())
             .arg(node)
             .stdout(Stdio::null())
@@ -167,7 +167,7 @@ impl CookieJar {
 #[ignore = "needs java, mvn, --long"]
 fn the_steps_for_keycloak_work_with_a_real_one() {
     let (tests, port) = (Path::new(env!("CARGO_MANIFEST_DIR")), free_port());
-    let mut serve = Command::new(tests.join("keycloak/serve"));
+    let mut serve = Command::new(tests.join("servers/keycloak/serve"));
     let child = serve
         .arg(tests.join("../target/keycloak"))
         .arg(port.to_string())

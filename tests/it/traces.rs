@@ -13,7 +13,7 @@ const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 const CALLER_SPAN: &str = "7f7f7f7f7f7f7f7f";
 const DECISIONS: &str = "POST /v1/customers/{id}/decisions";
 
-/// `tests/otlp/receiver.py`.
+/// `tests/servers/otlp/receiver.py`.
 struct Receiver {
     child: Child,
     spans: NamedTempFile,
@@ -24,7 +24,7 @@ impl Receiver {
     fn start() -> Receiver {
         let (port, spans) = (free_port(), NamedTempFile::new().unwrap());
         let mut command = Command::new("python3");
-        command.arg(tools::pip_install("otlp").join("receiver.py")).arg(port.to_string());
+        command.arg(tools::pip_install("servers/otlp").join("receiver.py")).arg(port.to_string());
         let child = command.stdout(spans.reopen().unwrap()).stderr(Stdio::null()).spawn().unwrap();
         let receiver = Receiver { child, spans, url: format!("http://127.0.0.1:{port}") };
         until("the receiver to listen", || TcpStream::connect(("127.0.0.1", port)).ok());

@@ -7,7 +7,7 @@ use node::NodeOptions;
 use std::process::Command;
 
 const CHART: &str = "helm/rapport";
-const ALL_VALUES: &str = "--values=../tests/kubernetes/all-values.yaml";
+const ALL_VALUES: &str = "--values=../tests/servers/kubernetes/all-values.yaml";
 /// Which one the chart is made for; a helm that was built by hand thinks of one from long ago.
 const KUBERNETES: &str = "1.31.0";
 
@@ -191,5 +191,5 @@ fn wrong_values_are_refused_by_name() {
 #[test]
 #[ignore = "needs helm, kube-apiserver, kubectl, etcd, ip, jq, root, --long"]
 fn an_api_server_accepts_every_option_under_restricted_pod_security() {
-    println!("{}", run_tool("bash", &["../tests/kubernetes/run"]));
+    println!("{}", run_tool("bash", &["../tests/servers/kubernetes/run"]));
 }

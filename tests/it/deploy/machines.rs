@@ -50,7 +50,7 @@ fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_up
     let file = dir.path().join("commands");
     fs::write(&file, commands.replace("db1:9042", &server) + UPGRADE).unwrap();
 
-    let ran = Command::new(deploy("../tests/machines/run"))
+    let ran = Command::new(deploy("../tests/servers/machines/run"))
         .arg(dir.path())
         .arg(&file)
         .env("RAPPORT_KEYSPACE", keyspace)

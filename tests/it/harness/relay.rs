@@ -1,4 +1,4 @@
-//! A mail relay on loopback: `tests/relay/relay.py`.
+//! A mail relay on loopback: `tests/servers/relay/relay.py`.
 
 use super::node::free_port;
 use super::{tools, until};
@@ -18,7 +18,7 @@ pub struct Relay {
 impl Relay {
     /// `tls` is `none`, `starttls` or `implicit`. For the last two, `dir` has the files of [`tools::certificates`].
     pub fn start(tls: &str, dir: &Path) -> Relay {
-        let (tool, port, mails) = (tools::pip_install("relay"), free_port(), dir.join("mails"));
+        let (tool, port, mails) = (tools::pip_install("servers/relay"), free_port(), dir.join("mails"));
         let child = Command::new("python3")
             .arg(tool.join("relay.py"))
             .args([&port.to_string(), tls])

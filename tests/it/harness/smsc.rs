@@ -1,4 +1,4 @@
-//! A real SMSC on loopback: npm's `smpp`, steered through `tests/smsc/smsc.js`. Its tests need `npm`.
+//! A real SMSC on loopback: npm's `smpp`, steered through `tests/servers/smsc/smsc.js`. Its tests need `npm`.
 
 use super::node::free_port;
 use super::{Client, tools, until};
@@ -35,7 +35,7 @@ impl Smsc {
     pub fn start_with_tls(settings: &Json, certificates: Option<&Path>) -> Smsc {
         let (port, control) = (free_port(), free_port());
         let child = Command::new("node")
-            .arg(tools::npm_install("smsc").join("smsc.js"))
+            .arg(tools::npm_install("servers/smsc").join("smsc.js"))
             .args([port.to_string(), control.to_string()])
             .args(certificates.iter().flat_map(|dir| [dir.join("node.key"), dir.join("node.pem")]))
             .stdout(Stdio::null())

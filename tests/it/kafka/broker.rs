@@ -106,13 +106,13 @@ impl Broker {
     }
 
     fn tool(&self, name: &str) -> Command {
-        let mut tool = Command::new(workspace().join("tests/kafka/tool"));
+        let mut tool = Command::new(workspace().join("tests/servers/kafka/tool"));
         tool.arg(libraries()).args([name, "--bootstrap-server", &self.address]).stdin(Stdio::null());
         tool
     }
 
     fn serve(&self) -> String {
-        let serve = workspace().join("tests/kafka/serve");
+        let serve = workspace().join("tests/servers/kafka/serve");
         let served = Command::new(serve).arg(libraries()).arg(&self.work).output().expect("serve runs");
         assert!(served.status.success(), "{}", String::from_utf8_lossy(&served.stderr));
         String::from_utf8(served.stdout).expect("an address").trim().to_owned()

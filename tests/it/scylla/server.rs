@@ -1,6 +1,6 @@
 //! CQL servers of a test's own: to be stopped, killed and started again, with passwords or a clock that is wrong.
 //!
-//! `tests/cassandra/serve` starts them, and a test that does is marked `#[ignore = "needs cassandra"]`. Each costs a start of
+//! `tests/servers/cassandra/serve` starts them, and a test that does is marked `#[ignore = "needs cassandra"]`. Each costs a start of
 //! some ten seconds, so few tests have one. Also here: what somebody at cqlsh would type.
 
 use crate::harness::wait::{Deadline, until};
@@ -18,7 +18,7 @@ pub struct OwnServer {
 }
 
 impl OwnServer {
-    /// Starts one with these variables of `tests/cassandra/serve`.
+    /// Starts one with these variables of `tests/servers/cassandra/serve`.
     pub fn start(name: &str, settings: &[(&'static str, &str)]) -> OwnServer {
         let work = workspace().join(format!("target/cassandra/{name}-{}", std::process::id()));
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
@@ -70,7 +70,7 @@ impl OwnServer {
 
     fn serve(&self, more: &[(&str, &str)]) -> String {
         // What it acknowledged it has to have after a kill.
-        let served = Command::new(workspace().join("tests/cassandra/serve"))
+        let served = Command::new(workspace().join("tests/servers/cassandra/serve"))
             .arg(libraries())
             .arg(&self.work)
             .env("RAPPORT_TEST_CQL_DURABLE", "1")
@@ -173,7 +173,7 @@ impl Cql {
 }
 
 fn run_tool(tool: &str, words: &[&str]) {
-    let script = workspace().join("tests/cassandra").join(tool);
+    let script = workspace().join("tests/servers/cassandra").join(tool);
     let output = Command::new("timeout")
         .arg("600")
         .arg(script)

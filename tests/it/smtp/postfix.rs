@@ -9,8 +9,8 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-const MAIN: &str = include_str!("../../postfix/main.cf");
-const MASTER: &str = include_str!("../../postfix/master.cf");
+const MAIN: &str = include_str!("../../servers/postfix/main.cf");
+const MASTER: &str = include_str!("../../servers/postfix/master.cf");
 
 struct Postfix {
     dir: tempfile::TempDir,

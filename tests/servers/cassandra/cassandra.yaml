@@ -1,4 +1,4 @@
-# One small server for the tests. tests/cassandra/serve fills in what stands between @ signs.
+# One small server for the tests. tests/servers/cassandra/serve fills in what stands between @ signs.
 cluster_name: rapport-tests
 num_tokens: 1
 partitioner: org.apache.cassandra.dht.Murmur3Partitioner

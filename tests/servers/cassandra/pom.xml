@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The CQL server of the tests: Apache Cassandra with what it needs, copied into target/cassandra/lib by tests/cql-server. -->
+<!-- The CQL server of the tests: Apache Cassandra with what it needs, copied into target/cassandra/lib by tests/servers/cassandra/serve. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>rapport.tests</groupId>

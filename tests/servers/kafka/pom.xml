@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The Kafka broker of the tests and its operator's tools, with what they need, copied into target/kafka/lib by tests/kafka/serve. -->
+<!-- The Kafka broker of the tests and its operator's tools, with what they need, copied into target/kafka/lib by tests/servers/kafka/serve. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>rapport.tests</groupId>
