@@ -1,4 +1,4 @@
-//! Benchmarks live beside this file, one question each.
+//! Shared code of the Rust benchmarks, which `README.md` lists.
 
 /// The program's own allocator, for benchmarks that say `use benches as _`: those that ask what the program takes time for.
 #[global_allocator]

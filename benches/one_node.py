@@ -1,4 +1,4 @@
-"""A node for the time of one measurement, and the calls that the scripts beside this file make to it."""
+"""A node for the time of one measurement, and the calls that the benchmark scripts make to it."""
 
 import http.client
 import json
@@ -8,7 +8,10 @@ import sys
 import threading
 import time
 from pathlib import Path
-from typing import Any, Self
+from typing import Any, NoReturn, Self
+
+# The exit status of a complete measurement that missed its budget.
+OVER_BUDGET = 3
 
 
 class Node:
@@ -83,3 +86,8 @@ def run(*words: object) -> bytes:
 
 def percentile(values: list[float], share: float) -> float:
     return sorted(values)[min(len(values) - 1, int(len(values) * share))]
+
+
+def exit_over_budget(message: str) -> NoReturn:
+    print(message, file=sys.stderr)
+    sys.exit(OVER_BUDGET)

@@ -1,4 +1,4 @@
-//! The in-process half of `benches/uplift`: plays customers through the engine and the learner, one a minute, without HTTP or a store.
+//! The in-process half of `benches/models/uplift`: plays customers through the engine and the learner, one a minute, without HTTP or a store.
 //!
 //! Decisions, control groups, trials and training are a node's own code. This file stands in for the learner's sample, which at this
 //! size holds every example, and trains after every 500 customers.

@@ -180,7 +180,7 @@ fn customers_whom_a_message_makes_leave_are_left_alone_once_the_outcomes_have_ma
     cluster.stop().unwrap();
 }
 
-/// `benches/withholding` does this with weekly campaigns and realistic effects.
+/// `benches/models/withholding` does this with weekly campaigns and realistic effects.
 #[test]
 fn a_harmful_offer_is_not_credited_with_the_gain_of_another_in_its_family() {
     let offers = "offers: [{id: good, family: f, value: {clv: 9}}, {id: bad, family: f, value: {clv: 9}}, ";

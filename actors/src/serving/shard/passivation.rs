@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 
 /// Memory per entry beyond its snapshot: 66 for the slot (including the id and a share of free slots), 14 in the id table, 16
-/// each for reference counts and allocator overhead, and 4 of per-shard overhead. `benches/residency` measures it.
+/// each for reference counts and allocator overhead, and 4 of per-shard overhead. `benches/micro/residency.rs` measures it.
 const OVERHEAD_BYTES: usize = 116;
 /// The use counter saturates here.
 const USES_MAX: u8 = 3;

@@ -1,4 +1,4 @@
-"""Simulated customers for benches/learning, whose true probabilities of accepting are known.
+"""Simulated customers for benches/models/acceptance, whose true probabilities of accepting are known.
 
 The seed also chooses the shape of a world: the number of offers, how tags are distributed, and which of them matter to which offer.
 """

@@ -4,7 +4,7 @@
 //! tables; a model over 256 features. Simulates two weeks and extrapolates from the second. Baseline: the same tables, stored in
 //! full. Budget: 1 GB.
 
-#[path = "facts/sample.rs"]
+#[path = "tables/sample.rs"]
 mod sample;
 
 use actors::serving::tables::Chain;

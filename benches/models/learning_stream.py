@@ -1,6 +1,7 @@
+#!/usr/bin/env python3
 """The baseline of learning_stream.rs: scikit-learn's lasso on the same sampled rows, all in memory at once.
 
-    python3 benches/learning_stream.py DIR
+    benches/models/learning_stream.py DIR
 
 One lasso is fitted to all rows, one to each family's residuals and one to each offer's. The penalty is two standard errors of a weight.
 """

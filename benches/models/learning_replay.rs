@@ -1,4 +1,4 @@
-//! The in-process half of `benches/learning --in-process`: plays a table of customers through the engine and the learner, without HTTP
+//! The in-process half of `benches/models/acceptance --in-process`: plays a table of customers through the engine and the learner, without HTTP
 //! or a store, in simulated time.
 //!
 //! Decisions, exploration, training and its schedule are a node's own code. This file stands in for the learner's sample: it keeps all
