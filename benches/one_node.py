@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, NoReturn, Self
 
 # The exit status of a complete measurement that missed its budget.
-OVER_BUDGET = 3
+OVER_BUDGET = 10
 
 
 class Node:
