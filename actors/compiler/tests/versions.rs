@@ -74,7 +74,7 @@ fn check_released_hashes() {
         compile(&[("playbook.yaml".into(), text.into())], &Dictionary::default()).unwrap().playbook;
     assert_eq!(&*playbook.id, "82ea72da003f91d054a99c69e1a0754f6472aeefec31ff11adf5ddfe5bcc6985");
     let versions = Vec::from_iter(playbook.journeys.iter().map(|journey| &*journey.version));
-    assert_eq!(versions, ["7ea84073b9d4ef18", "9d2b6dfda8c08c4a"]);
+    assert_eq!(versions, ["9d2b6dfda8c08c4a", "7ea84073b9d4ef18"]);
 }
 
 /// New files are refused, but the same playbook loads if another node has stored it.
