@@ -1,7 +1,8 @@
 //! Every later version opens the stores of earlier releases, with all customers intact and usable.
 //!
 //! `tests/data/released/README.md` lists the stores and how to add one. This file checks those from the scenario in
-//! `released_store/story.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made.
+//! `released_store/story.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made, and [`resumed`]
+//! those with unfinished work.
 //!
 //! The stores age, and a running node's clock can't be set. So the node retains rows for twenty years and is checked only for
 //! date-independent results. Full customer state is compared without a node, on a frozen clock ([`at_its_time`]).
@@ -11,12 +12,16 @@ mod rows;
 mod answers;
 mod at_its_time;
 mod demo;
+pub mod open_work;
+mod resumed;
 
-use crate::harness::{Gateway, Home, event, rapport, until};
+use crate::harness::node::free_port;
+use crate::harness::{Client, Gateway, Home, event, rapport, until};
 use crate::scylla::server::Cql;
 use crate::scylla::{keyspace, no_keyspace_yet};
 use answers::Answer;
 use at_its_time::assert_same;
+use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -58,6 +63,37 @@ fn the_keyspace_of_every_release_goes_on() {
         let (server, keyspace) = loaded(&version);
         what_waited_leaves(&over_cql(&server, &keyspace).playing_on(), &version);
     }
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn a_cluster_on_a_keyspace_without_a_version_waits_to_be_finalised() {
+    let (server, keyspace) = loaded(&released().join("0.1.0"));
+    assert_cluster_waits_at_v1(&server, &keyspace);
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn offline_commands_copy_the_version_to_a_keyspace_without_raising_it() {
+    let home = demo::embedded(&released().join("open-work-0.2.0"));
+    let data_dir = home.path().join("data");
+    let (server, keyspace) = keyspace();
+    let embedded = ["--data-dir", data_dir.to_str().unwrap()];
+    let cql = ["--scylla", &server, "--keyspace", &keyspace];
+    rapport(&[&["store", "compact"], &embedded[..]].concat()).done();
+    rapport(&[&["store", "export"], &embedded[..], &cql].concat()).done();
+    rapport(&[&["store", "migrate"], &cql[..]].concat()).done();
+    rapport(&[&["store", "recover", "--yes"], &cql[..]].concat()).done();
+    assert_cluster_waits_at_v1(&server, &keyspace);
+}
+
+fn assert_cluster_waits_at_v1(server: &str, keyspace: &str) {
+    let peer = format!("127.0.0.1:{}", free_port());
+    let node = over_cql(server, keyspace).playing_on().with_settings(&[("RAPPORT_PEER", &peer)]).start();
+    let version = || node.client().get("/v1/cluster/version").ok()["version"].take();
+    assert_eq!(version(), ClusterVersion::V1.0);
+    rapport(&["cluster", "finalize", "--server", node.server()]).done();
+    assert_eq!(version(), ClusterVersion::V2.0);
 }
 
 /// On any date, a node returns the full history, applies events, decides and fires timers.
@@ -129,6 +165,28 @@ fn what_waited_leaves(home: &Home, version: &Path) {
         rapport(&["message", "retry", customer, contact, "--server", node.server()]).done();
         until("the message to leave", || is_sent().then_some(()));
     }
+}
+
+/// The files of every playbook that was ever active still compile to its id.
+pub fn assert_playbook_ids_unchanged(client: &Client) {
+    let activations = client.get("/v1/playbooks").ok()["activations"].take();
+    assert_ne!(activations, json!([]));
+    for activation in activations.as_array().expect("a list") {
+        let id = activation["id"].as_str().expect("an id");
+        let files = client.get(&format!("/v1/playbooks/{id}/files")).ok()["files"].take();
+        assert_eq!(client.json("POST", "/v1/playbooks", &json!({"files": files})).ok()["id"], id);
+    }
+}
+
+/// Checks that the customer has decisions and that they replay. Returns their number.
+pub fn replay_all(client: &Client, customer: &str) -> usize {
+    let decisions = client.decisions(customer);
+    assert!(!decisions.is_empty(), "{customer}");
+    for id in decisions.iter().map(|decision| decision["decision_id"].as_str().unwrap()) {
+        let explained = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).ok();
+        assert_eq!(explained["replay_matches"], true, "{customer}: {explained}");
+    }
+    decisions.len()
 }
 
 fn released() -> PathBuf {

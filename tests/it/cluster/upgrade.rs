@@ -1,6 +1,9 @@
 //! Rolling upgrades of three nodes under events, decisions, campaigns and an import.
 //!
 //! The upgrade is from this build to its test release, or from the binary `RAPPORT_TEST_OLDER_BIN` to this build.
+//! `tests/upgrade` provides that binary.
+
+mod features;
 
 use super::campaigns;
 use super::crowd::{Crowd, SHARED};
@@ -8,8 +11,10 @@ use super::fleet::{Fleet, until_it_owns_nothing};
 use crate::durability::assert_facts_equal_views;
 use crate::harness::binary::{self, Said};
 use crate::harness::node::playbook_dir;
-use crate::harness::{Client, Gateway, Home, Node, Reply, rapport, until};
+use crate::harness::{Gateway, Home, Node, rapport, until};
 use crate::playbooks::active;
+use crate::released_store::open_work::{LINKS_URL, OpenWork};
+use crate::released_store::{assert_playbook_ids_unchanged, replay_all};
 use crate::scylla::server::Cql;
 use crate::scylla::{no_keyspace_yet, on_keyspace};
 use engine::customer::snapshot::Snapshot;
@@ -22,7 +27,12 @@ use std::thread::JoinHandle;
 use storage::{CustomerKey, CustomerStore, Scylla, ScyllaOptions};
 
 const SWITCH: &str = "RAPPORT_TEST_NEXT_RELEASE";
-const TEST_KEY: &str = "test_release: 1\n";
+/// The channels and the tag that [`OpenWork`] needs.
+const WORK_CHANNELS: &str = "  kiosk: {kind: inbound}
+  courier: {kind: file, path: courier.ndjson, to: t.mobile}
+  fulfilment: {kind: file, path: fulfilment.ndjson}
+";
+const WORK_TAGS: &str = "tags: [{id: mobile, type: string}]";
 /// Customers per campaign run, and per second: a run lasts about as long as the restart of all nodes.
 const AUDIENCE: usize = 30;
 const RATE: u64 = 4;
@@ -34,43 +44,76 @@ fn a_rolling_upgrade_fails_no_call() {
     let mut drill = Drill::begin(None);
     drill.upgrade();
     drill.finalize();
+    drill.use_new_features();
     drill.audit();
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn an_upgrade_survives_a_rollback_and_a_kill() {
-    let mut drill = Drill::begin(std::env::var("RAPPORT_TEST_OLDER_BIN").ok());
-    let (old, new) = (drill.old.clone(), drill.new.clone());
+    roll_back_and_upgrade(Drill::begin(None));
+}
+
+#[test]
+#[ignore = "needs cql, --long, RAPPORT_TEST_OLDER_BIN"]
+fn a_cluster_upgrades_from_the_previous_release() {
+    roll_back_and_upgrade(Drill::begin(Some(Build::previous())));
+}
+
+#[test]
+#[ignore = "needs --long, RAPPORT_TEST_OLDER_BIN"]
+fn a_standalone_node_upgrades_from_the_previous_release() {
+    let new = Home::new();
+    let old = new.with_settings(&Build::previous().settings());
+    assert!(old.start().terminate().success());
+    let node = new.start();
+    assert_eq!(gauges(&node), [ClusterVersion::LATEST.0; 2]);
+    assert_playbook_ids_unchanged(node.client());
+    assert!(node.terminate().success());
+    assert_refused(&old, "is too old");
+}
+
+fn roll_back_and_upgrade(mut drill: Drill) {
+    let old = drill.old.clone();
+    let new = drill.new.clone();
     drill.upgrade();
+    let work = drill.begin_work(0, "new");
 
     println!("rolling back");
     drill.start_campaign();
     (0..3).for_each(|ix| drill.restart(ix, &old));
     assert_eq!(version(drill.fleet.node(0))["finalized"], true);
+    let client = drill.fleet.node(0).client();
+    work.assert_read_by_older_release(client);
+    assert_playbook_ids_unchanged(client);
+    work.finish(client);
 
     println!("upgrading again");
     drill.start_campaign();
     let leader = drill.fleet.leader();
     drill.restart((leader + 1) % 3, &new);
+    // Through an old node, which publishes a journey and replaces it after a new node has started.
+    let work = drill.begin_work(leader, "old");
     drill.kill(leader, &new);
     drill.restart((leader + 2) % 3, &new);
     drill.start_campaign();
     drill.finalize();
-    let is_raised = version(drill.fleet.node(0))["version"] != drill.first_version;
+    work.assert_read_by_newer_release(drill.fleet.node(0).client());
+    assert_playbook_ids_unchanged(drill.fleet.node(0).client());
+    drill.use_new_features();
     let mut fleet = drill.audit();
 
     println!("restarting all nodes");
     let finalized = version(fleet.node(0));
     (0..3).for_each(|ix| fleet.take(ix).kill());
-    if is_raised {
-        let needed = finalized["release"].as_str().unwrap();
-        assert_refused(fleet.home(0), &format!("has been finalised; install {needed}"));
-    }
+    let needed = finalized["release"].as_str().unwrap();
+    assert_refused(fleet.home(0), &format!("has been finalised; install {needed}"));
     let nodes = [0, 1, 2].map(|ix| fleet.home(ix).with_settings(&new.settings()).spawn());
-    for node in &nodes.map(Node::until_ready) {
+    let nodes = nodes.map(Node::until_ready);
+    for node in &nodes {
         assert_eq!(version(node), finalized);
     }
+    work.finish(nodes[0].client());
 }
 
 #[test]
@@ -94,8 +137,8 @@ fn a_standalone_node_finalises_by_itself_and_other_releases_are_refused() {
 
     let record = "part = 'cluster_version' AND key = 'cluster_version'";
     Cql::at(&server)
-        .run(&format!("UPDATE {keyspace}.records SET value = '0 0.1.9' WHERE {record} IF EXISTS"));
-    let too_new = "is too new: first install the minor release that follows 0.1.9";
+        .run(&format!("UPDATE {keyspace}.records SET value = '1 0.2.0' WHERE {record} IF EXISTS"));
+    let too_new = "is too new: first install the minor release that follows 0.2.0";
     assert!(new.try_migrate(&server, &keyspace).unwrap_err().contains(too_new));
     assert_refused(&upgraded.with_settings(&[("RAPPORT_PEER", "127.0.0.1:0")]), too_new);
 }
@@ -124,8 +167,8 @@ fn a_node_reports_its_release_and_commit() {
     assert!(printed.starts_with(concat!("version ", env!("CARGO_PKG_VERSION"))), "{printed}");
     let status = cluster(&node, "status").done().stdout;
     assert!(status.contains(&format!("{printed},")), "{status}");
-    assert!(cluster(&node, "finalize").done().stdout.contains("): finalised"));
     assert_eq!(gauges(&node), [ClusterVersion::LATEST.0; 2]);
+    assert!(cluster(&node, "finalize").done().stdout.contains("): finalised"));
 }
 
 /// A binary, with the keyspace for which it runs as the test release.
@@ -133,15 +176,21 @@ fn a_node_reports_its_release_and_commit() {
 struct Build {
     program: String,
     switch: Option<String>,
+    version: ClusterVersion,
 }
 
 impl Build {
     fn this() -> Build {
-        Build { program: binary::path().display().to_string(), switch: None }
+        Build { program: binary::path().display().to_string(), switch: None, version: ClusterVersion::LATEST }
+    }
+
+    fn previous() -> Build {
+        let program = std::env::var("RAPPORT_TEST_OLDER_BIN").expect("the previous release's binary");
+        Build { program, switch: None, version: ClusterVersion(ClusterVersion::LATEST.0 - 1) }
     }
 
     fn next(keyspace: &str) -> Build {
-        Build { switch: Some(keyspace.to_owned()), ..Build::this() }
+        Build { switch: Some(keyspace.to_owned()), version: ClusterVersion::TEST, ..Build::this() }
     }
 
     fn settings(&self) -> Vec<(&'static str, &str)> {
@@ -167,7 +216,6 @@ impl Build {
 struct Drill {
     old: Build,
     new: Build,
-    first_version: Json,
     fleet: Fleet,
     gateway: Gateway,
     crowd: Crowd,
@@ -177,24 +225,28 @@ struct Drill {
 }
 
 impl Drill {
-    fn begin(older: Option<String>) -> Drill {
+    fn begin(older: Option<Build>) -> Drill {
         let (server, keyspace) = drill_keyspace();
         let (old, new) = match older {
-            Some(program) => (Build { program, switch: None }, Build::this()),
+            Some(older) => (older, Build::this()),
             None => (Build::this(), Build::next(&keyspace)),
         };
         old.migrate(&server, &keyspace);
-        let settings = [old.settings(), vec![("RAPPORT_SCYLLA_TIMEOUT_MS", "15000")]].concat();
+        let settings =
+            [old.settings(), vec![("RAPPORT_SCYLLA_TIMEOUT_MS", "15000"), ("RAPPORT_LINKS_URL", LINKS_URL)]]
+                .concat();
         let fleet = Fleet::on_keyspace((server, keyspace), &["n1", "n2", "n3"], &settings);
+        for node in fleet.running() {
+            assert_eq!(gauges(node), [old.version.0; 2], "a new cluster starts finalised");
+        }
         let gateway = Gateway::new();
-        publish(&fleet, 0, &gateway, "").ok();
+        publish(&fleet, &gateway);
         let crowd = Crowd::begin(fleet.running());
         let import = crowd.import_tags(|batch| {
             let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
             (0..IMPORT_BATCH).map(|n| line(n).to_string() + "\n").collect()
         });
-        let first_version = version(fleet.node(0))["version"].clone();
-        Drill { old, new, first_version, fleet, gateway, crowd, import, runs: Vec::new() }
+        Drill { old, new, fleet, gateway, crowd, import, runs: Vec::new() }
     }
 
     fn upgrade(&mut self) {
@@ -203,16 +255,16 @@ impl Drill {
         new.migrate(server, keyspace);
         self.start_campaign();
         self.restart(1, &new);
-        if new.switch.is_some() {
-            for (ix, error) in [(0, "unknown section test_release"), (1, "needs cluster version")] {
-                let refused = cluster(self.fleet.node(ix), "finalize");
-                assert!(refused.stderr.contains("n1 has not been upgraded"), "{refused:?}");
-                let refused = publish(&self.fleet, ix, &self.gateway, TEST_KEY);
-                assert!(refused.status == 422 && refused.to_string().contains(error), "{refused}");
-            }
+        for ix in [0, 1] {
+            let refused = cluster(self.fleet.node(ix), "finalize");
+            assert!(refused.stderr.contains("n1 has not been upgraded"), "{refused:?}");
         }
+        features::assert_refused_by_old_node(self.fleet.node(0).client(), new.version);
+        features::assert_refused_by_new_node(self.fleet.node(1).client(), new.version);
         // Old nodes follow a playbook that a new one has stored.
-        publish(&self.fleet, 1, &self.gateway, "approvals: 0\n").ok();
+        features::publish_file(self.fleet.node(1).client(), "added.yaml", "tags: [{id: added, type: int}]")
+            .ok();
+        wait_for_playbook(&self.fleet);
         self.restart(2, &new);
         self.restart(0, &new);
     }
@@ -254,30 +306,40 @@ impl Drill {
         self.runs.push(audience);
     }
 
-    /// The test release's formats appear at this point, and no earlier.
+    fn begin_work(&self, ix: usize, id: &'static str) -> OpenWork {
+        let data_dirs = (0..3).map(|ix| self.fleet.home(ix).path().join("data")).collect();
+        OpenWork::begin(self.fleet.node(ix).client(), id, data_dirs, || wait_for_playbook(&self.fleet))
+    }
+
+    /// The new formats appear at this point, and no earlier.
     fn finalize(&self) {
         let finalize = || println!("{}", cluster(self.fleet.node(2), "finalize").done().stdout);
-        assert_eq!(version(self.fleet.node(0))["version"], self.first_version);
-        if self.new.switch.is_none() {
-            return finalize();
-        }
         let got_message = |node: &Node| node.log().contains("a peer runs the test release");
+        assert_eq!(version(self.fleet.node(0))["version"], self.old.version.0);
         for node in self.fleet.running() {
-            assert_eq!(gauges(node), [ClusterVersion::LATEST.0, ClusterVersion::TEST.0]);
+            assert_eq!(gauges(node), [self.old.version.0, self.new.version.0]);
             assert!(!got_message(node));
         }
+        features::assert_refused_by_new_node(self.fleet.node(0).client(), self.new.version);
         assert!(cluster(self.fleet.node(0), "status").stdout.contains("not finalised"));
         assert_eq!(self.read_as_old_release(SHARED), Ok(()));
 
         finalize();
         finalize();
         for node in self.fleet.running() {
-            until("the new version", || (gauges(node) == [ClusterVersion::TEST.0; 2]).then_some(()));
-            until("the new peer message", || got_message(node).then_some(()));
+            until("the new version", || (gauges(node) == [self.new.version.0; 2]).then_some(()));
         }
-        publish(&self.fleet, 0, &self.gateway, TEST_KEY).ok();
-        let error = until("the new section", || self.read_as_old_release(SHARED).err());
-        assert!(error.contains("section 255 is of a newer version"), "{error}");
+        if self.new.version == ClusterVersion::TEST {
+            until("the new peer message", || self.fleet.running().all(got_message).then_some(()));
+            let error = until("the new section", || self.read_as_old_release(SHARED).err());
+            assert!(error.contains("section 255 is of a newer version"), "{error}");
+        }
+    }
+
+    fn use_new_features(&self) {
+        features::assert_accepted(self.fleet.node(0).client(), self.new.version);
+        wait_for_playbook(&self.fleet);
+        self.crowd.answers(50);
     }
 
     fn read_as_old_release(&self, customer: &str) -> Result<(), String> {
@@ -318,8 +380,8 @@ fn drill_keyspace() -> (String, String) {
     (server, format!("upgrade_drill_{keyspace}"))
 }
 
-/// Publishes the playbook of the tests, with `more`, through one node. Waits until all nodes use the same playbook.
-fn publish(fleet: &Fleet, ix: usize, gateway: &Gateway, more: &str) -> Reply {
+/// Publishes the playbook of the tests, with the channels of the drill.
+fn publish(fleet: &Fleet, gateway: &Gateway) {
     let read = |name| fs::read_to_string(playbook_dir().join(name)).unwrap();
     let text = ["tags.yaml", "offers.yaml", "rules.yaml"].map(read).concat();
     let text = text
@@ -327,24 +389,17 @@ fn publish(fleet: &Fleet, ix: usize, gateway: &Gateway, more: &str) -> Reply {
             "\"http://127.0.0.1:9/sms\"",
             &format!("{:?}, timeout: 2s, retry_first: 4s", gateway.url("sms")),
         )
-        .replace("family: coupons", "family: coupons\n    content: {sms: {text: Coffee}}");
-    let upload = json!({"files": [{"name": "all.yaml", "text": text + more}], "activate": true});
-    let node = fleet.node(ix);
-    let reply = node.client().json("POST", "/v1/playbooks", &upload);
-    until("every node to have the playbook", || {
-        fleet.running().all(|other| active(other.client()) == active(node.client())).then_some(())
-    });
-    reply
+        .replace("family: coupons", "family: coupons\n    content: {sms: {text: Coffee}}")
+        .replace("\nchannels:\n", &format!("\nchannels:\n{WORK_CHANNELS}"));
+    let files = json!([{"name": "all.yaml", "text": text}, {"name": "work.yaml", "text": WORK_TAGS}]);
+    fleet.node(0).client().json("POST", "/v1/playbooks", &json!({"files": files, "activate": true})).ok();
+    wait_for_playbook(fleet);
 }
 
-fn replay_all(client: &Client, customer: &str) -> usize {
-    let decisions = client.decisions(customer);
-    assert!(!decisions.is_empty(), "{customer}");
-    for id in decisions.iter().map(|decision| decision["decision_id"].as_str().unwrap()) {
-        let explained = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).ok();
-        assert_eq!(explained["replay_matches"], true, "{customer}: {explained}");
-    }
-    decisions.len()
+fn wait_for_playbook(fleet: &Fleet) {
+    until("every node to have the same playbook", || {
+        (BTreeSet::from_iter(fleet.running().map(|node| active(node.client()))).len() == 1).then_some(())
+    });
 }
 
 fn cluster(node: &Node, verb: &str) -> Said {

@@ -4,7 +4,7 @@
 
 use super::answers::{self, Answer};
 use super::at_its_time::{assert_same, compare_cql, compare_embedded};
-use super::{FILES, ROWS_LAST, load, over_cql, released};
+use super::{FILES, ROWS_LAST, assert_playbook_ids_unchanged, load, over_cql, released};
 use crate::harness::Home;
 use flate2::read::GzDecoder;
 use serde_json::Value as Json;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 /// The release's export of each customer.
 const EXPORTS: &str = "exports.ndjson";
-const STATEMENTS: &str = "store.cql";
+pub const STATEMENTS: &str = "store.cql";
 /// The secret of an operator's token.
 const TOKEN: &str = "token";
 const HOLD_REASON: &str = "kept across releases";
@@ -46,6 +46,20 @@ fn the_demo_store_of_ea32d1e1_opens_whole_and_replays() {
 #[ignore = "needs cql, --long"]
 fn the_demo_keyspace_of_ea32d1e1_opens_whole_and_replays() {
     check_keyspace("ea32d1e1");
+}
+
+#[test]
+fn the_demo_store_of_0_2_0_opens_whole_and_replays() {
+    let dir = demo_dir("0.2.0");
+    let home = check_embedded(&dir);
+    assert_playbook_ids_unchanged(home.start().client());
+    check_hold_and_token(&home, &dir);
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn the_demo_keyspace_of_0_2_0_opens_whole_and_replays() {
+    check_keyspace("0.2.0");
 }
 
 fn check_keyspace(release: &str) {
@@ -110,7 +124,7 @@ fn demo_dir(release: &str) -> PathBuf {
 }
 
 /// A copy of the embedded store.
-fn embedded(dir: &Path) -> Home {
+pub fn embedded(dir: &Path) -> Home {
     let home = Home::with(&ROWS_LAST).playing_on();
     let data_dir = home.path().join("data");
     fs::create_dir(&data_dir).unwrap();
@@ -120,7 +134,7 @@ fn embedded(dir: &Path) -> Home {
     home
 }
 
-fn text(dir: &Path, name: &str) -> String {
+pub fn text(dir: &Path, name: &str) -> String {
     String::from_utf8(decompress(dir, name)).unwrap()
 }
 

@@ -1,0 +1,104 @@
+//! The features that wait for a cluster version. The drill checks that old and new nodes refuse each of them until the upgrade is
+//! finalised, and that it works afterwards.
+
+use crate::harness::{Client, Reply};
+use crate::playbooks::active;
+use playbook::base::version::ClusterVersion;
+use serde_json::{Value as Json, json};
+
+/// Add a row for each new feature. After finalising they are used in this order, and their changes accumulate.
+const FEATURES: &[Feature] = &[
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "edition",
+        request: |client| publish_file(client, "edition.yaml", "edition: 2"),
+    },
+    Feature {
+        since: ClusterVersion::TEST,
+        keyword: "test_release",
+        request: |client| publish_file(client, "key.yaml", "test_release: 1"),
+    },
+    Feature {
+        since: ClusterVersion::TEST,
+        keyword: "test_release",
+        request: |client| publish_item(client, "audiences", "function", &json!({"match": "test_release()"})),
+    },
+    Feature {
+        since: ClusterVersion::TEST,
+        keyword: "test_release",
+        request: |client| {
+            let run = json!({"run": "function", "channel": "sms", "segment": "!test_release()"});
+            client.json("POST", "/v1/campaigns", &run)
+        },
+    },
+    Feature {
+        since: ClusterVersion::TEST,
+        keyword: "test_release",
+        request: |client| {
+            let content = json!({"desk": {"title": "{{ t.age | test_release }}"}});
+            let offer = json!({"value": {"clv": 1}, "channels": ["desk"], "content": content});
+            publish_item(client, "offers", "filter", &offer)
+        },
+    },
+    Feature {
+        since: ClusterVersion::TEST,
+        keyword: "test_release",
+        request: |client| publish_item(client, "learning", "learning", &json!({"model": "test_release"})),
+    },
+];
+
+struct Feature {
+    since: ClusterVersion,
+    /// A refusal must name this, even if the node's release lacks the feature.
+    keyword: &'static str,
+    /// Uses the feature.
+    request: fn(&Client) -> Reply,
+}
+
+pub fn assert_refused_by_old_node(client: &Client, version: ClusterVersion) {
+    assert_refused(client, version, &[]);
+}
+
+pub fn assert_refused_by_new_node(client: &Client, version: ClusterVersion) {
+    assert_refused(
+        client,
+        version,
+        &[&format!("needs cluster version {}", version.0), "rapport cluster finalize"],
+    );
+}
+
+pub fn assert_accepted(client: &Client, version: ClusterVersion) {
+    for feature in added_in(version) {
+        let reply = (feature.request)(client);
+        assert!(reply.status < 300, "{}: {reply}", feature.keyword);
+    }
+}
+
+/// Publishes the active playbook with one more file.
+pub fn publish_file(client: &Client, name: &str, text: &str) -> Reply {
+    let mut files = client.get(&format!("/v1/playbooks/{}/files", active(client))).ok()["files"].take();
+    files.as_array_mut().expect("a list").push(json!({"name": name, "text": text}));
+    client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true}))
+}
+
+fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
+    let edit = json!({"section": section, "id": id, "action": "replace", "item": item});
+    client.json("POST", "/v1/playbooks/edits", &json!({"edits": [edit], "activate": true}))
+}
+
+fn assert_refused(client: &Client, version: ClusterVersion, phrases: &[&str]) {
+    let playbooks = || client.get("/v1/playbooks").ok();
+    let before = playbooks();
+    for feature in added_in(version) {
+        let reply = (feature.request)(client);
+        assert!((400..500).contains(&reply.status), "{}: {reply}", feature.keyword);
+        for phrase in phrases.iter().chain([&feature.keyword]) {
+            assert!(String::from_utf8_lossy(&reply.body).contains(phrase), "expected {phrase:?} in {reply}");
+        }
+    }
+    assert_eq!(playbooks(), before, "a refused playbook was stored");
+}
+
+fn added_in(version: ClusterVersion) -> impl Iterator<Item = &'static Feature> {
+    FEATURES.iter().filter(move |feature| feature.since == version)
+}
