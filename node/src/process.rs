@@ -265,9 +265,9 @@ fn node_state(
         thread_count: options.thread_count,
         resident_bytes_max: options.resident_bytes_max,
         in_flight_max: options.in_flight_max,
-        wakes_per_second_max: options.wakes_per_second_max,
+        timers_per_second_max: options.wakes_per_second_max,
         uptime: uptime.clone(),
-        way_out: states.get::<Gateway>().sink.clone(),
+        dispatcher: states.get::<Gateway>().sink.clone(),
         addresses: Some(states.get::<Arc<Addresses>>().clone()),
         definitions: Some(states.get::<Playbooks>().definitions()),
         ..RegionOptions::default()

@@ -6,7 +6,7 @@
 use crate::callers::{Call, Seen};
 use crate::scenario::Breaks;
 use crate::store::{Client, Key, Op};
-use actors::serving::call::{CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
 use actors::serving::region::Region;
@@ -109,7 +109,7 @@ impl Actors {
         });
         let options = RegionOptions {
             thread_count: 0,
-            way_out,
+            dispatcher: way_out,
             resident_bytes_max: if keeps == Keeps::Nobody { 1 } else { 1 << 20 },
             uptime: clocks.uptime,
             ..RegionOptions::default()
@@ -140,7 +140,7 @@ impl Actors {
         let (last_look, handle) = (self.last_look.clone(), self.handle.clone());
         tokio::task::spawn_local(async move {
             // As `Handle::holds` has it: the lease first.
-            let may_speak = |answer: &actors::serving::call::Answer| {
+            let may_speak = |answer: &actors::serving::call::CallResponse| {
                 last_look.as_ref().is_none_or(|(lease, uptime)| {
                     let epoch = Some(Epoch(answer.epoch));
                     lease.held_at(uptime.ms()) && handle.owned(ShardId(answer.shard)) == epoch
@@ -190,7 +190,7 @@ async fn serve(
     region: &Region,
     call: &Call,
     routed: Epoch,
-    may_speak: impl Fn(&actors::serving::call::Answer) -> bool,
+    may_speak: impl Fn(&actors::serving::call::CallResponse) -> bool,
 ) -> Result<Seen, TurnError> {
     let deadline = Instant::now() + PATIENCE;
     let turn = |command: Command| {
@@ -200,7 +200,7 @@ async fn serve(
             traceparent: None,
             command: Arc::new(command),
             deadline,
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
         };
         let answered = region.call_with_epoch(call, routed);
         async {

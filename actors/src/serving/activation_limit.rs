@@ -9,10 +9,10 @@ use std::time::Duration;
 
 /// How long the limit lasts: by then frequent callers are in memory.
 const LIMITED_FOR_MS: u64 = 30_000;
-/// The loads of this much time may begin at once.
+/// The burst allowance: this much time's worth of loads may start at once.
 const BURST: Duration = Duration::from_millis(100);
 
-/// The limit on a node's loads.
+/// Rate-limits the customer loads of one node.
 pub(crate) struct ActivationLimit {
     limiter: RateLimiter,
     per_second: f64,
@@ -26,12 +26,12 @@ impl ActivationLimit {
     }
 
     /// Starts the limit after taking over a dead node's shards.
-    pub fn took_over(&self, uptime_ms: u64) {
+    pub fn record_failover(&self, uptime_ms: u64) {
         self.until_ms.fetch_max(uptime_ms + LIMITED_FOR_MS, Ordering::AcqRel);
     }
 
     /// Reserves a slot for one load and returns the delay. The slot is spent even if the caller does not wait.
-    pub fn wait_us(&self, uptime_ms: u64) -> u64 {
+    pub fn reserve_delay_us(&self, uptime_ms: u64) -> u64 {
         if uptime_ms >= self.until_ms.load(Ordering::Acquire) {
             return 0;
         }
@@ -46,13 +46,14 @@ mod tests {
     #[test]
     fn activations_are_rate_limited_only_after_a_failover() {
         let activation_limit = ActivationLimit::new(1_000);
-        let waits =
-            |count: u64, at_ms: u64| (0..count).map(|_| activation_limit.wait_us(at_ms)).max().unwrap_or(0);
-        assert_eq!(waits(5_000, 1_000), 0, "nothing was taken over");
-        activation_limit.took_over(1_000);
-        assert_eq!(waits(100, 1_000), 0, "a burst");
-        assert_eq!(waits(500, 1_000), 499_000, "one each millisecond");
-        assert_eq!(waits(1, 3_000), 0, "time went by");
-        assert_eq!(waits(5_000, 1_000 + LIMITED_FOR_MS), 0);
+        let max_delay_us = |count: u64, at_ms: u64| {
+            (0..count).map(|_| activation_limit.reserve_delay_us(at_ms)).max().unwrap_or(0)
+        };
+        assert_eq!(max_delay_us(5_000, 1_000), 0, "nothing was taken over");
+        activation_limit.record_failover(1_000);
+        assert_eq!(max_delay_us(100, 1_000), 0, "a burst");
+        assert_eq!(max_delay_us(500, 1_000), 499_000, "one each millisecond");
+        assert_eq!(max_delay_us(1, 3_000), 0, "time went by");
+        assert_eq!(max_delay_us(5_000, 1_000 + LIMITED_FOR_MS), 0);
     }
 }

@@ -7,12 +7,11 @@ use playbook::base::customer_id::CustomerId;
 use std::fmt::Debug;
 use storage::StoreError;
 
-/// What is known of an address.
+/// The blocklist status and latest recipient of an address.
 #[derive(Clone, Debug, Default)]
 pub struct AddressRecord {
-    /// What the blocklists say.
-    pub listing: Listing,
-    /// The customer last sent to.
+    pub blocklist_status: Listing,
+    /// The customer who was last sent a message at this address.
     pub recipient: Option<CustomerId>,
     /// The highest version among its entries. The next write uses a higher one, whatever the node's clock says.
     pub version: i64,
@@ -32,6 +31,6 @@ pub trait AddressBook: Debug + Send + Sync {
         known_version: i64,
     ) -> Result<(), StoreError>;
 
-    /// Removes the address from the index if it leads to one of these ids. Its blocklist entries stay.
+    /// Removes the address from the index if it maps to one of `ids`. Its blocklist entries stay.
     async fn forget_recipient(&self, address: &str, ids: &[CustomerId]) -> Result<(), StoreError>;
 }

@@ -1,6 +1,6 @@
-//! Backpressure from channels to campaign runs: how many messages wait on this node, against how fast they leave.
+//! Backpressure from channels to campaign runs, based on each channel's queue length and send rate on this node.
 //!
-//! A run may queue what its channel sends in half a second. More would only have to be cleared again, or overflow the queue.
+//! A run may queue as many messages as its channel sends in half a second. More would need another pre-send check, or overflow the queue.
 
 use parking_lot::Mutex;
 use playbook::Name;
@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The period over which departures are counted.
+/// The period over which dequeued messages are counted.
 const WINDOW: Duration = Duration::from_millis(500);
-/// The least and the most messages that a run may keep waiting. The rest of a queue is for turns in flight and other senders.
-const WAITING: (u32, u32) = (16, 512);
+/// Lower and upper bounds of the limit on a run's queued messages. The rest of a queue is for turns in flight and other senders.
+const QUEUE_LIMIT_BOUNDS: (u32, u32) = (16, 512);
 /// The longest that a channel is expected to stay busy: a stalled gateway may recover at any time.
 const BUSY_MAX: Duration = Duration::from_secs(10);
 
@@ -29,9 +29,9 @@ pub struct BacklogEntry {
 #[derive(Debug)]
 struct ChannelBacklog {
     waiting: u32,
-    /// Departures in the current window and in the one before.
-    departed: (u32, u32),
-    window_at: Instant,
+    /// Messages dequeued in the current window and in the previous one.
+    dequeued: (u32, u32),
+    window_started_at: Instant,
     paused_until: Instant,
 }
 
@@ -44,8 +44,9 @@ impl Backlog {
     /// The estimated time until the channel has room for a run's message; zero if it has.
     pub fn busy_for(&self, channel: &Name) -> Duration {
         self.update(channel, |backlog, now| {
-            let per_window = backlog.departed.0.max(backlog.departed.1).max(1);
-            let excess = (backlog.waiting + 1).saturating_sub(per_window.clamp(WAITING.0, WAITING.1));
+            let per_window = backlog.dequeued.0.max(backlog.dequeued.1).max(1);
+            let excess = (backlog.waiting + 1)
+                .saturating_sub(per_window.clamp(QUEUE_LIMIT_BOUNDS.0, QUEUE_LIMIT_BOUNDS.1));
             (WINDOW * excess / per_window).min(BUSY_MAX).max(backlog.paused_until.duration_since(now))
         })
     }
@@ -58,12 +59,13 @@ impl Backlog {
     fn update<T>(&self, channel: &Name, change: impl FnOnce(&mut ChannelBacklog, Instant) -> T) -> T {
         let mut channels = self.0.lock();
         let now = Instant::now();
-        let empty = ChannelBacklog { waiting: 0, departed: (0, 0), window_at: now, paused_until: now };
+        let empty =
+            ChannelBacklog { waiting: 0, dequeued: (0, 0), window_started_at: now, paused_until: now };
         let backlog = channels.entry(Name::clone(channel)).or_insert(empty);
-        let age = now.duration_since(backlog.window_at);
+        let age = now.duration_since(backlog.window_started_at);
         if age >= WINDOW {
-            backlog.departed = (0, if age < 2 * WINDOW { backlog.departed.0 } else { 0 });
-            backlog.window_at = now;
+            backlog.dequeued = (0, if age < 2 * WINDOW { backlog.dequeued.0 } else { 0 });
+            backlog.window_started_at = now;
         }
         change(backlog, now)
     }
@@ -73,7 +75,7 @@ impl Drop for BacklogEntry {
     fn drop(&mut self) {
         self.backlog.update(&self.channel, |backlog, _| {
             backlog.waiting -= 1;
-            backlog.departed.0 += 1;
+            backlog.dequeued.0 += 1;
         });
     }
 }
@@ -83,7 +85,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_run_may_queue_what_its_channel_has_lately_sent() {
+    async fn queue_limit_follows_the_recent_send_rate() {
         let (backlog, sms) = (Arc::new(Backlog::default()), Name::from("sms"));
         let fill = || -> Vec<BacklogEntry> {
             (0..2_000).map_while(|_| backlog.busy_for(&sms).is_zero().then(|| backlog.enter(&sms))).collect()

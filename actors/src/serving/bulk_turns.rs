@@ -10,45 +10,45 @@ use tokio::sync::Notify;
 /// About 2,000 turns per second at 10 ms per commit.
 const TURNS_MAX: u64 = 32;
 /// The limit is lifted after this long without an interactive call.
-const ALONE_AFTER_MS: u64 = 1_000;
+const UNLIMITED_AFTER_MS: u64 = 1_000;
 
-/// The turns of bulk loads of one node.
+/// Limits a node's concurrent bulk turns.
 #[derive(Default)]
-pub(crate) struct BulkTurns {
+pub(crate) struct BulkTurnLimiter {
     count: AtomicU64,
-    ended: Notify,
+    turn_ended: Notify,
     /// When the limit is lifted, on the node's monotonic clock.
-    awaited_until_ms: AtomicU64,
+    limited_until_ms: AtomicU64,
 }
 
 /// A permit for one bulk turn, released on drop.
-pub(crate) struct BulkTurn(Arc<BulkTurns>);
+pub(crate) struct BulkTurnPermit(Arc<BulkTurnLimiter>);
 
-impl BulkTurns {
+impl BulkTurnLimiter {
     /// Records an interactive call.
-    pub fn record_awaited(&self, now_ms: u64) {
-        self.awaited_until_ms.store(now_ms + ALONE_AFTER_MS, Ordering::Relaxed);
+    pub fn record_interactive_call(&self, now_ms: u64) {
+        self.limited_until_ms.store(now_ms + UNLIMITED_AFTER_MS, Ordering::Relaxed);
     }
 
-    /// Waits until another turn of a load may begin.
-    pub async fn enter(self: &Arc<Self>, now_ms: impl Fn() -> u64) -> BulkTurn {
+    /// Waits until another bulk turn may start.
+    pub async fn acquire(self: &Arc<Self>, now_ms: impl Fn() -> u64) -> BulkTurnPermit {
         loop {
             // Subscribe before checking, so that no notification is lost.
-            let ended = self.ended.notified();
-            let is_alone = now_ms() >= self.awaited_until_ms.load(Ordering::Relaxed);
-            let more = |count| (is_alone || count < TURNS_MAX).then_some(count + 1);
-            if self.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, more).is_ok() {
-                return BulkTurn(Arc::clone(self));
+            let turn_ended = self.turn_ended.notified();
+            let is_unlimited = now_ms() >= self.limited_until_ms.load(Ordering::Relaxed);
+            let try_increment = |count| (is_unlimited || count < TURNS_MAX).then_some(count + 1);
+            if self.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, try_increment).is_ok() {
+                return BulkTurnPermit(Arc::clone(self));
             }
-            ended.await;
+            turn_ended.await;
         }
     }
 }
 
-impl Drop for BulkTurn {
+impl Drop for BulkTurnPermit {
     fn drop(&mut self) {
         self.0.count.fetch_sub(1, Ordering::AcqRel);
-        self.0.ended.notify_one();
+        self.0.turn_ended.notify_one();
     }
 }
 
@@ -59,15 +59,15 @@ mod tests {
 
     #[test]
     fn bulk_turns_are_limited_during_interactive_traffic() {
-        let turns = Arc::new(BulkTurns::default());
-        let enter = |now_ms: u64| turns.enter(move || now_ms).now_or_never();
-        let alone: Vec<_> = (0..2 * TURNS_MAX).map_while(|_| enter(0)).collect();
-        assert_eq!(alone.len() as u64, 2 * TURNS_MAX);
-        turns.record_awaited(5);
-        assert!(enter(6).is_none());
-        drop(alone);
-        let beside: Vec<_> = std::iter::from_fn(|| enter(6)).collect();
-        assert_eq!(beside.len() as u64, TURNS_MAX);
-        assert!(enter(5 + ALONE_AFTER_MS).is_some());
+        let turns = Arc::new(BulkTurnLimiter::default());
+        let try_acquire = |now_ms: u64| turns.acquire(move || now_ms).now_or_never();
+        let unlimited_permits: Vec<_> = (0..2 * TURNS_MAX).map_while(|_| try_acquire(0)).collect();
+        assert_eq!(unlimited_permits.len() as u64, 2 * TURNS_MAX);
+        turns.record_interactive_call(5);
+        assert!(try_acquire(6).is_none());
+        drop(unlimited_permits);
+        let limited_permits: Vec<_> = std::iter::from_fn(|| try_acquire(6)).collect();
+        assert_eq!(limited_permits.len() as u64, TURNS_MAX);
+        assert!(try_acquire(5 + UNLIMITED_AFTER_MS).is_some());
     }
 }

@@ -1,4 +1,4 @@
-//! One call for one customer, and its answer.
+//! Request and response types of a call to a customer.
 
 use engine::command::{Command, Reply};
 use playbook::Name;
@@ -6,38 +6,38 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::Via;
 use std::sync::Arc;
 
-/// One command for one customer, with how long the caller will wait.
+/// A command for one customer, with the caller's deadline.
 #[derive(Debug)]
 pub struct CustomerCall {
     pub customer: CustomerId,
-    /// The alias by which the customer was named; `None`: by its own id.
+    /// The alias that the caller used, or `None` for the customer's own id.
     pub via: Option<Via>,
     /// Shared, because a call through an alias visits two entries.
     pub command: Arc<Command>,
-    /// The W3C trace context: the parent of the turn's span, passed on with what the turn sends.
+    /// The W3C trace context: the parent of the turn's span, propagated to the turn's outbound messages.
     pub traceparent: Option<Name>,
     /// A turn that has not started by this time is skipped.
     pub deadline: tokio::time::Instant,
     /// The call's priority in the store's queues.
-    pub urgency: Urgency,
+    pub priority: CallPriority,
 }
 
 /// The priority class of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Urgency {
-    /// An interactive call.
-    Awaited,
+pub enum CallPriority {
+    /// A caller is waiting for the response.
+    Interactive,
     /// Background work or a bulk load.
     Bulk,
 }
 
-/// A customer's answer, with where it came from.
+/// The reply to a call, with the customer, shard and epoch that produced it.
 #[derive(Debug, serde::Serialize, serde::Deserialize)]
-pub struct Answer {
+pub struct CallResponse {
     /// The customer's own id, after resolving aliases.
     pub customer: CustomerId,
     pub reply: Reply,
-    /// Saved turns of the customer so far; 0 for one never seen.
+    /// The number of saved turns; 0 for an unknown customer.
     pub revision: u64,
     /// Whether this turn stored the first state under this id.
     pub is_new_customer: bool,

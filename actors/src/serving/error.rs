@@ -2,34 +2,34 @@
 
 use playbook::base::word::Word;
 
-/// Why a turn did not happen, or may not have.
+/// A turn that failed, or whose outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum TurnError {
     /// Not applied: a queue is full. Retry after the given time.
-    #[error("overloaded: {what}; try again in {retry_after_ms} ms")]
+    #[error("overloaded: {queue}; try again in {retry_after_ms} ms")]
     Overloaded {
-        /// Which queue is full.
-        #[serde(deserialize_with = "playbook::base::word::known")]
-        what: Word,
+        /// The queue that is full.
+        #[serde(rename = "what", deserialize_with = "playbook::base::word::known")]
+        queue: Word,
         retry_after_ms: u64,
     },
-    /// Certainly not applied: the deadline passed before the turn began. Try again with more time.
+    /// Not applied: the deadline passed before the turn started. Retry with a later deadline.
     #[error("the deadline passed before the turn began")]
     DeadlinePassed,
-    /// Certainly not applied here: this node does not own the shard. Ask the owner.
+    /// Not applied: this node does not own the shard. Retry on the owner.
     #[error("not the owner of shard {shard}")]
     NotOwner { shard: u32 },
     /// May or may not be applied. The caller repeats the call with the same ids, or reads before it writes again.
     #[error("may or may not be applied: {0}")]
     MaybeApplied(String),
-    /// Certainly not applied: the store did not take it. Try again.
+    /// Not applied: the store is unavailable. Safe to retry.
     #[error("the store is unavailable: {0}")]
     Unavailable(String),
-    /// The stored customer can't be read. Trying again won't help; an operator has to look.
+    /// The stored customer is unreadable. Not retryable; needs an operator.
     #[error("the customer can't be read: {0}")]
     Corrupt(String),
 }
 
-pub(crate) fn overloaded(what: &'static str) -> TurnError {
-    TurnError::Overloaded { what, retry_after_ms: 1_000 }
+pub(crate) fn overloaded(queue: &'static str) -> TurnError {
+    TurnError::Overloaded { queue, retry_after_ms: 1_000 }
 }

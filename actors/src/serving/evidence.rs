@@ -13,51 +13,51 @@ use storage::{Store, StoreError};
 /// The key of the record that holds the id of the latest table.
 pub const CURRENT_TABLE: &str = "outcome-table";
 
-/// The table that a starting node decides by; `None`: nothing was counted.
+/// Loads the table that a node uses at startup. Returns `None` if no outcomes have been counted.
 ///
 /// # Errors
-/// Those of the store; [`StoreError::Corrupt`] when counts can't be read.
-pub async fn evidence_before(
+/// Store errors, including [`StoreError::Corrupt`] for unreadable counts.
+pub async fn load_initial_evidence(
     store: &dyn Store,
     now: Timestamp,
 ) -> Result<Option<Arc<EvidenceTable>>, StoreError> {
-    let mut released = OutcomeCounts::default();
+    let mut legacy_counts = OutcomeCounts::default();
     if store.value(CURRENT_TABLE).await?.is_none() {
-        released = released_total(store).await?;
+        legacy_counts = sum_legacy_counts(store).await?;
     }
-    // Read again: released counts are deleted once the record exists, so the sum may lack some.
+    // Read again: legacy counts are deleted once the record exists, so the sum may be incomplete.
     if let Some(id) = store.value(CURRENT_TABLE).await? {
-        return Ok(Some(Arc::new(evidence_table(store, &id).await?)));
+        return Ok(Some(Arc::new(load_evidence_table(store, &id).await?)));
     }
-    if released.is_empty() {
+    if legacy_counts.is_empty() {
         return Ok(None);
     }
-    let table = EvidenceTable::freeze(released);
+    let table = EvidenceTable::freeze(legacy_counts);
     Chain::default().put(store, table.id(), table.bytes(), now).await?;
     Ok(Some(Arc::new(table)))
 }
 
-/// A table that a decision names.
+/// Loads a table by the id recorded in a decision.
 ///
 /// # Errors
-/// Those of the store; [`StoreError::Corrupt`] when it is not there or can't be read.
-pub async fn evidence_table(store: &dyn Store, id: &str) -> Result<EvidenceTable, StoreError> {
-    evidence_table_after(store, id, None).await
+/// Store errors, including [`StoreError::Corrupt`] if the table is missing or unreadable.
+pub async fn load_evidence_table(store: &dyn Store, id: &str) -> Result<EvidenceTable, StoreError> {
+    load_evidence_table_with_base(store, id, None).await
 }
 
-/// The same for a reader that has an earlier table.
-pub async fn evidence_table_after(
+/// Loads a table, reusing an earlier table `base` to read less.
+pub async fn load_evidence_table_with_base(
     store: &dyn Store,
     id: &str,
-    known: Option<&EvidenceTable>,
+    base: Option<&EvidenceTable>,
 ) -> Result<EvidenceTable, StoreError> {
-    let bytes = tables::read_after(store, id, known.map(|table| (&**table.id(), table.bytes()))).await?;
+    let bytes = tables::read_after(store, id, base.map(|table| (&**table.id(), table.bytes()))).await?;
     let bytes = bytes.ok_or_else(|| StoreError::Corrupt(format!("evidence table {id} is missing")))?;
     EvidenceTable::read(id, &bytes).map_err(|error| corrupt(&error))
 }
 
 /// The sum of the counts that an earlier release stored for each shard.
-pub async fn released_total(store: &dyn Store) -> Result<OutcomeCounts, StoreError> {
+pub async fn sum_legacy_counts(store: &dyn Store) -> Result<OutcomeCounts, StoreError> {
     let mut total = OutcomeCounts::default();
     for part in 0..RELEASED_PARTS {
         for counts in released_counts(store, part).await? {

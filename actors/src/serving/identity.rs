@@ -4,19 +4,19 @@
 //! is a sequence of idempotent steps, each a turn of one entry. A crash between steps leaves a consistent state, and retrying the
 //! call completes the change.
 //!
-//! Entries are reached through [`Entries`], whatever their shard or node. For the steps, see [`engine::customer`].
+//! Entries are reached through [`EntryRouter`], whatever their shard or node. For the steps, see [`engine::customer`].
 
 mod alias;
 mod merge;
 mod erase;
 mod sign_in;
 
-pub use alias::{Aliased, add_alias, remove_alias, retire_alias};
+pub use alias::{AliasOutcome, add_alias, remove_alias, retire_alias};
 pub use erase::erase;
 pub use merge::{MergeOutcome, merge, unmerge};
 pub use sign_in::{link_previous_id, sign_in};
 
-use crate::serving::call::Answer;
+use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
 use engine::command::{Command, Reply};
 use playbook::base::command_error::CommandError;
@@ -30,100 +30,100 @@ use std::sync::Arc;
 /// Maximum hops from an id to its customer. Exceeded only during concurrent identity changes.
 const HOPS_MAX: usize = 16;
 
-/// One turn of one entry.
+/// A request to run one turn on one entry.
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct EntryRequest {
     pub customer: CustomerId,
-    /// The alias that led here.
+    /// The alias through which the entry was reached.
     pub via: Option<Via>,
     pub command: Arc<Command>,
 }
 
-/// Reaches the entries of all shards.
-pub trait Entries {
-    /// Why an entry could not be asked.
+/// Routes requests to entries (customers and aliases) on any shard.
+pub trait EntryRouter {
+    /// A failure to reach the entry or to run its turn.
     type Error: From<TurnError>;
 
     /// Runs one turn.
-    fn ask(&self, ask: Ask) -> impl Future<Output = Result<Answer, Self::Error>>;
+    fn run_turn(&self, request: EntryRequest) -> impl Future<Output = Result<CallResponse, Self::Error>>;
 }
 
 /// Resolves an id and runs a command on its customer. [`Command::Erase`] goes through [`erase()`].
-pub async fn call<E: Entries>(
-    entries: &E,
+pub async fn call<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     command: Arc<Command>,
-) -> Result<Answer, E::Error> {
-    let mut ask = Ask { customer: customer.clone(), via: None, command };
+) -> Result<CallResponse, E::Error> {
+    let mut request = EntryRequest { customer: customer.clone(), via: None, command };
     for _ in 0..HOPS_MAX {
-        let answer = entries.ask(ask.clone()).await?;
-        match &answer.reply {
+        let response = router.run_turn(request.clone()).await?;
+        match &response.reply {
             Reply::Elsewhere(Elsewhere::AliasOf(pointer)) => {
-                ask.via = Some(Via { alias: ask.customer, proof: pointer.proof });
-                ask.customer = pointer.customer.clone();
+                request.via = Some(Via { alias: request.customer, proof: pointer.proof });
+                request.customer = pointer.customer.clone();
                 if let Some(line) = &pointer.line {
-                    ask.command = for_line(ask.command, line);
+                    request.command = with_default_line(request.command, line);
                 }
             }
             Reply::Elsewhere(Elsewhere::NotMine) => {
                 // A dangling alias: its customer was erased, or dropped it, while it was being added.
-                let Some(via) = ask.via.take() else { break };
-                let ended = Pointer { customer: ask.customer, line: None, proof: via.proof };
-                step(entries, &via.alias, IdentityStep::EndAlias(ended)).await?;
-                ask.customer = via.alias;
+                let Some(via) = request.via.take() else { break };
+                let dangling = Pointer { customer: request.customer, line: None, proof: via.proof };
+                run_step(router, &via.alias, IdentityStep::EndAlias(dangling)).await?;
+                request.customer = via.alias;
             }
             Reply::Elsewhere(Elsewhere::Unfinished(unfinished)) => {
                 // Boxed to keep every call's future small.
-                Box::pin(merge::settle(entries, unfinished.clone())).await?;
-                (ask.customer, ask.via) = (customer.clone(), None);
+                Box::pin(merge::settle(router, unfinished.clone())).await?;
+                (request.customer, request.via) = (customer.clone(), None);
             }
-            _ => return Ok(answer),
+            _ => return Ok(response),
         }
     }
     Err(TurnError::Unavailable("the customer's identity is being changed concurrently".to_owned()).into())
 }
 
 /// Defaults a decision request's line to the line of the alias used.
-fn for_line(command: Arc<Command>, line: &Name) -> Arc<Command> {
+fn with_default_line(command: Arc<Command>, line: &Name) -> Arc<Command> {
     match &*command {
         Command::Decide(request) if request.line.is_none() => {
-            Arc::new(Command::Decide(Box::new(about_line(request, line))))
+            Arc::new(Command::Decide(Box::new(request_with_line(request, line))))
         }
         Command::Look(request) if request.line.is_none() => {
-            Arc::new(Command::Look(Box::new(about_line(request, line))))
+            Arc::new(Command::Look(Box::new(request_with_line(request, line))))
         }
         _ => command,
     }
 }
 
-fn about_line(request: &DecisionRequest, line: &Name) -> DecisionRequest {
+fn request_with_line(request: &DecisionRequest, line: &Name) -> DecisionRequest {
     DecisionRequest { line: Some(Name::clone(line)), ..request.clone() }
 }
 
 /// Runs a step on the entry itself, without following aliases.
-async fn step<E: Entries>(
-    entries: &E,
+async fn run_step<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     step: IdentityStep,
-) -> Result<Answer, E::Error> {
+) -> Result<CallResponse, E::Error> {
     let command = Arc::new(Command::Identity(Box::new(step)));
-    entries.ask(Ask { customer: customer.clone(), via: None, command }).await
+    router.run_turn(EntryRequest { customer: customer.clone(), via: None, command }).await
 }
 
-/// One step of the customer that an id stands for.
-async fn step_of_customer<E: Entries>(
-    entries: &E,
+/// Resolves an id and runs a step on its customer.
+async fn run_customer_step<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     step: IdentityStep,
-) -> Result<Answer, E::Error> {
-    call(entries, customer, Arc::new(Command::Identity(Box::new(step)))).await
+) -> Result<CallResponse, E::Error> {
+    call(router, customer, Arc::new(Command::Identity(Box::new(step)))).await
 }
 
 /// The result of an identity change. The inner error is a refusal, the outer one a failed turn.
 pub type IdentityChange<T, E> = Result<Result<T, CommandError>, E>;
 
-/// Refuses to join ids of which one is a placeholder: strangers share it.
-fn check_joinable(ids: [&CustomerId; 2]) -> Result<(), CommandError> {
+/// Refuses to link a placeholder id, because unrelated people share it.
+fn check_linkable(ids: [&CustomerId; 2]) -> Result<(), CommandError> {
     let Some(id) = ids.into_iter().find(|id| id.is_placeholder()) else { return Ok(()) };
     let detail =
         format!("{:?} is a placeholder, not an id, and can't be linked; send the real id", id.as_str());
@@ -135,12 +135,14 @@ fn unexpected_reply() -> TurnError {
     TurnError::Corrupt("an identity entry returned an unexpected reply".to_owned())
 }
 
-/// The answer to a step that a customer may refuse.
-fn identity_reply<E: From<TurnError>>(answer: Answer) -> IdentityChange<(Answer, IdentityReply), E> {
-    match &answer.reply {
+/// Extracts the identity reply or the refusal from a step's response.
+fn identity_reply<E: From<TurnError>>(
+    response: CallResponse,
+) -> IdentityChange<(CallResponse, IdentityReply), E> {
+    match &response.reply {
         Reply::Identity(reply) => {
             let reply = reply.clone();
-            Ok(Ok((answer, reply)))
+            Ok(Ok((response, reply)))
         }
         Reply::Refused(refusal) => Ok(Err(refusal.clone())),
         _ => Err(unexpected_reply().into()),

@@ -16,56 +16,56 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::{Store, StoreError, TOTAL_KEPT_MS, TotalLease};
-use tokio::sync::{Mutex as Gate, OwnedMutexGuard};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use tokio::time::sleep;
 
-/// The most spare units that a node holds of one total, and so loses in a crash.
+/// Maximum spare units per node and total, which bounds the loss in a crash.
 const SPARE_MAX: u64 = 1_024;
-/// All nodes together hold at most one part in this many of a total as spare units.
-const SPARE_SHARE: u64 = 10;
-/// No spare units are leased of a total up to this limit: each unit matters, and they are too few to load the store.
+/// The cluster's spare units are at most a total's limit divided by this.
+const SPARE_DIVISOR: u64 = 10;
+/// Totals up to this limit get no spare units: each unit matters, and they are too few to strain the store.
 const SMALL_TOTAL: u32 = 500;
 /// Spare units leased for each unit of recent demand.
 const SPARE_PER_DEMAND: u64 = 4;
 /// Spare units are returned once they exceed this many for each unit of recent demand.
-const KEPT_PER_DEMAND: u64 = 16;
+const RETAINED_PER_DEMAND: u64 = 16;
 /// Recent demand is halved, and excess units are returned, at this interval.
-const UPKEEP_EVERY: Duration = Duration::from_secs(1);
-/// How long the store's answer that a total is exhausted, or is not, is trusted.
-const TRUSTED_FOR_MS: u64 = 2_000;
-/// Attempts of a lease request, which may lose against those of other nodes.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long to cache whether a total is exhausted in the store.
+const EXHAUSTION_TTL_MS: u64 = 2_000;
+/// Maximum attempts per lease request, which may conflict with other nodes' requests.
 const ATTEMPTS_MAX: u32 = 3;
-/// The pause before the second attempt. Grows with each.
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// The delay before the second attempt. Grows linearly with each further attempt.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 pub(crate) struct Leases {
     store: Arc<dyn Store>,
     ownership: cluster::Handle,
     uptime: Uptime,
     state: Mutex<State>,
-    /// Whether [`State::sold_out`] has entries. Spares turns the lock.
+    /// Whether [`State::sold_out`] has entries. Lets turns skip the lock.
     has_sold_out: AtomicBool,
 }
 
 #[derive(Default)]
 struct State {
     totals: BTreeMap<Name, Lease>,
-    /// The totals over all customers that the store has recently reported as exhausted.
+    /// The global totals that the store has recently reported as exhausted.
     sold_out: Vec<Name>,
 }
 
 #[derive(Default)]
 struct Lease {
-    /// Below zero: owed by contacts that arrived after they were given up.
+    /// Units held. Negative if contacts were delivered after their units had been released.
     units: i64,
     /// Units taken recently.
     demand: u64,
     spare_max: u64,
-    /// Whether the store had no units left, and until which uptime that is trusted.
-    store_answer: Option<(bool, u64)>,
+    /// Whether the store had no units left, and the uptime in ms at which this expires.
+    cached_exhaustion: Option<(bool, u64)>,
     window_end: Option<Timestamp>,
-    /// Held during a store request. Its other references are the turns that wait.
-    gate: Arc<Gate<()>>,
+    /// Held during a store request. The reference count gives the number of waiting turns.
+    request_lock: Arc<AsyncMutex<()>>,
 }
 
 /// Units of one total that a turn needs, and that the node does not hold.
@@ -74,30 +74,33 @@ pub(crate) struct Shortage {
     pub name: Name,
     total: TakenUnit,
     needed: i64,
-    /// If the store has none either: the units that the node holds.
+    /// The units that the node still holds. Set only if the store has none left.
     pub last_units: Option<u32>,
 }
 
 impl Lease {
     fn is_exhausted(&self, now_ms: u64) -> Option<bool> {
-        self.store_answer.filter(|(_, until_ms)| now_ms < *until_ms).map(|(is_exhausted, _)| is_exhausted)
+        self.cached_exhaustion
+            .filter(|(_, until_ms)| now_ms < *until_ms)
+            .map(|(is_exhausted, _)| is_exhausted)
     }
 
-    fn held(&self) -> u64 {
+    fn held_units(&self) -> u64 {
         u64::try_from(self.units).unwrap_or(0)
     }
 
-    fn spare(&self, per_demand: u64) -> u64 {
+    fn spare_units(&self, per_demand: u64) -> u64 {
         (self.demand * per_demand).min(self.spare_max)
     }
 
-    fn waiting(&self) -> u64 {
-        Arc::strong_count(&self.gate) as u64 - 1
+    fn waiter_count(&self) -> u64 {
+        Arc::strong_count(&self.request_lock) as u64 - 1
     }
 
     /// Removes the units that neither waiting turns nor recent demand justify.
     fn take_excess(&mut self) -> u64 {
-        let excess = self.held().saturating_sub(self.spare(KEPT_PER_DEMAND) + self.waiting());
+        let excess =
+            self.held_units().saturating_sub(self.spare_units(RETAINED_PER_DEMAND) + self.waiter_count());
         self.units -= excess as i64;
         excess
     }
@@ -108,7 +111,7 @@ impl Leases {
         Arc::new(Leases { store, ownership, uptime, state: Mutex::default(), has_sold_out: false.into() })
     }
 
-    /// The totals over all customers that are known to be used up. Every decision receives them.
+    /// The global totals that are known to be exhausted. An input of every decision.
     pub fn sold_out(&self) -> Vec<UnitsLeft> {
         if !self.has_sold_out.load(Ordering::Relaxed) {
             return Vec::new();
@@ -119,24 +122,26 @@ impl Leases {
         names.map(|name| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
     }
 
-    /// Takes all units of `taken`, or none and returns what is short. A total in `required` only has to have a unit on some node or
-    /// in the store; it is short while that is not known.
+    /// Takes all units of `taken`, or takes none and returns the shortages. A total in `required` only needs a unit on some node or in the
+    /// store, and counts as a shortage until that is confirmed.
     pub fn take(&self, taken: &[TakenUnit], required: &[TakenUnit]) -> Vec<Shortage> {
         if taken.is_empty() && required.is_empty() {
             return Vec::new();
         }
         let mut needs: BTreeMap<Name, (i64, &TakenUnit)> = BTreeMap::new();
-        for (total, count) in taken.iter().map(|one| (one, 1)).chain(required.iter().map(|one| (one, 0))) {
+        for (total, count) in
+            taken.iter().map(|total| (total, 1)).chain(required.iter().map(|total| (total, 0)))
+        {
             needs.entry(total.unit.name()).or_insert((0, total)).0 += count;
         }
         let (mut state, now_ms) = (self.state(), self.uptime.ms());
-        let mut short = Vec::new();
+        let mut shortages = Vec::new();
         for (name, (needed, total)) in &needs {
             let lease = state.lease(name, &total.unit);
             let is_exhausted = lease.is_exhausted(now_ms);
             if lease.units < (*needed).max(1) && (*needed > 0 || is_exhausted != Some(false)) {
-                let last_units = (is_exhausted == Some(true)).then(|| lease.held() as u32);
-                short.push(Shortage {
+                let last_units = (is_exhausted == Some(true)).then(|| lease.held_units() as u32);
+                shortages.push(Shortage {
                     name: name.clone(),
                     total: (*total).clone(),
                     needed: *needed,
@@ -144,62 +149,63 @@ impl Leases {
                 });
             }
         }
-        if short.is_empty() {
+        if shortages.is_empty() {
             for (name, (needed, total)) in &needs {
                 let lease = state.lease(name, &total.unit);
                 lease.units -= needed;
                 lease.demand += *needed as u64;
             }
         }
-        short
+        shortages
     }
 
-    /// Waits until the shortage is worth another [`Leases::take`]: units have come, or the store has said how it stands.
-    pub async fn refill(self: &Arc<Self>, short: Shortage) -> Result<(), StoreError> {
-        let gate = Arc::clone(&self.state().lease(&short.name, &short.total.unit).gate);
-        let (guard, leases) = (gate.lock_owned().await, Arc::clone(self));
-        // A task of its own, so that granted units are not lost when the turn stops waiting.
-        let request = tokio::task::spawn_local(async move { leases.request(&short, guard).await });
+    /// Waits until [`Leases::take`] is worth retrying: units were granted, or the store reported whether any are left.
+    pub async fn refill(self: &Arc<Self>, shortage: Shortage) -> Result<(), StoreError> {
+        let request_lock = Arc::clone(&self.state().lease(&shortage.name, &shortage.total.unit).request_lock);
+        let (guard, leases) = (request_lock.lock_owned().await, Arc::clone(self));
+        // Spawned, so that granted units are not lost if the turn is cancelled.
+        let request = tokio::task::spawn_local(async move { leases.request(&shortage, guard).await });
         request.await.map_err(|error| StoreError::Unavailable(error.to_string()))?.map(drop)
     }
 
-    /// Returns the guard, so that the turn that asked gets its units before those behind it.
+    /// Returns the guard, so that the requesting turn gets its units before the turns queued behind it.
     async fn request(
         &self,
-        short: &Shortage,
+        shortage: &Shortage,
         guard: OwnedMutexGuard<()>,
     ) -> Result<OwnedMutexGuard<()>, StoreError> {
         let mut attempt = 1;
         loop {
-            match self.request_once(short).await {
+            match self.request_once(shortage).await {
                 Ok(()) => return Ok(guard),
                 Err(error) if attempt == ATTEMPTS_MAX => return Err(error),
-                // Its units may be lost. Without spare ones, further failures lose few.
+                // The requested units may be lost. Stop requesting spares, to limit the loss from further failures.
                 Err(StoreError::MaybeApplied(_)) => {
-                    self.state().lease(&short.name, &short.total.unit).demand = 0;
+                    self.state().lease(&shortage.name, &shortage.total.unit).demand = 0;
                 }
                 Err(_) => {}
             }
-            sleep(RETRY_PAUSE * attempt).await;
+            sleep(RETRY_DELAY * attempt).await;
             attempt += 1;
         }
     }
 
-    async fn request_once(&self, short: &Shortage) -> Result<(), StoreError> {
-        let Shortage { name, total, needed, .. } = short;
+    async fn request_once(&self, shortage: &Shortage) -> Result<(), StoreError> {
+        let Shortage { name, total, needed, .. } = shortage;
         let (limit, spare_max) = (u64::from(total.limit), self.spare_max(total.limit));
         let units = {
             let mut state = self.state();
             let lease = state.lease(name, &total.unit);
             let is_exhausted = lease.is_exhausted(self.uptime.ms());
-            let is_answered = is_exhausted.is_some_and(|is_exhausted| is_exhausted || *needed == 0);
-            if is_answered || lease.units >= (*needed).max(1) {
+            let is_cached = is_exhausted.is_some_and(|is_exhausted| is_exhausted || *needed == 0);
+            if is_cached || lease.units >= (*needed).max(1) {
                 return Ok(());
             }
             lease.spare_max = spare_max;
-            // Of a total that decisions only check, the waiting turns may want nothing: their units count as spare ones.
-            let others = (lease.waiting().saturating_sub(1) * *needed as u64).min(limit / SPARE_SHARE);
-            (needed - lease.units) as u64 + others.max(lease.spare(SPARE_PER_DEMAND))
+            // If decisions only check this total, the waiting turns may need no units, so theirs are limited like spares.
+            let waiter_units =
+                (lease.waiter_count().saturating_sub(1) * *needed as u64).min(limit / SPARE_DIVISOR);
+            (needed - lease.units) as u64 + waiter_units.max(lease.spare_units(SPARE_PER_DEMAND))
         };
         let (granted, is_exhausted) = if *needed == 0 {
             (0, Some(self.store.granted_total(name).await? >= limit))
@@ -210,7 +216,8 @@ impl Leases {
         let mut state = self.state();
         let lease = state.lease(name, &total.unit);
         lease.units += granted as i64;
-        lease.store_answer = is_exhausted.map(|answer| (answer, self.uptime.ms() + TRUSTED_FOR_MS));
+        lease.cached_exhaustion =
+            is_exhausted.map(|exhausted| (exhausted, self.uptime.ms() + EXHAUSTION_TTL_MS));
         if is_exhausted == Some(true) && !total.unit.is_shared() && !state.sold_out.contains(name) {
             state.sold_out.push(Name::clone(name));
             self.has_sold_out.store(true, Ordering::Relaxed);
@@ -218,63 +225,65 @@ impl Leases {
         Ok(())
     }
 
-    /// This node's part of the spare units, by its part of the shards.
+    /// This node's share of the spare units, in proportion to the shards it owns.
     fn spare_max(&self, limit: u32) -> u64 {
         if limit <= SMALL_TOTAL {
             return 0;
         }
         let placement = self.ownership.placement();
-        let (owned, all) = (placement.owned_by(self.ownership.node()), placement.shard_count().get());
-        (u64::from(limit) * owned as u64 / (SPARE_SHARE * u64::from(all))).min(SPARE_MAX)
+        let (owned_shards, shard_count) =
+            (placement.owned_by(self.ownership.node()), placement.shard_count().get());
+        (u64::from(limit) * owned_shards as u64 / (SPARE_DIVISOR * u64::from(shard_count))).min(SPARE_MAX)
     }
 
-    /// Adds units that a turn has not used, or with `each` below zero, that it owes.
-    pub fn add<'a>(&self, units: impl IntoIterator<Item = &'a Unit>, each: i64) {
+    /// Adds `delta` to the lease of each unit: positive for unused units, negative for units owed.
+    pub fn add<'a>(&self, units: impl IntoIterator<Item = &'a Unit>, delta: i64) {
         for unit in units {
-            self.state().lease(&unit.name(), unit).units += each;
+            self.state().lease(&unit.name(), unit).units += delta;
         }
     }
 
-    /// Adds units that a turn gives back, and passes the excess on to the store, for other nodes.
-    pub async fn give_back(self: &Arc<Self>, units: &[Unit]) {
+    /// Releases a turn's units and returns any excess to the store, for other nodes.
+    pub async fn release(self: &Arc<Self>, units: &[Unit]) {
         self.add(units, 1);
         for unit in units {
             let (name, leases) = (unit.name(), Arc::clone(self));
             let excess = self.state().lease(&name, unit).take_excess();
-            // A task of its own, like a request.
+            // Spawned, so that cancelling the turn does not lose the units.
             let _ = tokio::task::spawn_local(async move { leases.return_units(name, excess).await }).await;
         }
     }
 
     /// Returns everything to the store, after the requests in flight.
     pub async fn return_all(&self) {
-        let gates: Vec<_> = self.state().totals.values().map(|lease| Arc::clone(&lease.gate)).collect();
-        for gate in gates {
-            drop(gate.lock().await);
+        let request_locks: Vec<_> =
+            self.state().totals.values().map(|lease| Arc::clone(&lease.request_lock)).collect();
+        for request_lock in request_locks {
+            drop(request_lock.lock().await);
         }
         self.return_excess(|lease| lease.demand = 0).await;
     }
 
     /// Returns the units that demand no longer justifies, until the leases are dropped. An idle node makes no store request.
-    pub async fn upkeep(leases: Weak<Leases>, clock: crate::serving::options::Clock) {
+    pub async fn run_maintenance(leases: Weak<Leases>, clock: crate::serving::options::Clock) {
         loop {
-            sleep(UPKEEP_EVERY).await;
+            sleep(MAINTENANCE_INTERVAL).await;
             let Some(leases) = leases.upgrade() else { return };
             if leases.state().totals.is_empty() {
                 continue;
             }
             let is_drained = leases.ownership.placement().owned_by(leases.ownership.node()) == 0;
             leases.return_excess(|lease| lease.demand = if is_drained { 0 } else { lease.demand / 2 }).await;
-            leases.forget_idle(clock());
+            leases.evict_idle(clock());
         }
     }
 
     async fn return_excess(&self, update: impl Fn(&mut Lease)) {
-        let excess = |(name, lease): (&Name, &mut Lease)| {
+        let take_excess = |(name, lease): (&Name, &mut Lease)| {
             update(lease);
             Some((Name::clone(name), lease.take_excess())).filter(|(_, units)| *units > 0)
         };
-        let excess: Vec<(Name, u64)> = self.state().totals.iter_mut().filter_map(excess).collect();
+        let excess: Vec<(Name, u64)> = self.state().totals.iter_mut().filter_map(take_excess).collect();
         join_all(excess.into_iter().map(|(name, units)| self.return_units(name, units))).await;
     }
 
@@ -282,13 +291,13 @@ impl Leases {
         if units == 0 {
             return;
         }
-        let returned = self.store.give_back_total(&name, units).await;
+        let result = self.store.give_back_total(&name, units).await;
         let mut state = self.state();
         let lease = state.totals.entry(Name::clone(&name)).or_default();
-        lease.store_answer = None;
-        match returned {
+        lease.cached_exhaustion = None;
+        match result {
             Ok(()) => {}
-            // Returned twice, they would be sold twice.
+            // Do not retry: units returned twice would be sold twice.
             Err(StoreError::MaybeApplied(_)) => {
                 tracing::warn!(total = %name, units, "leased units of a global cap may be lost");
             }
@@ -296,13 +305,13 @@ impl Leases {
         }
     }
 
-    fn forget_idle(&self, now: Timestamp) {
+    fn evict_idle(&self, now: Timestamp) {
         let (mut state, now_ms) = (self.state(), self.uptime.ms());
         let State { totals, sold_out } = &mut *state;
         totals.retain(|_, lease| {
             let is_open = lease.window_end.is_none_or(|end| now.since_ms(end) < TOTAL_KEPT_MS);
             let is_used = lease.units != 0 || lease.demand > 0 || lease.is_exhausted(now_ms).is_some();
-            is_open && is_used || lease.waiting() > 0
+            is_open && is_used || lease.waiter_count() > 0
         });
         sold_out.retain(|name| totals.contains_key(name));
         self.has_sold_out.store(!sold_out.is_empty(), Ordering::Relaxed);

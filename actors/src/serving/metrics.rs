@@ -24,18 +24,18 @@ storage::declare_metrics! {
     counter PLANS = "actors_plans_total", "entries in the ledger of price plans: issued or cancelled";
     counter ORDERS = "actors_orders_total",
         "state changes of orders to other systems, by state: waiting (created), taken, done or failed";
-    counter JOURNEYS_TURNED_AWAY = "actors_journeys_turned_away_total",
+    counter JOURNEY_ENTRIES_REFUSED = "actors_journeys_turned_away_total",
         "journeys that were not entered because their customers were in too many others";
     counter DEFINITION_LOADS = "actors_definition_loads_total",
         "journey versions and removed offers that turns did not find in memory, by kind (journey or offer) and outcome: loaded, absent or failed";
-    counter EVIDENCE_ROUNDS = "actors_evidence_rounds_total",
+    counter EVIDENCE_WRITES = "actors_evidence_rounds_total",
         "attempts to store outcome counts, by outcome: kept or failed";
     counter EVIDENCE_TABLES = "actors_evidence_tables_total",
         "outcome count tables activated; each one updates the priors";
     counter EVIDENCE_DROPPED = "actors_evidence_dropped_total",
         "outcomes not counted because the limit of offer and channel pairs is reached";
     counter TIMERS = "actors_wakes_total", "customer timers fired, by outcome: done or failed";
-    counter DUE_ROWS = "actors_due_rows_total",
+    counter TIMER_REMOVALS = "actors_due_rows_total",
         "removals of expired timers, by outcome: removed or left; a timer that is left fires once without \
          effect";
     histogram HANDOVER_PAUSE_SECONDS = "actors_handover_pause_seconds" in Seconds,
@@ -46,14 +46,14 @@ storage::declare_metrics! {
 }
 
 /// Records how long a completed or cancelled handover paused a shard.
-pub(crate) fn handover(outcome: &'static str, took: Duration) {
-    metrics::histogram!(HANDOVER_PAUSE_SECONDS, "outcome" => outcome).record(took.as_secs_f64());
+pub(crate) fn record_handover(outcome: &'static str, elapsed: Duration) {
+    metrics::histogram!(HANDOVER_PAUSE_SECONDS, "outcome" => outcome).record(elapsed.as_secs_f64());
 }
 
 /// Counts journey entries refused for lack of capacity.
-pub(crate) fn journeys_turned_away(count: usize) {
+pub(crate) fn record_refused_journeys(count: usize) {
     if count > 0 {
-        metrics::counter!(JOURNEYS_TURNED_AWAY).increment(count as u64);
+        metrics::counter!(JOURNEY_ENTRIES_REFUSED).increment(count as u64);
     }
 }
 
@@ -71,48 +71,48 @@ pub(crate) fn record_definition_load(key: &DefinitionKey, result: &LoadResult) {
 }
 
 /// Counts fired and failed timers.
-pub(crate) fn timers(fired: usize, failed: usize) {
+pub(crate) fn record_timers(fired: usize, failed: usize) {
     for (outcome, count) in [("done", fired), ("failed", failed)].into_iter().filter(|(_, count)| *count > 0)
     {
         metrics::counter!(TIMERS, "outcome" => outcome).increment(count as u64);
     }
 }
 
-pub(crate) fn due_rows_removed(is_removed: bool) {
+pub(crate) fn record_timer_removal(is_removed: bool) {
     let outcome = if is_removed { "removed" } else { "left" };
-    metrics::counter!(DUE_ROWS, "outcome" => outcome).increment(1);
+    metrics::counter!(TIMER_REMOVALS, "outcome" => outcome).increment(1);
 }
 
 /// Counts an attempt to store merged outcome counts.
-pub fn evidence_round(is_kept: bool) {
-    let outcome = if is_kept { "kept" } else { "failed" };
-    metrics::counter!(EVIDENCE_ROUNDS, "outcome" => outcome).increment(1);
+pub fn record_evidence_write(is_stored: bool) {
+    let outcome = if is_stored { "kept" } else { "failed" };
+    metrics::counter!(EVIDENCE_WRITES, "outcome" => outcome).increment(1);
 }
 
-/// Counts a table of outcome counts that this node now decides by.
-pub fn evidence_published() {
+/// Counts the activation of a table of outcome counts on this node.
+pub fn record_evidence_published() {
     metrics::counter!(EVIDENCE_TABLES).increment(1);
 }
 
 /// Counts outcomes dropped because the table is full of other offer and channel pairs.
-pub fn evidence_dropped(outcomes: u64) {
+pub fn record_evidence_dropped(outcomes: u64) {
     metrics::counter!(EVIDENCE_DROPPED).increment(outcomes);
 }
 
 /// The turn metrics of one command type.
-pub(crate) struct TurnMeters {
+pub(crate) struct TurnMetrics {
     pub command: &'static str,
     outcomes: [OnceLock<Counter>; OUTCOMES.len()],
     seconds: OnceLock<Histogram>,
 }
 
-/// How turns end.
+/// Values of the `outcome` label.
 const OUTCOMES: [&str; 7] =
     ["done", "overloaded", "deadline_passed", "not_owner", "maybe_applied", "unavailable", "corrupt"];
 
-impl TurnMeters {
-    const fn of(command: &'static str) -> Self {
-        TurnMeters {
+impl TurnMetrics {
+    const fn new(command: &'static str) -> Self {
+        TurnMetrics {
             command,
             outcomes: [const { OnceLock::new() }; OUTCOMES.len()],
             seconds: OnceLock::new(),
@@ -120,7 +120,7 @@ impl TurnMeters {
     }
 
     /// Counts a turn, and returns the code of its error.
-    pub(crate) fn ended(&self, error: Option<&TurnError>, took: Duration) -> Option<&'static str> {
+    pub(crate) fn record(&self, error: Option<&TurnError>, elapsed: Duration) -> Option<&'static str> {
         let outcome = match error {
             None => 0,
             Some(TurnError::Overloaded { .. }) => 1,
@@ -130,26 +130,26 @@ impl TurnMeters {
             Some(TurnError::Unavailable(_)) => 5,
             Some(TurnError::Corrupt(_)) => 6,
         };
-        let look_up = || {
+        let register_counter = || {
             let (command, outcome) = (self.command, OUTCOMES[outcome]);
             metrics::counter!(TURNS, "command" => command, "outcome" => outcome)
         };
-        self.outcomes[outcome].get_or_init(look_up).increment(1);
-        let look_up = || metrics::histogram!(TURN_SECONDS, "command" => self.command);
-        self.seconds.get_or_init(look_up).record(took.as_secs_f64());
+        self.outcomes[outcome].get_or_init(register_counter).increment(1);
+        let register_histogram = || metrics::histogram!(TURN_SECONDS, "command" => self.command);
+        self.seconds.get_or_init(register_histogram).record(elapsed.as_secs_f64());
         error.map(|_| OUTCOMES[outcome])
     }
 }
 
-/// The turns of a command, by its label.
+/// Declares the static turn metrics for a command label.
 macro_rules! turns {
     ($label:literal) => {{
-        static METERS: TurnMeters = TurnMeters::of($label);
+        static METERS: TurnMetrics = TurnMetrics::new($label);
         &METERS
     }};
 }
 
-pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
+pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
     match command {
         Command::Events(_) => turns!("events"),
         Command::Decide(_) => turns!("decide"),
@@ -182,7 +182,7 @@ pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
 }
 
 /// Counts a decision's overrides and formula errors. A division by zero would otherwise drop an offer unnoticed.
-pub(crate) fn decided(decision: &Decision) {
+pub(crate) fn record_decision(decision: &Decision) {
     let dropped = decision
         .withheld
         .iter()
@@ -200,14 +200,14 @@ pub(crate) fn decided(decision: &Decision) {
 }
 
 /// Counts order state transitions.
-pub(crate) fn orders_moved(orders: &[Order]) {
+pub(crate) fn record_order_transitions(orders: &[Order]) {
     for order in orders {
         metrics::counter!(ORDERS, "state" => order.state.word()).increment(1);
     }
 }
 
 /// Counts new ledger entries.
-pub(crate) fn plans_entered(entries: &[LedgerEntry]) {
+pub(crate) fn record_ledger_entries(entries: &[LedgerEntry]) {
     for entry in entries {
         let kind = match entry {
             LedgerEntry::Issued(_) => "issued",

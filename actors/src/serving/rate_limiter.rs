@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 const SECOND_NS: i64 = 1_000_000_000;
-/// Lower rates count as this one, so that every wait ends.
+/// Lower rates are clamped to this, so that every wait is finite.
 const PER_SECOND_MIN: f64 = 1e-3;
 
 /// Spaces operations evenly. Unused time accumulates as credit, up to the burst. Can be shared between threads.
@@ -50,9 +50,9 @@ impl RateLimiter {
     /// Takes the next slot and returns the time until it begins. The slot is spent even if the caller does not wait.
     pub fn reserve(&self, now: Duration, per_second: f64) -> Duration {
         let (now_ns, interval_ns) = (nanos(now), interval_ns(per_second));
-        let take = |next_ns| Some(self.slot_start(next_ns, now_ns).saturating_add(interval_ns));
+        let take_slot = |next_ns| Some(self.slot_start(next_ns, now_ns).saturating_add(interval_ns));
         let (Ok(next_ns) | Err(next_ns)) =
-            self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take);
+            self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
         duration(next_ns - now_ns)
     }
 
@@ -61,9 +61,9 @@ impl RateLimiter {
         let (now_ns, limit) = (nanos(now), per_second.max(1));
         let interval_ns = interval_ns(f64::from(limit));
         let slot_end = |next_ns| self.slot_start(next_ns, now_ns) + interval_ns;
-        let take = |next_ns| Some(slot_end(next_ns)).filter(|end_ns| *end_ns <= now_ns);
+        let take_slot = |next_ns| Some(slot_end(next_ns)).filter(|end_ns| *end_ns <= now_ns);
         let (Ok(next_ns) | Err(next_ns)) =
-            self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take);
+            self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
         let credit_ns = now_ns - slot_end(next_ns);
         let is_allowed = credit_ns >= 0;
         let reset_ns = if is_allowed { self.burst_ns - credit_ns } else { -credit_ns };
@@ -136,15 +136,15 @@ mod tests {
         }
     }
 
-    /// Operations within one second when there are always more and every timer fires `late` too late.
-    fn count_in_a_second(per_second: f64, late: Duration) -> u64 {
+    /// Counts the operations in one second under constant demand, with every timer delayed by `timer_lag`.
+    fn count_in_a_second(per_second: f64, timer_lag: Duration) -> u64 {
         let (limiter, mut now, mut count) = (RateLimiter::new(ms(10)), Duration::ZERO, 0);
         while now < SECOND && count < 100_000 {
             limiter.reserve(now, per_second);
             count += 1;
             let delay = limiter.delay(now);
             if !delay.is_zero() {
-                now += delay + late;
+                now += delay + timer_lag;
             }
         }
         count

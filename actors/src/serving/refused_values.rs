@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use playbook::TagNumber;
 use std::collections::HashMap;
 
-/// How many values each tag refused. No more tags than the playbook declares.
+/// The number of rejected values per tag. Bounded by the tags that the playbook declares.
 #[derive(Debug, Default)]
 pub struct RefusedValues(Mutex<HashMap<TagNumber, u64>>);
 

@@ -1,15 +1,15 @@
 //! The shards of one node: lazy start, call dispatch, handover and draining.
 
-mod place;
+mod slot;
 mod placement_changes;
 pub mod timers;
 pub mod batch;
 mod fallback;
 
 use crate::serving::activation_limit::ActivationLimit;
-use crate::serving::call::{Answer, CustomerCall, Urgency};
+use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::{TurnError, overloaded};
-pub(crate) use crate::serving::in_flight::Ticket;
+pub(crate) use crate::serving::in_flight::CallPermit;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
@@ -20,7 +20,7 @@ use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use cluster::{Epoch, ShardId};
 use fallback::Fallbacks;
 use learning::active::ActivePlaybook;
-use place::{RunningShard, ShardAccess, ShardPlace};
+use slot::{RunningShard, ShardAccess, ShardPlace};
 use std::cell::Cell;
 use std::pin::pin;
 use std::sync::Arc;
@@ -36,13 +36,13 @@ const DEADLINE_GRACE_MS: u64 = 1_000;
 const DRAIN_POLL_MS: u64 = 5;
 
 thread_local! {
-    static TAKES_TURNS: Cell<bool> = const { Cell::new(false) };
+    static RUNS_TURNS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Makes calls from this thread run their turns on it, which avoids a context switch. For worker threads with an actix system;
-/// calls from other threads go to the region's own.
-pub fn take_turns_here() {
-    TAKES_TURNS.set(true);
+/// calls from other threads run on the region's threads.
+pub fn run_turns_on_current_thread() {
+    RUNS_TURNS.set(true);
 }
 
 /// The shards of one node.
@@ -51,7 +51,7 @@ pub struct Region {
     /// Empty if the region runs on the thread that started it.
     arbiters: Vec<Arbiter>,
     threads: Vec<ArbiterHandle>,
-    places: Arc<[ShardPlace]>,
+    slots: Arc<[ShardPlace]>,
     stopping: AtomicBool,
     fallbacks: Fallbacks,
 }
@@ -61,7 +61,7 @@ pub struct Region {
 pub struct Residency {
     /// Customers in memory.
     pub customers: u64,
-    /// Bytes of their encoded states and what is kept beside each.
+    /// Bytes of their encoded states, including per-customer overhead.
     pub bytes: u64,
     /// Calls in flight.
     pub calls: u64,
@@ -82,11 +82,11 @@ impl Region {
             false => arbiters.iter().map(Arbiter::handle).collect(),
         };
         let timers = Timers::new(ownership.shard_count().get());
-        let places = (0..ownership.shard_count().get()).map(|_| ShardPlace::default()).collect();
+        let slots = (0..ownership.shard_count().get()).map(|_| ShardPlace::default()).collect();
         let activation_limit = ActivationLimit::new(options.activations_per_second_max);
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
-        threads[0].spawn(Leases::upkeep(Arc::downgrade(&leases), Arc::clone(&clock)));
+        threads[0].spawn(Leases::run_maintenance(Arc::downgrade(&leases), Arc::clone(&clock)));
         let shared = Arc::new(SharedState {
             options,
             store,
@@ -108,36 +108,40 @@ impl Region {
             shared,
             arbiters,
             threads,
-            places,
+            slots,
             stopping: AtomicBool::new(false),
             fallbacks: Fallbacks::default(),
         };
         region.threads[0].spawn(placement_changes::follow_placement(
             Arc::clone(&region.shared),
-            Arc::clone(&region.places),
+            Arc::clone(&region.slots),
         ));
         region
     }
 
-    /// Serves one call: the answer comes after the turn is durable.
+    /// Serves one call. Returns once the turn is durable.
     ///
     /// # Errors
-    /// See [`TurnError`]: each says whether the call may have been applied.
-    pub async fn call(&self, call: CustomerCall) -> Result<Answer, TurnError> {
+    /// Each [`TurnError`] variant documents whether the call may have been applied.
+    pub async fn call(&self, call: CustomerCall) -> Result<CallResponse, TurnError> {
         self.call_with_epoch(call, Epoch(0)).await
     }
 
-    /// Serves a call routed here under the epoch `routed`. Waits if this node has not seen that epoch yet, or during a handover.
-    pub async fn call_with_epoch(&self, call: CustomerCall, routed: Epoch) -> Result<Answer, TurnError> {
+    /// Serves a call routed here under `routed_epoch`. Waits if this node has not seen that epoch yet, or during a handover.
+    pub async fn call_with_epoch(
+        &self,
+        call: CustomerCall,
+        routed_epoch: Epoch,
+    ) -> Result<CallResponse, TurnError> {
         let options = &self.shared.options;
-        let _in_node = InFlight::within(&self.shared.in_flight, options.in_flight_max, "the node")?;
+        let _in_flight = InFlight::try_acquire(&self.shared.in_flight, options.in_flight_max, "the node")?;
         let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
-        let patience = call.deadline + Duration::from_millis(DEADLINE_GRACE_MS);
-        if call.urgency == Urgency::Awaited {
-            self.shared.bulk_turns.record_awaited(self.shared.uptime_ms());
+        let deadline = call.deadline + Duration::from_millis(DEADLINE_GRACE_MS);
+        if call.priority == CallPriority::Interactive {
+            self.shared.bulk_turns.record_interactive_call(self.shared.uptime_ms());
         }
-        let answered = self.send_to_shard(shard, call, routed).await?;
-        match tokio::time::timeout_at(patience, answered).await {
+        let receiver = self.send_to_shard(shard, call, routed_epoch).await?;
+        match tokio::time::timeout_at(deadline, receiver).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(TurnError::MaybeApplied("the shard stopped".to_owned())),
             Err(_) => Err(TurnError::MaybeApplied("the deadline passed before the response".to_owned())),
@@ -148,23 +152,23 @@ impl Region {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// Hands a call to its shard, once it is known whether the shard is this node's.
+    /// Sends a call to its shard, first waiting for any pending change of ownership.
     async fn send_to_shard(
         &self,
         shard: ShardId,
         call: CustomerCall,
-        routed: Epoch,
-    ) -> Result<oneshot::Receiver<Result<Answer, TurnError>>, TurnError> {
-        if let ShardAccess::Served(hosted, ticket) = self.find_shard(shard, routed)? {
-            return Ok(self.begin(&hosted, ticket, call));
+        routed_epoch: Epoch,
+    ) -> Result<oneshot::Receiver<Result<CallResponse, TurnError>>, TurnError> {
+        if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
+            return Ok(self.enqueue(&running, permit, call));
         }
-        let _parked = self.place(shard).park(self.shared.options.waiting_per_shard_max)?;
+        let _parked = self.slot(shard).park(self.shared.options.waiting_per_shard_max)?;
         loop {
             // Subscribe before checking, so that no placement change is missed.
             let mut next_change = pin!(self.shared.placement_changed.notified());
             next_change.as_mut().enable();
-            if let ShardAccess::Served(hosted, ticket) = self.find_shard(shard, routed)? {
-                return Ok(self.begin(&hosted, ticket, call));
+            if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
+                return Ok(self.enqueue(&running, permit, call));
             }
             let changed = tokio::time::timeout_at(call.deadline, next_change).await;
             changed.map_err(|_| TurnError::DeadlinePassed)?;
@@ -172,33 +176,33 @@ impl Region {
     }
 
     /// Enqueues a call, on this thread if it runs turns.
-    fn begin(
+    fn enqueue(
         &self,
-        hosted: &RunningShard,
-        ticket: Ticket,
+        running: &RunningShard,
+        permit: CallPermit,
         call: CustomerCall,
-    ) -> oneshot::Receiver<Result<Answer, TurnError>> {
-        let (reply, answered) = ReplyTo::to_one();
-        let waiting = QueuedCall { call, reply, _ticket: ticket, _bulk_turn: None };
-        if self.arbiters.is_empty() || TAKES_TURNS.get() {
-            hosted.shard.enqueue(waiting);
+    ) -> oneshot::Receiver<Result<CallResponse, TurnError>> {
+        let (reply, receiver) = ReplyTo::to_one();
+        let queued_call = QueuedCall { call, reply, _ticket: permit, _bulk_turn: None };
+        if self.arbiters.is_empty() || RUNS_TURNS.get() {
+            running.shard.enqueue(queued_call);
         } else {
-            // What waits in the mailbox is bounded by the ticket: the actor's own bound would refuse a burst while it starts.
-            self.actor_of(hosted).do_send(waiting);
+            // Permits already bound the mailbox. The actor's own bound would reject a burst during its startup.
+            self.shard_actor(running).do_send(queued_call);
         }
-        answered
+        receiver
     }
 
     /// Looks up the shard, starting it on first use.
-    fn find_shard(&self, shard: ShardId, routed: Epoch) -> Result<ShardAccess, TurnError> {
+    fn find_shard(&self, shard: ShardId, routed_epoch: Epoch) -> Result<ShardAccess, TurnError> {
         if self.is_stopping() {
             return Err(overloaded("the node, which is stopping,"));
         }
         let ownership = &self.shared.ownership;
         let placement = ownership.placement();
         let Some(epoch) = placement.owned(shard, ownership.node()) else {
-            let known = placement.epoch(shard).unwrap_or(Epoch(0));
-            return if routed > known {
+            let current_epoch = placement.epoch(shard).unwrap_or(Epoch(0));
+            return if routed_epoch > current_epoch {
                 Ok(ShardAccess::Wait)
             } else {
                 Err(TurnError::NotOwner { shard: shard.0 })
@@ -207,24 +211,24 @@ impl Region {
         if placement.handovers().contains_key(&shard) {
             return Ok(ShardAccess::Wait);
         }
-        let begin = || Shard::new(shard, epoch, Arc::clone(&self.shared));
-        self.place(shard).enter(epoch, self.shared.options.waiting_per_shard_max, begin)
+        let start_shard = || Shard::new(shard, epoch, Arc::clone(&self.shared));
+        self.slot(shard).enter(epoch, self.shared.options.waiting_per_shard_max, start_shard)
     }
 
-    fn place(&self, shard: ShardId) -> &ShardPlace {
-        &self.places[shard.0 as usize]
+    fn slot(&self, shard: ShardId) -> &ShardPlace {
+        &self.slots[shard.0 as usize]
     }
 
-    /// The actor that runs a shard's turns for threads that run none.
-    fn actor_of<'a>(&self, hosted: &'a RunningShard) -> &'a Addr<ShardActor> {
-        hosted.actor.get_or_init(|| {
-            let shard = Arc::clone(&hosted.shard);
+    /// The actor that runs a shard's turns for callers on other threads.
+    fn shard_actor<'a>(&self, running: &'a RunningShard) -> &'a Addr<ShardActor> {
+        running.actor.get_or_init(|| {
+            let shard = Arc::clone(&running.shard);
             let thread = &self.threads[shard.id.0 as usize % self.threads.len()];
             ShardActor::start_in_arbiter(thread, move |_| ShardActor::new(shard))
         })
     }
 
-    /// How much is in memory now.
+    /// Current memory use and calls in flight.
     pub fn residency(&self) -> Residency {
         Residency {
             customers: self.shared.resident_customers.load(Ordering::Relaxed),
@@ -233,21 +237,21 @@ impl Region {
         }
     }
 
-    /// Values that tags refused since the start.
+    /// Counts of tag values rejected since startup.
     pub fn refused_values(&self) -> &RefusedValues {
         &self.shared.refused_values
     }
 
-    /// Stops accepting calls, waits up to `patience_ms` for those in flight, and stops the region's threads. Returns the number
+    /// Stops accepting calls, waits up to `timeout_ms` for those in flight, and stops the region's threads. Returns the number
     /// of unfinished calls.
-    pub async fn drain(&self, patience_ms: u64) -> u64 {
+    pub async fn drain(&self, timeout_ms: u64) -> u64 {
         self.stopping.store(true, Ordering::Release);
-        let until = Instant::now() + Duration::from_millis(patience_ms);
-        while self.residency().calls > 0 && Instant::now() < until {
+        let deadline = Instant::now() + Duration::from_millis(timeout_ms);
+        while self.residency().calls > 0 && Instant::now() < deadline {
             tokio::time::sleep(Duration::from_millis(DRAIN_POLL_MS)).await;
         }
-        let returned_by = until.max(Instant::now() + Duration::from_millis(DEADLINE_GRACE_MS));
-        if tokio::time::timeout_at(returned_by, self.shared.leases.return_all()).await.is_err() {
+        let lease_deadline = deadline.max(Instant::now() + Duration::from_millis(DEADLINE_GRACE_MS));
+        if tokio::time::timeout_at(lease_deadline, self.shared.leases.return_all()).await.is_err() {
             tracing::warn!("returning leased units of totals took too long");
         }
         for arbiter in &self.arbiters {
@@ -261,10 +265,10 @@ impl Region {
 struct InFlight<'a>(&'a AtomicU64);
 
 impl<'a> InFlight<'a> {
-    fn within(count: &'a AtomicU64, max: usize, what: &'static str) -> Result<Self, TurnError> {
-        let before = count.fetch_add(1, Ordering::AcqRel);
+    fn try_acquire(count: &'a AtomicU64, max: usize, queue: &'static str) -> Result<Self, TurnError> {
+        let previous_count = count.fetch_add(1, Ordering::AcqRel);
         let in_flight = InFlight(count);
-        if before >= max as u64 { Err(overloaded(what)) } else { Ok(in_flight) }
+        if previous_count >= max as u64 { Err(overloaded(queue)) } else { Ok(in_flight) }
     }
 }
 

@@ -16,10 +16,10 @@ mod shared_turn;
 pub use due::due_row;
 pub use turn::decision_rows;
 
-use crate::serving::bulk_turns::BulkTurn;
-use crate::serving::call::{Answer, CustomerCall, Urgency};
+use crate::serving::bulk_turns::BulkTurnPermit;
+use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
-use crate::serving::region::Ticket;
+use crate::serving::region::CallPermit;
 use crate::serving::shared::SharedState;
 use activation::{Activations, ArrivalOutcome};
 use actix::{Actor, Context, Handler, Message};
@@ -37,16 +37,16 @@ pub(crate) struct QueuedCall {
     pub call: CustomerCall,
     pub reply: ReplyTo,
     /// Counts the call in its shard until the turn is over, whether or not somebody still waits.
-    pub _ticket: Ticket,
+    pub _ticket: CallPermit,
     /// Counts the call among the turns of bulk loads, likewise.
-    pub _bulk_turn: Option<BulkTurn>,
+    pub _bulk_turn: Option<BulkTurnPermit>,
 }
 
 /// A reply channel. Dropping it unanswered signals an unknown outcome.
 pub(crate) struct ReplyTo(ReplyChannel);
 
 enum ReplyChannel {
-    One(oneshot::Sender<Result<Answer, TurnError>>),
+    One(oneshot::Sender<Result<CallResponse, TurnError>>),
     /// A call of a batch, with its index.
     InBatch(usize, Arc<BatchReplies>),
 }
@@ -54,12 +54,12 @@ enum ReplyChannel {
 /// Collects a batch's answers. The caller is notified once, when the last reference is dropped.
 pub(crate) struct BatchReplies {
     /// Holds as many as there are calls.
-    pub answers: mpsc::SyncSender<(usize, Result<Answer, TurnError>)>,
+    pub answers: mpsc::SyncSender<(usize, Result<CallResponse, TurnError>)>,
     pub _open: oneshot::Sender<()>,
 }
 
 impl ReplyTo {
-    pub fn to_one() -> (ReplyTo, oneshot::Receiver<Result<Answer, TurnError>>) {
+    pub fn to_one() -> (ReplyTo, oneshot::Receiver<Result<CallResponse, TurnError>>) {
         let (reply, answered) = oneshot::channel();
         (ReplyTo(ReplyChannel::One(reply)), answered)
     }
@@ -69,7 +69,7 @@ impl ReplyTo {
     }
 
     /// Sends the result, or discards it if the caller has gone.
-    pub fn send(self, result: Result<Answer, TurnError>) {
+    pub fn send(self, result: Result<CallResponse, TurnError>) {
         match self.0 {
             ReplyChannel::One(reply) => drop(reply.send(result)),
             ReplyChannel::InBatch(ix, replies) => drop(replies.answers.try_send((ix, result))),
@@ -135,7 +135,7 @@ impl Shard {
             ArrivalOutcome::Queued => {}
             ArrivalOutcome::Refused(waiting) => {
                 let refused =
-                    TurnError::Overloaded { what: "the queue of this customer", retry_after_ms: 1_000 };
+                    TurnError::Overloaded { queue: "the queue of this customer", retry_after_ms: 1_000 };
                 waiting.reply.send(Err(refused));
             }
         }
@@ -146,7 +146,7 @@ impl Shard {
         let customer = first.call.customer.clone();
         let mut next = Some(first);
         while let Some(waiting) = next {
-            let urgency = waiting.call.urgency;
+            let urgency = waiting.call.priority;
             let (result, done) = self.run_turn(waiting.call).await;
             let failed = result.as_ref().err().cloned();
             waiting.reply.send(result);
@@ -166,7 +166,7 @@ impl Shard {
         &self,
         customer: &CustomerId,
         done: Vec<DueRow>,
-        urgency: Urgency,
+        urgency: CallPriority,
         failed: Option<TurnError>,
     ) {
         // Must precede the customer's next turn, which may write the same row again.

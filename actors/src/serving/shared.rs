@@ -1,8 +1,8 @@
 //! State shared by all shards of a node.
 
 use crate::serving::activation_limit::ActivationLimit;
-use crate::serving::bulk_turns::BulkTurns;
-use crate::serving::call::Urgency;
+use crate::serving::bulk_turns::BulkTurnLimiter;
+use crate::serving::call::CallPriority;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
@@ -25,7 +25,7 @@ pub(crate) struct SharedState {
     pub resident_bytes: AtomicU64,
     pub in_flight: AtomicU64,
     pub refused_values: RefusedValues,
-    pub bulk_turns: Arc<BulkTurns>,
+    pub bulk_turns: Arc<BulkTurnLimiter>,
     pub timers: Timers,
     pub leases: Arc<Leases>,
     pub activation_limit: ActivationLimit,
@@ -35,10 +35,10 @@ pub(crate) struct SharedState {
 
 impl SharedState {
     /// The store for calls of this urgency.
-    pub fn store_for(&self, urgency: Urgency) -> &dyn Store {
+    pub fn store_for(&self, urgency: CallPriority) -> &dyn Store {
         match urgency {
-            Urgency::Awaited => &*self.store,
-            Urgency::Bulk => &*self.bulk_store,
+            CallPriority::Interactive => &*self.store,
+            CallPriority::Bulk => &*self.bulk_store,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::fixture::id;
 use crate::turns::{Bench, bench, bench_with, unavailable, usage};
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use cluster::Epoch;
@@ -20,7 +20,7 @@ async fn record_all(
     bench: &Bench,
     events: &[(String, String)],
     within_ms: u64,
-) -> Vec<Result<Answer, TurnError>> {
+) -> Vec<Result<CallResponse, TurnError>> {
     let deadline = Instant::now() + Duration::from_millis(within_ms);
     let call = |(customer, event): &(String, String)| {
         let command = Arc::new(usage(event));
@@ -31,7 +31,7 @@ async fn record_all(
                 traceparent: None,
                 command,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             },
             Epoch(0),
         )
@@ -39,7 +39,7 @@ async fn record_all(
     bench.region.call_batch(events.iter().map(call).collect()).await
 }
 
-fn outcome(answer: Result<Answer, TurnError>) -> Result<EventOutcome, TurnError> {
+fn outcome(answer: Result<CallResponse, TurnError>) -> Result<EventOutcome, TurnError> {
     match answer?.reply {
         Reply::Events(mut outcomes) => Ok(outcomes.remove(0)),
         other => panic!("{other:?}"),
@@ -121,7 +121,7 @@ async fn of_a_lot_that_is_too_large_what_fits_is_served_and_the_rest_refused() {
     for round in 0..3 {
         let answers = record_all(&bench, &everyone(10, &format!("e{round}")), 10_000).await;
         let refused =
-            |answer: &Result<Answer, TurnError>| matches!(answer, Err(TurnError::Overloaded { .. }));
+            |answer: &Result<CallResponse, TurnError>| matches!(answer, Err(TurnError::Overloaded { .. }));
         assert_eq!(
             answers.iter().map(refused).collect::<Vec<_>>(),
             [[false; 4].as_slice(), &[true; 6]].concat()

@@ -4,9 +4,9 @@ use crate::fixture::{id, map, playbook};
 use ::playbook::Playbook;
 use ::playbook::Timestamp;
 use ::playbook::base::value::Value;
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
-use actors::serving::identity::{Ask as EntryAsk, Entries, add_alias};
+use actors::serving::identity::{EntryRequest as EntryAsk, EntryRouter, add_alias};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::command::{Admission, Ask, Command as Step, Move, PROTOCOL};
@@ -142,11 +142,16 @@ impl Node {
         Node { id, region, store, told, released }
     }
 
-    async fn call(&self, customer: &str, command: Command) -> Result<Answer, TurnError> {
+    async fn call(&self, customer: &str, command: Command) -> Result<CallResponse, TurnError> {
         self.routed(Epoch(0), customer, command).await
     }
 
-    async fn routed(&self, epoch: Epoch, customer: &str, command: Command) -> Result<Answer, TurnError> {
+    async fn routed(
+        &self,
+        epoch: Epoch,
+        customer: &str,
+        command: Command,
+    ) -> Result<CallResponse, TurnError> {
         let deadline = Instant::now() + Duration::from_secs(20);
         let call = CustomerCall {
             customer: id(customer),
@@ -154,7 +159,7 @@ impl Node {
             traceparent: None,
             command: Arc::new(command),
             deadline,
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
         };
         self.region.call_with_epoch(call, epoch).await
     }
@@ -181,10 +186,10 @@ impl Node {
 /// The entries of both nodes, each asked where it is.
 struct Everywhere<'a>(&'a Bench);
 
-impl Entries for Everywhere<'_> {
+impl EntryRouter for Everywhere<'_> {
     type Error = TurnError;
 
-    async fn ask(&self, ask: EntryAsk) -> Result<Answer, TurnError> {
+    async fn run_turn(&self, ask: EntryAsk) -> Result<CallResponse, TurnError> {
         let EntryAsk { customer, via, command } = ask;
         let owner = self.0.state.placement.owner(shard_of(customer.as_str())).expect("owned").node;
         let node = self.0.nodes.iter().find(|node| node.id == owner).expect("one of the two");
@@ -196,7 +201,7 @@ impl Entries for Everywhere<'_> {
                 traceparent: None,
                 command,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await
     }
@@ -223,7 +228,7 @@ fn elsewhere(customer: &str) -> String {
 }
 
 /// A turn of ann's is held at her node's store; done with it, the turn goes on when the gate is opened.
-async fn hold(node: &Node, gate: &Gate) -> tokio::task::JoinHandle<Result<Answer, TurnError>> {
+async fn hold(node: &Node, gate: &Gate) -> tokio::task::JoinHandle<Result<CallResponse, TurnError>> {
     node.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
     let region = Arc::clone(&node.region);
     let turn = actix::spawn(async move {
@@ -236,7 +241,7 @@ async fn hold(node: &Node, gate: &Gate) -> tokio::task::JoinHandle<Result<Answer
                 traceparent: None,
                 command,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await
     });
@@ -262,7 +267,7 @@ async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits
                 traceparent: None,
                 command,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await
     });
@@ -307,7 +312,7 @@ async fn a_handover_that_is_called_off_lets_the_parked_calls_be_served_where_the
                 traceparent: None,
                 command,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await
     });
@@ -357,7 +362,7 @@ async fn a_call_that_comes_before_the_news_waits_for_it() {
             traceparent: None,
             command,
             deadline,
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
         };
         region.call_with_epoch(call, Epoch(epoch.0 + 1)).await
     };
@@ -409,7 +414,7 @@ async fn all_served(node: &Node, customers: impl Iterator<Item = String>) -> boo
             traceparent: None,
             command,
             deadline,
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
         })
     });
     futures_util::future::join_all(calls).await.iter().all(Result::is_ok)

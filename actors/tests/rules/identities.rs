@@ -4,9 +4,11 @@ use crate::fixture::{at, id, map, playbook};
 use ::playbook::base::customer_id::CustomerId;
 use ::playbook::base::identity::{Elsewhere, LinkState};
 use ::playbook::base::value::Value;
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
-use actors::serving::identity::{Ask, Entries, IdentityChange, add_alias, call, erase, remove_alias};
+use actors::serving::identity::{
+    EntryRequest, EntryRouter, IdentityChange, add_alias, call, erase, remove_alias,
+};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
@@ -131,10 +133,10 @@ pub fn word<T>(change: IdentityChange<T, TurnError>) -> Result<String, TurnError
     })
 }
 
-impl Entries for World {
+impl EntryRouter for World {
     type Error = TurnError;
 
-    async fn ask(&self, ask: Ask) -> Result<Answer, TurnError> {
+    async fn run_turn(&self, ask: EntryRequest) -> Result<CallResponse, TurnError> {
         let died = || TurnError::MaybeApplied("the caller died".to_owned());
         let dies = match self.dies_in.get() {
             Some((0, dies)) => Some(dies),
@@ -148,7 +150,7 @@ impl Entries for World {
             return Err(died());
         }
         let deadline = Instant::now() + Duration::from_secs(10);
-        let Ask { customer, via, command } = ask;
+        let EntryRequest { customer, via, command } = ask;
         let answer = self
             .region
             .call(CustomerCall {
@@ -157,7 +159,7 @@ impl Entries for World {
                 traceparent: None,
                 command,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await;
         if dies.is_some() { Err(died()) } else { answer }
@@ -234,9 +236,9 @@ async fn an_alias_that_its_customer_does_not_know_is_nobodys() {
     assert_eq!(world.remove("ann", "x").await, Ok("done".into()));
     let late = ::playbook::base::identity::IdentityStep::BecomeAlias(pointer);
     let command = Arc::new(Command::Identity(Box::new(late)));
-    world.ask(Ask { customer: id("x"), via: None, command }).await.expect("a late step");
-    let raw = Ask { customer: id("x"), via: None, command: Arc::new(Command::View) };
-    let answer = world.ask(raw).await.expect("an answer");
+    world.run_turn(EntryRequest { customer: id("x"), via: None, command }).await.expect("a late step");
+    let raw = EntryRequest { customer: id("x"), via: None, command: Arc::new(Command::View) };
+    let answer = world.run_turn(raw).await.expect("an answer");
     assert!(matches!(answer.reply, Reply::Elsewhere(Elsewhere::AliasOf(_))), "the entry was set");
     assert_eq!(world.record("x").await, Ok(id("x")), "and cleared by the first who named it");
     assert_eq!(world.count("ann").await, 0);
@@ -270,8 +272,9 @@ impl World {
     /// Every entry that points to somebody is on that customer's list.
     async fn assert_lists_are_complete(&self) {
         for name in NAMES {
-            let raw = Ask { customer: id(name), via: None, command: Arc::new(Command::View) };
-            let Reply::Elsewhere(Elsewhere::AliasOf(pointer)) = self.ask(raw).await.expect("a reply").reply
+            let raw = EntryRequest { customer: id(name), via: None, command: Arc::new(Command::View) };
+            let Reply::Elsewhere(Elsewhere::AliasOf(pointer)) =
+                self.run_turn(raw).await.expect("a reply").reply
             else {
                 continue;
             };

@@ -116,7 +116,7 @@ struct World {
 fn options(on_the_way: &Arc<Mutex<VecDeque<OutboundMessage>>>) -> RegionOptions {
     let queue = Arc::clone(on_the_way);
     let way_out = MessageSink::new(move |dispatch, _| queue.lock().expect("no panic").push_back(dispatch));
-    RegionOptions { thread_count: 1, way_out, ..RegionOptions::default() }
+    RegionOptions { thread_count: 1, dispatcher: way_out, ..RegionOptions::default() }
 }
 
 impl World {

@@ -1,7 +1,7 @@
 //! A node's leases of global cap units: store failures, and which units are returned.
 
 use crate::fixture::{at, id, playbook_of, request};
-use actors::serving::call::{CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::{RegionOptions, Uptime};
 use actors::serving::region::Region;
@@ -49,7 +49,7 @@ async fn decide(region: &Region, customer: u32) -> Result<bool, TurnError> {
         via: None,
         traceparent: None,
         deadline: Instant::now() + Duration::from_secs(2),
-        urgency: Urgency::Awaited,
+        priority: CallPriority::Interactive,
     };
     match region.call(call).await?.reply {
         Reply::Decision(decision) => Ok(!decision.items.is_empty()),

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, id, map, playbook_of, request};
 use crate::{answers, fixture};
-use actors::serving::call::{CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
@@ -97,8 +97,9 @@ impl Town {
         let deadline = Instant::now() + Duration::from_secs(20);
         let customer = id(&format!("customer {customer}"));
         let command = Arc::new(command);
-        let urgency = Urgency::Awaited;
-        let call = CustomerCall { customer, command, via: None, traceparent: None, deadline, urgency };
+        let urgency = CallPriority::Interactive;
+        let call =
+            CustomerCall { customer, command, via: None, traceparent: None, deadline, priority: urgency };
         self.region.call(call).await.expect("answered").reply
     }
 

@@ -2,7 +2,7 @@
 
 use crate::fixture::id;
 use crate::turns::{Bench, bench_with, unavailable, usage};
-use actors::serving::call::{CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use engine::command::event::EventOutcome::{self, Accepted, Duplicate};
@@ -37,7 +37,7 @@ fn body(ids: &str) -> CustomerCall {
         traceparent: None,
         command,
         deadline,
-        urgency: Urgency::Bulk,
+        priority: CallPriority::Bulk,
     }
 }
 
@@ -70,7 +70,7 @@ async fn a_shared_turn_ends_before_an_awaited_call_and_at_its_bound() {
         let heard = send_all(&bench(), calls).await;
         assert_eq!(heard.into_iter().map(|one| one.expect("served").0).collect::<Vec<_>>(), expected);
     };
-    let awaited = CustomerCall { urgency: Urgency::Awaited, ..body("d") };
+    let awaited = CustomerCall { priority: CallPriority::Interactive, ..body("d") };
     check(vec![body("a"), body("b"), body("c"), awaited, body("e"), body("f")], &[1, 2, 2, 3, 4, 4]).await;
     let many: Vec<String> = (1..EVENTS_PER_TURN_MAX).map(|number| number.to_string()).collect();
     check(vec![body("a"), body(&many.join(" ")), body("b"), body("c")], &[1, 2, 2, 3]).await;

@@ -2,9 +2,9 @@
 
 use crate::fixture::id;
 use crate::identities::{Dies, World, word};
-use actors::serving::call::Answer;
+use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
-use actors::serving::identity::{Ask, Entries, call, erase, sign_in};
+use actors::serving::identity::{EntryRequest, EntryRouter, call, erase, sign_in};
 use engine::command::Command;
 use engine::customer::ANONYMOUS_IDS_MAX;
 use playbook::base::identity::{IdKind, IdentityStep};
@@ -15,21 +15,21 @@ async fn visit(world: &World, browser: &str) {
     call(world, &id(browser), Arc::new(named)).await.expect("named");
 }
 
-async fn signs_in(entries: &impl Entries<Error = TurnError>, browser: &str) -> Result<String, TurnError> {
+async fn signs_in(entries: &impl EntryRouter<Error = TurnError>, browser: &str) -> Result<String, TurnError> {
     word(sign_in(entries, &id("ann"), &id(browser), browser.into()).await)
 }
 
 /// Another system writes to the visitor just before it is frozen.
 struct Overtaken<'a>(&'a World);
 
-impl Entries for Overtaken<'_> {
+impl EntryRouter for Overtaken<'_> {
     type Error = TurnError;
 
-    async fn ask(&self, ask: Ask) -> Result<Answer, TurnError> {
+    async fn run_turn(&self, ask: EntryRequest) -> Result<CallResponse, TurnError> {
         if matches!(&*ask.command, Command::Identity(step) if matches!(**step, IdentityStep::Freeze(_))) {
             self.0.record(ask.customer.as_str()).await?;
         }
-        self.0.ask(ask).await
+        self.0.run_turn(ask).await
     }
 }
 

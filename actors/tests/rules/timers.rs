@@ -3,9 +3,9 @@
 use crate::fixture::{at, id, playbook};
 use ::playbook::Playbook;
 use ::playbook::Timestamp;
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
-use actors::serving::identity::{Ask, Entries};
+use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use actors::serving::region::timers::TimerRound;
@@ -72,7 +72,7 @@ impl Bench {
         &self,
         customer: &str,
         command: Command,
-    ) -> Result<actors::serving::call::Answer, actors::serving::error::TurnError> {
+    ) -> Result<actors::serving::call::CallResponse, actors::serving::error::TurnError> {
         let deadline = Instant::now() + Duration::from_secs(10);
         let call = CustomerCall {
             customer: id(customer),
@@ -80,7 +80,7 @@ impl Bench {
             traceparent: None,
             command: Arc::new(command),
             deadline,
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
         };
         self.region.call(call).await
     }
@@ -168,7 +168,7 @@ async fn a_failed_timer_fires_again() {
 #[actix::test]
 async fn a_storm_is_worked_off_at_the_pace_of_the_options() {
     let options = RegionOptions {
-        wakes_per_second_max: 40,
+        timers_per_second_max: 40,
         timers_in_flight_max: 3,
         thread_count: 1,
         ..RegionOptions::default()
@@ -188,10 +188,10 @@ async fn a_storm_is_worked_off_at_the_pace_of_the_options() {
 /// A node that is alone.
 struct Alone<'a>(&'a Bench);
 
-impl Entries for Alone<'_> {
+impl EntryRouter for Alone<'_> {
     type Error = TurnError;
 
-    async fn ask(&self, ask: Ask) -> Result<Answer, TurnError> {
+    async fn run_turn(&self, ask: EntryRequest) -> Result<CallResponse, TurnError> {
         self.0.call(ask.customer.as_str(), Command::clone(&ask.command)).await
     }
 }

@@ -1,7 +1,7 @@
 //! Global caps across shards, with crashes, takeovers, lost replies and retries: never more contacts than units.
 
 use crate::fixture::{id, playbook_with, request, response};
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
@@ -86,7 +86,7 @@ impl World {
         world
     }
 
-    async fn call(&self, customer: u64, command: Command) -> Result<Answer, TurnError> {
+    async fn call(&self, customer: u64, command: Command) -> Result<CallResponse, TurnError> {
         let deadline = Instant::now() + Duration::from_secs(20);
         self.region
             .call(CustomerCall {
@@ -95,7 +95,7 @@ impl World {
                 via: None,
                 traceparent: None,
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await
     }
@@ -143,7 +143,7 @@ impl World {
         });
         let answers = futures_util::future::join_all(calls).await;
         for ((customer, _), answer) in asked.into_iter().zip(answers) {
-            let Ok(Answer { reply: Reply::Decision(decision), .. }) = answer else { continue };
+            let Ok(CallResponse { reply: Reply::Decision(decision), .. }) = answer else { continue };
             let contact = decision.items.first().and_then(|item| item.contact_id.clone());
             self.contacts.extend(contact.map(|contact| (customer, contact)));
         }
@@ -254,8 +254,8 @@ async fn a_look_sees_what_is_left_of_a_total_and_takes_no_unit() {
     question.purpose = Some("marketing".into());
     let look = Command::Look(Box::new(question.clone()));
     let shows = async |customer: u64, command: &Command| match world.call(customer, command.clone()).await {
-        Ok(Answer { reply: Reply::Looked(looked), .. }) => !looked.decision.items.is_empty(),
-        Ok(Answer { reply: Reply::Decision(decision), .. }) => !decision.items.is_empty(),
+        Ok(CallResponse { reply: Reply::Looked(looked), .. }) => !looked.decision.items.is_empty(),
+        Ok(CallResponse { reply: Reply::Decision(decision), .. }) => !decision.items.is_empty(),
         other => panic!("{other:?}"),
     };
     for customer in 0..CUSTOMERS {

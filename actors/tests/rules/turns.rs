@@ -5,10 +5,10 @@ use ::playbook::Timestamp;
 use ::playbook::base::consent::{ConsentRecord, ConsentState};
 use ::playbook::base::value::Value;
 use actix::Arbiter;
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
-use actors::serving::region::{Region, take_turns_here};
+use actors::serving::region::{Region, run_turns_on_current_thread};
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::event::{Event, EventOutcome};
 use engine::command::{Command, Reply};
@@ -49,11 +49,16 @@ pub fn bench() -> Bench {
 }
 
 impl Bench {
-    pub async fn call(&self, customer: &str, command: Command) -> Result<Answer, TurnError> {
+    pub async fn call(&self, customer: &str, command: Command) -> Result<CallResponse, TurnError> {
         self.call_within(10_000, customer, command).await
     }
 
-    async fn call_within(&self, ms: u64, customer: &str, command: Command) -> Result<Answer, TurnError> {
+    async fn call_within(
+        &self,
+        ms: u64,
+        customer: &str,
+        command: Command,
+    ) -> Result<CallResponse, TurnError> {
         let deadline = Instant::now() + Duration::from_millis(ms);
         self.region
             .call(CustomerCall {
@@ -62,7 +67,7 @@ impl Bench {
                 traceparent: None,
                 command: Arc::new(command),
                 deadline,
-                urgency: Urgency::Awaited,
+                priority: CallPriority::Interactive,
             })
             .await
     }
@@ -117,7 +122,7 @@ async fn threads_that_take_their_own_turns_share_a_customer_with_those_that_do_n
         let (bench, (told, served)) = (Arc::clone(&bench), oneshot::channel());
         thread.spawn(async move {
             if number > 0 {
-                take_turns_here();
+                run_turns_on_current_thread();
             }
             let calls = (0..20).map(|n| bench.call("ann", usage(&format!("e{number}-{n}"))));
             let answers = join_all(calls).await.into_iter();
@@ -207,7 +212,7 @@ async fn a_call_whose_deadline_has_passed_is_not_begun() {
             traceparent: None,
             command: Arc::new(usage("e1")),
             deadline,
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
         })
         .await;
     assert_eq!(late.expect_err("too late"), TurnError::DeadlinePassed);

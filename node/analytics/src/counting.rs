@@ -125,7 +125,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
             }
             let pause = (busy_since.elapsed() / 2).clamp(ROUND_PAUSE.0, ROUND_PAUSE.1);
             let merged = merger.merge(pause, (core.clock)()).await;
-            actors::serving::metrics::evidence_round(merged.is_ok());
+            actors::serving::metrics::record_evidence_write(merged.is_ok());
             match merged? {
                 Merged::Superseded => return Ok(()),
                 Merged::Nothing => {}

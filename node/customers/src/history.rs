@@ -2,7 +2,7 @@
 
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
-use actors::serving::evidence::evidence_table;
+use actors::serving::evidence::load_evidence_table;
 use engine::customer::trace::view_of_row;
 use engine::decision::log::LoggedDecision;
 use learning::PriorTable;
@@ -120,7 +120,7 @@ async fn load_priors(
 ) -> Result<Arc<PriorTable>, storage::StoreError> {
     let priors = match logged.evidence.as_deref() {
         None => PriorTable::written(playbook),
-        Some(id) => PriorTable::learned(playbook, &evidence_table(&*core.store, id).await?),
+        Some(id) => PriorTable::learned(playbook, &load_evidence_table(&*core.store, id).await?),
     };
     let learned = match logged.interactions.as_deref() {
         None => LearnedTiers::default(),

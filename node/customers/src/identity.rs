@@ -2,7 +2,7 @@
 
 use actix_web::web;
 use actors::serving::error::TurnError;
-use actors::serving::identity::{Aliased, IdentityChange, MergeOutcome};
+use actors::serving::identity::{AliasOutcome, IdentityChange, MergeOutcome};
 use bytes::Bytes;
 use engine::command::view::CustomerView;
 use engine::command::{Receipt, Reply};
@@ -74,9 +74,9 @@ pub async fn end_alias(
     customer: &CustomerId,
     alias: &CustomerId,
     given_on_at: Option<Timestamp>,
-) -> IdentityChange<Aliased, CallError> {
+) -> IdentityChange<AliasOutcome, CallError> {
     let ids = admitted.ids_to_end(customer, alias, given_on_at).await?;
-    let mut all: Option<Aliased> = None;
+    let mut all: Option<AliasOutcome> = None;
     for id in &ids.aliases {
         let ended = match ids.given_on_at {
             Some(at) => actors::serving::identity::retire_alias(admitted, &ids.customer, id, at).await?,
@@ -87,11 +87,11 @@ pub async fn end_alias(
             Err(refusal) => return Ok(Err(refusal)),
         };
         if ended.applied {
-            let handed = Box::pin(hand_over(core, [id.clone(), ended.answer.customer.clone()])).await;
+            let handed = Box::pin(hand_over(core, [id.clone(), ended.response.customer.clone()])).await;
             handed.map_err(|problem| TurnError::Unavailable(problem.to_string()))?;
         }
         let applied = ended.applied || all.is_some_and(|all| all.applied);
-        all = Some(Aliased { applied, ..ended });
+        all = Some(AliasOutcome { applied, ..ended });
     }
     Ok(Ok(all.expect("at least the alias that was named")))
 }
@@ -104,13 +104,13 @@ async fn hand_over(core: &Core, ids: [CustomerId; 2]) -> Result<(), Problem> {
     Ok(personal_rows::erase(core, &ids[..1]).await?)
 }
 
-fn alias_answer(aliased: &Aliased, alias: &CustomerId) -> JsonResponse<AliasAnswer> {
+fn alias_answer(aliased: &AliasOutcome, alias: &CustomerId) -> JsonResponse<AliasAnswer> {
     let answer = AliasAnswer {
-        customer: aliased.answer.customer.as_str().to_owned(),
+        customer: aliased.response.customer.as_str().to_owned(),
         alias: alias.as_str().to_owned(),
         applied: aliased.applied,
     };
-    reply::customer_json(Origin::from(&aliased.answer), &answer)
+    reply::customer_json(Origin::from(&aliased.response), &answer)
 }
 
 /// `POST /v1/customers/{id}/merge`
@@ -146,12 +146,12 @@ pub async fn unmerge(
 
 fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> JsonResponse<MergeAnswer> {
     let answer = MergeAnswer {
-        customer: outcome.answer.customer.as_str().to_owned(),
+        customer: outcome.response.customer.as_str().to_owned(),
         from: outcome.from.as_str().to_owned(),
         merge_id,
         applied: outcome.applied,
     };
-    reply::customer_json(Origin::from(&outcome.answer), &answer)
+    reply::customer_json(Origin::from(&outcome.response), &answer)
 }
 
 /// `DELETE /v1/customers/{id}`, and what other places of this node know: its rows, and files of channels and feeds.

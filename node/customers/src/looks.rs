@@ -126,7 +126,7 @@ async fn look_by_draft(
     offer: Option<String>,
 ) -> Result<(Origin, ExplanationAnswer), Problem> {
     let Ok(_place) = DRAFTS.try_acquire() else {
-        let overloaded = TurnError::Overloaded { what: "drafts", retry_after_ms: RETRY_AFTER_MS };
+        let overloaded = TurnError::Overloaded { queue: "drafts", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
     let accepted = core.state::<Playbooks>().try_out(files).await?;

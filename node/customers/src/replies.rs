@@ -146,7 +146,8 @@ async fn update_suppression(
     let (addresses, is_repeated) = (Addresses::of(core), heard.code.is_some());
     heard.applied |= match heard.means {
         Meaning::Stop
-            if is_repeated && addresses.look_up(address, playbook).await?.listing.stopped_at.is_some() =>
+            if is_repeated
+                && addresses.look_up(address, playbook).await?.blocklist_status.stopped_at.is_some() =>
         {
             false
         }

@@ -247,7 +247,7 @@ impl Addresses {
         let entries = partitions.iter().flat_map(|(_, entries)| entries);
         let recipient = entries.filter(|entry| entry.name == RECIPIENT).max_by_key(|entry| entry.version);
         Ok(AddressRecord {
-            listing,
+            blocklist_status: listing,
             recipient: recipient.and_then(|entry| CustomerId::new(&entry.value)),
             version: recipient.map_or(0, |entry| entry.version),
         })
@@ -344,7 +344,7 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     let (playbook, mut exported) = (core.node.require_playbook()?.playbook, Vec::new());
     for address in addresses_of(core, ids).await? {
-        let lists = Addresses::of(core).read(&address, &playbook).await?.listing.lists;
+        let lists = Addresses::of(core).read(&address, &playbook).await?.blocklist_status.lists;
         exported.push(json!({"address": address, "blocklists": lists}));
     }
     Ok(Json::Array(exported))

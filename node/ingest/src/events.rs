@@ -620,7 +620,7 @@ mod tests {
             outcomes,
             failure: Some(EventFailure::Call(error.into())),
         };
-        let overloaded = TurnError::Overloaded { what: "x", retry_after_ms: 1 };
+        let overloaded = TurnError::Overloaded { queue: "x", retry_after_ms: 1 };
         let mut tally = EventTally::default();
         let some = vec![EventOutcome::Accepted, EventOutcome::Duplicate];
         tally.add(results(some, overloaded.clone()));

@@ -228,7 +228,7 @@ mod tests {
         check(TurnError::NotOwner { shard: 1 }.into(), true, true);
         check(TurnError::MaybeApplied("the connection broke".into()).into(), true, false);
         check(CallError::StoreUnavailable, false, false);
-        check(TurnError::Overloaded { what: "the shard", retry_after_ms: 5 }.into(), false, false);
+        check(TurnError::Overloaded { queue: "the shard", retry_after_ms: 5 }.into(), false, false);
         check(TurnError::DeadlinePassed.into(), false, false);
         check(TurnError::Unavailable("no quorum".into()).into(), false, false);
         check(TurnError::Corrupt("cut short".into()).into(), false, false);

@@ -33,7 +33,7 @@ pub(super) async fn resume_playbook(
             None => playbooks.begin_with(&first, cluster).await.map_err(playbook_error)?,
         }
     }
-    let evidence = actors::serving::evidence::evidence_before(&*core.store, (core.clock)()).await?;
+    let evidence = actors::serving::evidence::load_initial_evidence(&*core.store, (core.clock)()).await?;
     let in_force = match (playbooks.resume(&core.node, evidence).await, before) {
         (Ok(Some(id)), _) => id,
         (Ok(None), _) => return Ok(false),

@@ -58,7 +58,7 @@ pub async fn create(
     core.require_allowed_host(&url)?;
     core.node.require_playbook()?;
     let Ok(place) = RUNNING.try_acquire() else {
-        return Err(CallError::from(TurnError::Overloaded { what: "imports", retry_after_ms: 5_000 }).into());
+        return Err(CallError::from(TurnError::Overloaded { queue: "imports", retry_after_ms: 5_000 }).into());
     };
     let id = ids::fresh("j")?;
     let mut job = Json::Object(said);

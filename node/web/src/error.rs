@@ -268,7 +268,7 @@ mod tests {
             assert_eq!(body["status"], status);
             assert!(body["title"].is_string() && body["detail"].is_string() && body["type"].is_string());
         };
-        let overloaded = TurnError::Overloaded { what: "shard", retry_after_ms: 1500 };
+        let overloaded = TurnError::Overloaded { queue: "shard", retry_after_ms: 1500 };
         check(overloaded.into(), 429, "overloaded", Some("2"));
         check(TurnError::DeadlinePassed.into(), 503, "deadline_passed", Some("1"));
         check(TurnError::NotOwner { shard: 7 }.into(), 503, "not_owner", None);

@@ -5,7 +5,7 @@ use actix_web::HttpResponse;
 use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody};
 use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue};
-use actors::serving::call::Answer;
+use actors::serving::call::CallResponse;
 use bytes::Bytes;
 use engine::command::Reply;
 use futures_util::stream;
@@ -44,8 +44,8 @@ impl Origin {
     }
 }
 
-impl From<&Answer> for Origin {
-    fn from(answer: &Answer) -> Self {
+impl From<&CallResponse> for Origin {
+    fn from(answer: &CallResponse) -> Self {
         Origin { shard: answer.shard, epoch: answer.epoch, revision: answer.revision }
     }
 }

@@ -11,7 +11,7 @@ use actix_service::{IntoServiceFactory, ServiceFactoryExt, fn_service, map_confi
 use actix_web::dev::{AppConfig, Server, ServerHandle};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, middleware, rt};
-use actors::serving::region::take_turns_here;
+use actors::serving::region::run_turns_on_current_thread;
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use std::net::TcpListener;
@@ -44,7 +44,7 @@ pub fn serve_http(
         .shutdown_timeout(CONNECTIONS_LINGER_S);
     let stopping = server.graceful_shutdown_signal();
     let connections = move || {
-        take_turns_here();
+        run_turns_on_current_thread();
         let (node, stopping) = (gate.node(), stopping.clone());
         let app = App::new()
             .app_data(Rc::new(ThreadGate::new(gate.clone())))

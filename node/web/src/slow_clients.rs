@@ -47,7 +47,7 @@ impl WaitingBytes {
     /// The error returned when the budget is exhausted.
     pub fn overloaded(&self) -> TurnError {
         let what = "the buffer memory for requests and responses is full because of slow clients";
-        TurnError::Overloaded { what, retry_after_ms: self.retry_after_ms }
+        TurnError::Overloaded { queue: what, retry_after_ms: self.retry_after_ms }
     }
 
     fn share(&self, bytes: usize) -> usize {

@@ -4,7 +4,7 @@
 
 use super::answers::Answer;
 use crate::harness::Home;
-use actors::serving::call::{CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::options::{Clock, RegionOptions};
 use actors::serving::region::Region;
 use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
@@ -118,7 +118,7 @@ async fn call(region: &Region, customer: &str, command: Command) -> (Reply, u64)
         traceparent: None,
         command: Arc::new(command),
         deadline: Instant::now() + Duration::from_secs(60),
-        urgency: Urgency::Awaited,
+        priority: CallPriority::Interactive,
     };
     let answer = region.call(call).await.unwrap_or_else(|error| panic!("{customer}: {error}"));
     (answer.reply, answer.revision)

@@ -4,9 +4,10 @@
 //! its entry, unlist it. Invariant: the list includes every entry that points to the customer.
 
 use super::{
-    Entries, IdentityChange, check_joinable, identity_reply, step, step_of_customer, unexpected_reply,
+    EntryRouter, IdentityChange, check_linkable, identity_reply, run_customer_step, run_step,
+    unexpected_reply,
 };
-use crate::serving::call::Answer;
+use crate::serving::call::CallResponse;
 use engine::command::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
@@ -14,59 +15,61 @@ use playbook::base::identity::{IdentityReply, IdentityStep, Pointer, Via};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
-/// What a change of an alias did.
+/// The result of adding or removing an alias.
 #[derive(Debug)]
-pub struct Aliased {
-    /// The last answer, with the customer's id and revision.
-    pub answer: Answer,
+pub struct AliasOutcome {
+    /// The last step's response, with the customer's id and revision.
+    pub response: CallResponse,
     /// False when there was nothing to do.
     pub applied: bool,
 }
 
-/// Makes `alias` another id of a customer. Repeated, it does nothing more, but for another line.
+/// Adds `alias` to a customer. Idempotent, except that a repeated call can change the alias's line.
 ///
 /// # Errors
 /// Inner: `alias_is_customer`, `alias_taken`, `too_many_aliases`, `alias_is_the_customer`, `erasure_begun`,
-/// `alias_removed`, `placeholder_id`. Outer: those of the turns; the same call again completes what was begun.
-pub async fn add_alias<E: Entries>(
-    entries: &E,
+/// `alias_removed`, `placeholder_id`. Outer: a turn failed; retrying completes the change.
+pub async fn add_alias<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
     line: Option<Name>,
-) -> IdentityChange<Aliased, E::Error> {
-    link(entries, customer, alias, IdentityStep::NoteAlias { alias: alias.clone(), line }).await
+) -> IdentityChange<AliasOutcome, E::Error> {
+    link(router, customer, alias, IdentityStep::NoteAlias { alias: alias.clone(), line }).await
 }
 
-/// Makes an alias, beginning with the step that lists it.
-pub(super) async fn link<E: Entries>(
-    entries: &E,
+/// Creates an alias. `list_step` is the first step, which lists it on the customer.
+pub(super) async fn link<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
-    listed: IdentityStep,
-) -> IdentityChange<Aliased, E::Error> {
-    if let Err(refusal) = check_joinable([customer, alias]) {
+    list_step: IdentityStep,
+) -> IdentityChange<AliasOutcome, E::Error> {
+    if let Err(refusal) = check_linkable([customer, alias]) {
         return Ok(Err(refusal));
     }
-    let (answer, reply) = match identity_reply(step_of_customer(entries, customer, listed).await?)? {
+    let (response, reply) = match identity_reply(run_customer_step(router, customer, list_step).await?)? {
         Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
     let IdentityReply::Noted(pointer) = reply else { return Err(unexpected_reply().into()) };
-    let customer = answer.customer;
+    let customer = response.customer;
     let via = Via { alias: alias.clone(), proof: pointer.proof };
-    let became = step(entries, alias, IdentityStep::BecomeAlias(pointer)).await?;
-    match became.reply {
+    let alias_response = run_step(router, alias, IdentityStep::BecomeAlias(pointer)).await?;
+    match alias_response.reply {
         Reply::Identity(IdentityReply::Done) => {}
         Reply::Refused(refusal) => {
-            step_of_customer(entries, &customer, IdentityStep::ForgetAlias(via)).await?;
+            run_customer_step(router, &customer, IdentityStep::ForgetAlias(via)).await?;
             return Ok(Err(refusal));
         }
         _ => return Err(unexpected_reply().into()),
     }
-    let confirmed = step_of_customer(entries, &customer, IdentityStep::ConfirmAlias(via)).await?;
-    match confirmed.reply {
-        Reply::Identity(IdentityReply::Done) => Ok(Ok(Aliased { answer: confirmed, applied: true })),
-        // Somebody removed it in between. If its entry was set after that, the first call by it clears the entry.
+    let confirmation = run_customer_step(router, &customer, IdentityStep::ConfirmAlias(via)).await?;
+    match confirmation.reply {
+        Reply::Identity(IdentityReply::Done) => {
+            Ok(Ok(AliasOutcome { response: confirmation, applied: true }))
+        }
+        // Removed concurrently. If its entry was written after the removal, the first call through the alias clears it.
         Reply::Identity(IdentityReply::NotListed) => Ok(Err(CommandError::new(
             "alias_removed",
             "the alias was removed while it was being added; add it again if it is still wanted",
@@ -75,59 +78,61 @@ pub(super) async fn link<E: Entries>(
     }
 }
 
-/// Ends an alias; its id is nobody's afterwards. Does nothing when the customer has no such alias.
+/// Removes an alias and frees its id. Does nothing if the customer has no such alias.
 ///
 /// # Errors
-/// Those of the turns; the same call again completes what was begun.
-pub async fn remove_alias<E: Entries>(
-    entries: &E,
+/// A turn failed; retrying completes the change.
+pub async fn remove_alias<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
-) -> IdentityChange<Aliased, E::Error> {
-    end_alias(entries, customer, alias, None).await
+) -> IdentityChange<AliasOutcome, E::Error> {
+    end_alias(router, customer, alias, None).await
 }
 
-/// Ends an id that belongs to somebody else since `at`: the next call by it is a new customer's, and no message to it is sent any
-/// more. Does nothing when the customer has no such id, or has it only since a later moment.
+/// Retires an id that was reassigned to another person at `at`. The next call with it creates a new customer, and no more messages are sent
+/// to it. Does nothing if the customer lacks the id or acquired it after `at`.
 ///
 /// # Errors
 /// Inner: `alias_is_the_customer`, `alias_leads_on`. Outer: as [`remove_alias`].
-pub async fn retire_alias<E: Entries>(
-    entries: &E,
+pub async fn retire_alias<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
     at: Timestamp,
-) -> IdentityChange<Aliased, E::Error> {
-    end_alias(entries, customer, alias, Some(at)).await
+) -> IdentityChange<AliasOutcome, E::Error> {
+    end_alias(router, customer, alias, Some(at)).await
 }
 
-async fn end_alias<E: Entries>(
-    entries: &E,
+async fn end_alias<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
-    given_on_at: Option<Timestamp>,
-) -> IdentityChange<Aliased, E::Error> {
-    let retire = IdentityStep::RetireAlias { alias: alias.clone(), given_on_at };
-    let (answer, reply) = match identity_reply(step_of_customer(entries, customer, retire).await?)? {
+    reassigned_at: Option<Timestamp>,
+) -> IdentityChange<AliasOutcome, E::Error> {
+    let retire = IdentityStep::RetireAlias { alias: alias.clone(), given_on_at: reassigned_at };
+    let (response, reply) = match identity_reply(run_customer_step(router, customer, retire).await?)? {
         Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let IdentityReply::Noted(pointer) = reply else { return Ok(Ok(Aliased { answer, applied: false })) };
-    let answer = unlink(entries, &answer.customer, alias, pointer).await?;
-    Ok(Ok(Aliased { answer, applied: true }))
+    let IdentityReply::Noted(pointer) = reply else {
+        return Ok(Ok(AliasOutcome { response, applied: false }));
+    };
+    let response = unlink(router, &response.customer, alias, pointer).await?;
+    Ok(Ok(AliasOutcome { response, applied: true }))
 }
 
-/// Empties the entry of a link, and then drops it from the customer's list.
-pub(super) async fn unlink<E: Entries>(
-    entries: &E,
+/// Clears an alias's entry, then removes the alias from the customer's list.
+pub(super) async fn unlink<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
     pointer: Pointer,
-) -> Result<Answer, E::Error> {
+) -> Result<CallResponse, E::Error> {
     let via = Via { alias: alias.clone(), proof: pointer.proof };
-    let ended = step(entries, alias, IdentityStep::EndAlias(pointer)).await?;
-    if !matches!(ended.reply, Reply::Erased(_) | Reply::Identity(IdentityReply::Done)) {
+    let response = run_step(router, alias, IdentityStep::EndAlias(pointer)).await?;
+    if !matches!(response.reply, Reply::Erased(_) | Reply::Identity(IdentityReply::Done)) {
         return Err(unexpected_reply().into());
     }
-    step_of_customer(entries, customer, IdentityStep::ForgetAlias(via)).await
+    run_customer_step(router, customer, IdentityStep::ForgetAlias(via)).await
 }

@@ -1,31 +1,33 @@
-//! Erasing a customer under all of its ids: the entries of its other ids first, the customer last.
+//! Erases a customer under all of its ids: first the alias entries, then the customer.
 //!
-//! Once erasing has begun, nobody can add an id to the customer. The id that the caller named goes last, so that a repeated
-//! call still finds the customer.
+//! No id can be added once erasure has started. The id that the caller used is erased last, so that a retry still finds the customer.
 
-use super::{Entries, IdentityChange, call, step, step_of_customer, unexpected_reply};
-use crate::serving::call::Answer;
+use super::{EntryRouter, IdentityChange, call, run_customer_step, run_step, unexpected_reply};
+use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
 use engine::command::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdentityReply, IdentityStep, Pointer};
 use std::sync::Arc;
 
-/// Rounds of ending links at most. The list can't grow once the erasure has begun: a second round is rare.
+/// Maximum rounds of clearing aliases. The list can't grow once erasure has started, so a second round is rare.
 const ROUNDS_MAX: usize = 4;
 
-/// Erases the customer that an id stands for, with its other ids. The receipt counts all that was removed.
+/// Resolves an id and erases its customer with all aliases. The receipt counts everything removed.
 ///
 /// # Errors
-/// Inner: `merge_in_progress`. Outer: those of the turns; the same call again completes what was begun.
-pub async fn erase<E: Entries>(entries: &E, customer: &CustomerId) -> IdentityChange<Answer, E::Error> {
-    let mut answer = call(entries, customer, Arc::new(Command::Erase)).await?;
-    let (mut gone, mut removed) = (Vec::new(), [0; 4]);
-    let mut named = None;
+/// Inner: `merge_in_progress`. Outer: a turn failed; retrying completes the erasure.
+pub async fn erase<E: EntryRouter>(
+    router: &E,
+    customer: &CustomerId,
+) -> IdentityChange<CallResponse, E::Error> {
+    let mut response = call(router, customer, Arc::new(Command::Erase)).await?;
+    let (mut cleared_link_numbers, mut removed) = (Vec::new(), [0; 4]);
+    let mut caller_alias = None;
     for round in 0.. {
-        let links = match &mut answer.reply {
+        let links = match &mut response.reply {
             Reply::Erased(receipt) => {
-                add(&mut receipt.removed, removed);
+                add_counts(&mut receipt.removed, removed);
                 break;
             }
             Reply::Refused(refusal) => return Ok(Err(refusal.clone())),
@@ -33,11 +35,11 @@ pub async fn erase<E: Entries>(entries: &E, customer: &CustomerId) -> IdentityCh
             _ => return Err(unexpected_reply().into()),
         };
         for link in links {
-            gone.push(link.pointer.proof);
+            cleared_link_numbers.push(link.pointer.proof);
             if link.alias == *customer {
-                named = Some(link.pointer);
+                caller_alias = Some(link.pointer);
             } else {
-                add(&mut removed, end(entries, &link.alias, link.pointer).await?);
+                add_counts(&mut removed, clear_alias(router, &link.alias, link.pointer).await?);
             }
         }
         if round >= ROUNDS_MAX {
@@ -45,24 +47,28 @@ pub async fn erase<E: Entries>(entries: &E, customer: &CustomerId) -> IdentityCh
                 TurnError::Unavailable("the customer's ids changed during the erasure".to_owned()).into()
             );
         }
-        let last = IdentityStep::EraseWithout { links: gone.clone() };
-        answer = step_of_customer(entries, &answer.customer, last).await?;
+        let erase_step = IdentityStep::EraseWithout { links: cleared_link_numbers.clone() };
+        response = run_customer_step(router, &response.customer, erase_step).await?;
     }
-    if let (Some(pointer), Reply::Erased(receipt)) = (named, &mut answer.reply) {
-        add(&mut receipt.removed, end(entries, customer, pointer).await?);
+    if let (Some(pointer), Reply::Erased(receipt)) = (caller_alias, &mut response.reply) {
+        add_counts(&mut receipt.removed, clear_alias(router, customer, pointer).await?);
     }
-    Ok(Ok(answer))
+    Ok(Ok(response))
 }
 
-/// Empties the entry of a link, and counts what was removed.
-async fn end<E: Entries>(entries: &E, alias: &CustomerId, pointer: Pointer) -> Result<[u64; 4], E::Error> {
-    match step(entries, alias, IdentityStep::EndAlias(pointer)).await?.reply {
+/// Clears an alias's entry and returns the counts of removed records.
+async fn clear_alias<E: EntryRouter>(
+    router: &E,
+    alias: &CustomerId,
+    pointer: Pointer,
+) -> Result<[u64; 4], E::Error> {
+    match run_step(router, alias, IdentityStep::EndAlias(pointer)).await?.reply {
         Reply::Erased(receipt) => Ok(receipt.removed),
         Reply::Identity(IdentityReply::Done) => Ok([0; 4]),
         _ => Err(unexpected_reply().into()),
     }
 }
 
-fn add(sum: &mut [u64; 4], more: [u64; 4]) {
-    sum.iter_mut().zip(more).for_each(|(sum, more)| *sum += more);
+fn add_counts(sum: &mut [u64; 4], counts: [u64; 4]) {
+    sum.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
 }

@@ -5,9 +5,10 @@
 //! is still possible ([`settle`]). So two states are never served at once, and a crashed coordinator blocks nothing.
 
 use super::{
-    Entries, IdentityChange, check_joinable, identity_reply, step, step_of_customer, unexpected_reply,
+    EntryRouter, IdentityChange, check_linkable, identity_reply, run_customer_step, run_step,
+    unexpected_reply,
 };
-use crate::serving::call::Answer;
+use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
 use engine::command::Reply;
 use playbook::base::command_error::CommandError;
@@ -19,101 +20,100 @@ use playbook::base::value::Name;
 use std::sync::Arc;
 
 /// Maximum number of conflicting merges to settle first.
-const SETTLED_MAX: usize = 4;
+const CONFLICTS_MAX: usize = 4;
 
-/// What a merge, or its undoing, did.
+/// The result of a merge or an unmerge.
 #[derive(Debug)]
 pub struct MergeOutcome {
-    /// The last answer, with the survivor's id and revision.
-    pub answer: Answer,
+    /// The last step's response, with the survivor's id and revision.
+    pub response: CallResponse,
     /// The customer that was absorbed or split off.
     pub from: CustomerId,
-    /// False when it had been done before.
+    /// False if the change had already been applied.
     pub applied: bool,
 }
 
-/// Makes `from` an id of `customer`, with all that is known of it. Repeated with the same `merge_id`, it does nothing more.
+/// Merges the profile of `from` into `customer` and makes its id an alias. Idempotent per `merge_id`.
 ///
 /// # Errors
 /// Inner: `unknown_customer`, `same_customer`, `merge_undone`, `merge_id_taken`, `merge_interrupted`, `too_many_merges`,
-/// `too_many_aliases`, `customer_too_large`, `erasure_begun`, `placeholder_id`. Outer: those of the turns; the same call again completes what
-/// was begun.
-pub async fn merge<E: Entries>(
-    entries: &E,
+/// `too_many_aliases`, `customer_too_large`, `erasure_begun`, `placeholder_id`. Outer: a turn failed; retrying completes the merge.
+pub async fn merge<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     from: &CustomerId,
     merge_id: Name,
 ) -> IdentityChange<MergeOutcome, E::Error> {
-    if let Err(refusal) = check_joinable([customer, from]) {
+    if let Err(refusal) = check_linkable([customer, from]) {
         return Ok(Err(refusal));
     }
-    let who = step_of_customer(entries, from, IdentityStep::Who).await?;
-    if who.reply == Reply::Identity(IdentityReply::NotListed) {
-        return Ok(Err(unknown()));
+    let source = run_customer_step(router, from, IdentityStep::Who).await?;
+    if source.reply == Reply::Identity(IdentityReply::NotListed) {
+        return Ok(Err(unknown_customer()));
     }
-    take_in(entries, customer, IdentityStep::OpenMerge { merge_id, from: who.customer }).await
+    run_merge(router, customer, IdentityStep::OpenMerge { merge_id, from: source.customer }).await
 }
 
-/// Carries out a merge, beginning with the step that opens it.
-pub(super) async fn take_in<E: Entries>(
-    entries: &E,
+/// Runs a merge, starting with `open_step`.
+pub(super) async fn run_merge<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
-    open: IdentityStep,
+    open_step: IdentityStep,
 ) -> IdentityChange<MergeOutcome, E::Error> {
-    let (answer, reply) = match identity_reply(step_of_customer(entries, customer, open).await?)? {
+    let (response, reply) = match identity_reply(run_customer_step(router, customer, open_step).await?)? {
         Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
     let IdentityReply::Merge(merge, stage) = reply else { return Err(unexpected_reply().into()) };
-    let outcome = |answer, applied| Ok(Ok(MergeOutcome { answer, from: merge.from.clone(), applied }));
+    let outcome = |response, applied| Ok(Ok(MergeOutcome { response, from: merge.from.clone(), applied }));
     match stage {
-        None => outcome(answer, false),
-        Some(UnfinishedStage::Open) => match freeze(entries, &merge).await? {
-            Ok(kept) => match join(entries, &merge, kept).await? {
-                Ok(answer) => outcome(answer, true),
+        None => outcome(response, false),
+        Some(UnfinishedStage::Open) => match freeze(router, &merge).await? {
+            Ok(frozen_state) => match absorb_and_seal(router, &merge, frozen_state).await? {
+                Ok(response) => outcome(response, true),
                 Err(refusal) => Ok(Err(refusal)),
             },
             Err(refusal) => {
-                call_off(entries, &merge).await?;
+                abort(router, &merge).await?;
                 Ok(Err(refusal))
             }
         },
         Some(stage) => {
-            let undone = stage == UnfinishedStage::Released;
-            settle(entries, Unfinished { merge: merge.clone(), stage }).await?;
-            match undone {
+            let is_undone = stage == UnfinishedStage::Released;
+            settle(router, Unfinished { merge: merge.clone(), stage }).await?;
+            match is_undone {
                 true => Ok(Err(interrupted())),
-                false => outcome(answer, true),
+                false => outcome(response, true),
             }
         }
     }
 }
 
-/// Undoes a merge: both customers go on, and each refuses and counts all that the two did together.
+/// Undoes a merge. Both customers keep the refusals and counts of the merged profile.
 ///
 /// # Errors
-/// Inner: `unknown_merge`. Outer: those of the turns; the same call again completes what was begun.
-pub async fn unmerge<E: Entries>(
-    entries: &E,
+/// Inner: `unknown_merge`. Outer: a turn failed; retrying completes the unmerge.
+pub async fn unmerge<E: EntryRouter>(
+    router: &E,
     customer: &CustomerId,
     merge_id: Name,
 ) -> IdentityChange<MergeOutcome, E::Error> {
-    let find = || step_of_customer(entries, customer, IdentityStep::FindMerge { merge_id: merge_id.clone() });
-    let mut answer = find().await?;
-    if let Reply::Identity(IdentityReply::Merge(merge, Some(stage))) = &answer.reply {
+    let find = || run_customer_step(router, customer, IdentityStep::FindMerge { merge_id: merge_id.clone() });
+    let mut response = find().await?;
+    if let Reply::Identity(IdentityReply::Merge(merge, Some(stage))) = &response.reply {
         let unfinished = Unfinished { merge: merge.clone(), stage: stage.clone() };
-        settle(entries, unfinished).await?;
-        answer = find().await?;
+        settle(router, unfinished).await?;
+        response = find().await?;
     }
-    match &answer.reply {
+    match &response.reply {
         Reply::Identity(IdentityReply::Merge(merge, None)) => {
             let from = merge.from.clone();
-            let answer = part(entries, merge).await?;
-            Ok(Ok(MergeOutcome { answer, from, applied: true }))
+            let response = split(router, merge).await?;
+            Ok(Ok(MergeOutcome { response, from, applied: true }))
         }
         Reply::Identity(IdentityReply::Done) => {
-            let from = answer.customer.clone();
-            Ok(Ok(MergeOutcome { answer, from, applied: false }))
+            let from = response.customer.clone();
+            Ok(Ok(MergeOutcome { response, from, applied: false }))
         }
         Reply::Identity(IdentityReply::NotListed) => Ok(Err(CommandError {
             code: "unknown_merge",
@@ -126,95 +126,97 @@ pub async fn unmerge<E: Entries>(
 }
 
 /// Rolls an unfinished merge forward if the state was or can be absorbed, and back otherwise.
-pub(super) async fn settle<E: Entries>(entries: &E, unfinished: Unfinished) -> Result<(), E::Error> {
+pub(super) async fn settle<E: EntryRouter>(router: &E, unfinished: Unfinished) -> Result<(), E::Error> {
     let Unfinished { merge, stage } = unfinished;
     match stage {
-        UnfinishedStage::Open => call_off(entries, &merge).await?,
-        UnfinishedStage::Frozen(kept) => {
-            join(entries, &merge, kept).await?.ok();
+        UnfinishedStage::Open => abort(router, &merge).await?,
+        UnfinishedStage::Frozen(frozen_state) => {
+            absorb_and_seal(router, &merge, frozen_state).await?.ok();
         }
         UnfinishedStage::Absorbed => {
-            seal(entries, &merge).await?;
+            seal(router, &merge).await?;
         }
         UnfinishedStage::Released => {
-            part(entries, &merge).await?;
+            split(router, &merge).await?;
         }
     }
     Ok(())
 }
 
 /// Freezes the customer to be absorbed, after settling its unfinished merges.
-async fn freeze<E: Entries>(entries: &E, merge: &MergeRef) -> IdentityChange<Arc<[u8]>, E::Error> {
-    for _ in 0..SETTLED_MAX {
-        let answer = step(entries, &merge.from, IdentityStep::Freeze(merge.clone())).await?;
-        match answer.reply {
-            Reply::Identity(IdentityReply::Frozen(kept)) => return Ok(Ok(kept)),
+async fn freeze<E: EntryRouter>(router: &E, merge: &MergeRef) -> IdentityChange<Arc<[u8]>, E::Error> {
+    for _ in 0..CONFLICTS_MAX {
+        let response = run_step(router, &merge.from, IdentityStep::Freeze(merge.clone())).await?;
+        match response.reply {
+            Reply::Identity(IdentityReply::Frozen(frozen_state)) => return Ok(Ok(frozen_state)),
             Reply::Refused(refusal) => return Ok(Err(refusal)),
-            Reply::Elsewhere(Elsewhere::Unfinished(other)) => settle(entries, other).await?,
+            Reply::Elsewhere(Elsewhere::Unfinished(other)) => settle(router, other).await?,
             _ => return Ok(Err(interrupted())),
         }
     }
     Ok(Err(interrupted()))
 }
 
-/// Has the survivor absorb a frozen state. If it refuses, the frozen customer is thawed.
-async fn join<E: Entries>(
-    entries: &E,
+/// Merges a frozen state into the survivor. If the survivor refuses, the frozen customer is thawed.
+async fn absorb_and_seal<E: EntryRouter>(
+    router: &E,
     merge: &MergeRef,
-    kept: Arc<[u8]>,
-) -> IdentityChange<Answer, E::Error> {
-    let absorb = IdentityStep::Absorb { proof: merge.proof, kept };
-    let refusal = match step(entries, &merge.into, absorb).await?.reply {
-        Reply::Identity(IdentityReply::Done) => return seal(entries, merge).await.map(Ok),
+    frozen_state: Arc<[u8]>,
+) -> IdentityChange<CallResponse, E::Error> {
+    let absorb = IdentityStep::Absorb { proof: merge.proof, kept: frozen_state };
+    let refusal = match run_step(router, &merge.into, absorb).await?.reply {
+        Reply::Identity(IdentityReply::Done) => return seal(router, merge).await.map(Ok),
         Reply::Refused(refusal) => refusal,
-        // Called off, and perhaps the survivor was merged or erased since: it can't be while this merge is on its record.
+        // The merge was aborted. The survivor may have been merged or erased since, which an open merge would have prevented.
         Reply::Identity(IdentityReply::NotListed) | Reply::Elsewhere(_) => interrupted(),
         _ => return Err(unexpected_reply().into()),
     };
-    call_off(entries, merge).await?;
+    abort(router, merge).await?;
     Ok(Err(refusal))
 }
 
-async fn seal<E: Entries>(entries: &E, merge: &MergeRef) -> Result<Answer, E::Error> {
-    step(entries, &merge.from, IdentityStep::Join { proof: merge.proof }).await?;
-    step(entries, &merge.into, IdentityStep::SealMerge { proof: merge.proof }).await
+async fn seal<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<CallResponse, E::Error> {
+    run_step(router, &merge.from, IdentityStep::Join { proof: merge.proof }).await?;
+    run_step(router, &merge.into, IdentityStep::SealMerge { proof: merge.proof }).await
 }
 
 /// Aborts a merge. Thaws the frozen customer only once the survivor can no longer absorb it.
-async fn call_off<E: Entries>(entries: &E, merge: &MergeRef) -> Result<(), E::Error> {
-    let called_off = step(entries, &merge.into, IdentityStep::CallOff { proof: merge.proof }).await?;
-    match called_off.reply {
+async fn abort<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<(), E::Error> {
+    let response = run_step(router, &merge.into, IdentityStep::CallOff { proof: merge.proof }).await?;
+    match response.reply {
         // A survivor that was since merged or erased had no unfinished merge at that time.
         Reply::Identity(IdentityReply::Done) | Reply::Elsewhere(_) => {
-            step(entries, &merge.from, IdentityStep::Thaw { proof: merge.proof }).await?;
+            run_step(router, &merge.from, IdentityStep::Thaw { proof: merge.proof }).await?;
         }
         Reply::Identity(IdentityReply::Merge(_, Some(UnfinishedStage::Absorbed))) => {
-            seal(entries, merge).await?;
+            seal(router, merge).await?;
         }
         _ => {}
     }
     Ok(())
 }
 
-async fn part<E: Entries>(entries: &E, merge: &MergeRef) -> Result<Answer, E::Error> {
-    let proof = merge.proof;
-    let released = match step(entries, &merge.into, IdentityStep::Release { proof }).await?.reply {
-        Reply::Identity(IdentityReply::Released(released)) => released,
-        _ => {
-            return Err(TurnError::Unavailable(
-                "a concurrent request changed this merge; try again".to_owned(),
-            )
-            .into());
-        }
-    };
-    let restored = step(entries, &merge.from, IdentityStep::Restore { proof, released }).await?;
+async fn split<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<CallResponse, E::Error> {
+    let link_number = merge.proof;
+    let released =
+        match run_step(router, &merge.into, IdentityStep::Release { proof: link_number }).await?.reply {
+            Reply::Identity(IdentityReply::Released(released)) => released,
+            _ => {
+                return Err(TurnError::Unavailable(
+                    "a concurrent request changed this merge; try again".to_owned(),
+                )
+                .into());
+            }
+        };
+    let restored =
+        run_step(router, &merge.from, IdentityStep::Restore { proof: link_number, released }).await?;
     if let Reply::Refused(refusal) = restored.reply {
         return Err(TurnError::Corrupt(refusal.detail).into());
     }
-    step(entries, &merge.into, IdentityStep::CloseMerge { proof }).await
+    run_step(router, &merge.into, IdentityStep::CloseMerge { proof: link_number }).await
 }
 
-fn unknown() -> CommandError {
+fn unknown_customer() -> CommandError {
     CommandError::new("unknown_customer", "the customer to be merged is unknown; to add an id, PUT an alias")
 }
 

@@ -1,11 +1,11 @@
-//! Sends calls for different customers to the serving threads in batches, and collects their answers together.
+//! Sends calls for different customers to the serving threads in batches, and collects their responses.
 //!
 //! A single call costs two context switches, which would dominate a bulk load. Turns and their guarantees are the same as for
 //! single calls.
 
-use super::place::{RunningShard, ShardAccess};
+use super::slot::{RunningShard, ShardAccess};
 use super::{DEADLINE_GRACE_MS, InFlight, Region};
-use crate::serving::call::{Answer, CustomerCall};
+use crate::serving::call::{CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::shard::{BatchReplies, QueuedCall, ReplyTo};
 use crate::serving::shared::SharedState;
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 pub type CallBatch = Vec<(CustomerCall, Epoch)>;
 
 /// The results, in the order of the calls.
-type BatchAnswers = Vec<Option<Result<Answer, TurnError>>>;
+type BatchResults = Vec<Option<Result<CallResponse, TurnError>>>;
 
 /// Calls for the shards of one thread.
 type ThreadBatch = Vec<(Arc<RunningShard>, QueuedCall)>;
@@ -28,41 +28,42 @@ type ThreadBatch = Vec<(Arc<RunningShard>, QueuedCall)>;
 /// Enqueues calls as bulk permits become free. After half of its remaining time a call proceeds without one, so loads cannot
 /// starve.
 async fn send_thread_batch(shared: Arc<SharedState>, thread_batch: ThreadBatch) {
-    let began = Instant::now();
-    for (hosted, waiting) in thread_batch {
-        let patience = waiting.call.deadline.saturating_duration_since(began) / 2;
-        let turn = shared.bulk_turns.enter(|| shared.uptime_ms());
-        let turn = tokio::time::timeout_at(began + patience, turn).await.ok();
-        hosted.shard.enqueue(QueuedCall { _bulk_turn: turn, ..waiting });
+    let started_at = Instant::now();
+    for (running, queued_call) in thread_batch {
+        let timeout = queued_call.call.deadline.saturating_duration_since(started_at) / 2;
+        let permit = shared.bulk_turns.acquire(|| shared.uptime_ms());
+        let permit = tokio::time::timeout_at(started_at + timeout, permit).await.ok();
+        running.shard.enqueue(QueuedCall { _bulk_turn: permit, ..queued_call });
     }
 }
 
 impl Region {
-    /// Serves many calls, as [`Region::call_with_epoch`] serves each. Calls of one customer keep no order among themselves.
-    pub async fn call_batch(&self, batch: CallBatch) -> Vec<Result<Answer, TurnError>> {
+    /// The batch form of [`Region::call_with_epoch`]. Calls for the same customer may run in any order.
+    pub async fn call_batch(&self, batch: CallBatch) -> Vec<Result<CallResponse, TurnError>> {
         let count = batch.len();
-        let Some(patience) = batch.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
-        let patience = patience + Duration::from_millis(DEADLINE_GRACE_MS);
-        let ((answers, answered), (open, closed)) = (mpsc::sync_channel(count), oneshot::channel());
-        let replies = Arc::new(BatchReplies { answers, _open: open });
-        let mut answers: BatchAnswers = (0..count).map(|_| None).collect();
+        let Some(deadline) = batch.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
+        let deadline = deadline + Duration::from_millis(DEADLINE_GRACE_MS);
+        let ((sender, receiver), (done_sender, done_receiver)) =
+            (mpsc::sync_channel(count), oneshot::channel());
+        let replies = Arc::new(BatchReplies { answers: sender, _open: done_sender });
+        let mut results: BatchResults = (0..count).map(|_| None).collect();
         let mut in_flight = Vec::with_capacity(count);
         let mut thread_batches: Vec<ThreadBatch> = self.threads.iter().map(|_| Vec::new()).collect();
-        let mut apart = Vec::new();
-        for (ix, (call, routed)) in batch.into_iter().enumerate() {
-            match self.enter_batch(&call, routed, &mut in_flight) {
-                Ok(ShardAccess::Served(hosted, ticket)) => {
+        let mut deferred_calls = Vec::new();
+        for (ix, (call, routed_epoch)) in batch.into_iter().enumerate() {
+            match self.admit_batch_call(&call, routed_epoch, &mut in_flight) {
+                Ok(ShardAccess::Served(running, permit)) => {
                     let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
                     let reply = ReplyTo::in_batch(ix, Arc::clone(&replies));
-                    let waiting = QueuedCall { call, reply, _ticket: ticket, _bulk_turn: None };
-                    let thread_batch = shard.0 as usize % thread_batches.len();
-                    thread_batches[thread_batch].push((hosted, waiting));
+                    let queued_call = QueuedCall { call, reply, _ticket: permit, _bulk_turn: None };
+                    let thread_ix = shard.0 as usize % thread_batches.len();
+                    thread_batches[thread_ix].push((running, queued_call));
                 }
                 // Its shard is moving. Wait separately, so as not to block the batch.
                 Ok(ShardAccess::Wait) => {
-                    apart.push(async move { (ix, self.call_with_epoch(call, routed).await) });
+                    deferred_calls.push(async move { (ix, self.call_with_epoch(call, routed_epoch).await) });
                 }
-                Err(error) => answers[ix] = Some(Err(error)),
+                Err(error) => results[ix] = Some(Err(error)),
             }
         }
         drop(replies);
@@ -72,34 +73,35 @@ impl Region {
                 thread.spawn(send_thread_batch(Arc::clone(&self.shared), thread_batch));
             }
         }
-        let (waited, apart) = join(tokio::time::timeout_at(patience, closed), join_all(apart)).await;
-        for (ix, result) in answered.try_iter().chain(apart) {
-            answers[ix] = Some(result);
+        let (wait_result, deferred_results) =
+            join(tokio::time::timeout_at(deadline, done_receiver), join_all(deferred_calls)).await;
+        for (ix, result) in receiver.try_iter().chain(deferred_results) {
+            results[ix] = Some(result);
         }
-        let unheard = match waited {
+        let missing_reason = match wait_result {
             Ok(_) => "the shard stopped",
             Err(_) => "the deadline passed before the response",
         };
-        answers
+        results
             .into_iter()
-            .map(|answer| answer.unwrap_or_else(|| Err(TurnError::MaybeApplied(unheard.to_owned()))))
+            .map(|result| result.unwrap_or_else(|| Err(TurnError::MaybeApplied(missing_reason.to_owned()))))
             .collect()
     }
 
-    /// Counts a call in and finds its shard.
-    fn enter_batch<'a>(
+    /// Counts a call as in flight and finds its shard.
+    fn admit_batch_call<'a>(
         &'a self,
         call: &CustomerCall,
-        routed: Epoch,
+        routed_epoch: Epoch,
         in_flight: &mut Vec<InFlight<'a>>,
     ) -> Result<ShardAccess, TurnError> {
-        let counted =
-            InFlight::within(&self.shared.in_flight, self.shared.options.in_flight_max, "the node")?;
-        let met =
-            self.find_shard(self.shared.ownership.shard_count().shard_of(call.customer.hash64()), routed)?;
-        if let ShardAccess::Served(..) = &met {
-            in_flight.push(counted);
+        let guard =
+            InFlight::try_acquire(&self.shared.in_flight, self.shared.options.in_flight_max, "the node")?;
+        let access = self
+            .find_shard(self.shared.ownership.shard_count().shard_of(call.customer.hash64()), routed_epoch)?;
+        if let ShardAccess::Served(..) = &access {
+            in_flight.push(guard);
         }
-        Ok(met)
+        Ok(access)
     }
 }

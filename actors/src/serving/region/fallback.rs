@@ -20,18 +20,18 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 /// Maximum concurrent reads for fallbacks, so that a slow store is not flooded.
-const READINGS_MAX: usize = 64;
-/// Hops from an id to its customer at most: an alias of a customer that was merged takes two.
+const READS_MAX: usize = 64;
+/// Maximum hops from an id to its customer. An alias of a merged customer takes two.
 const HOPS_MAX: usize = 4;
 
 pub(super) struct Fallbacks {
-    readings: Semaphore,
+    read_permits: Semaphore,
     count: AtomicU64,
 }
 
 impl Default for Fallbacks {
     fn default() -> Self {
-        Fallbacks { readings: Semaphore::new(READINGS_MAX), count: AtomicU64::new(0) }
+        Fallbacks { read_permits: Semaphore::new(READS_MAX), count: AtomicU64::new(0) }
     }
 }
 
@@ -39,17 +39,18 @@ impl Region {
     /// Decides without a turn, from what can be read by the deadline. Also returns the resolved customer id.
     pub async fn decide_without_turn(
         &self,
-        asked: &CustomerId,
-        question: &DecisionRequest,
-        until: Instant,
+        requested_id: &CustomerId,
+        request: &DecisionRequest,
+        deadline: Instant,
     ) -> Result<(CustomerId, Decision), CommandError> {
-        let saved = timeout_at(until, self.read_last_saved(asked)).await.ok().flatten();
+        let saved = timeout_at(deadline, self.read_last_saved(requested_id)).await.ok().flatten();
         let active = self.shared.playbook.current();
         let now = (self.shared.clock)();
         let number = self.fallbacks.count.fetch_add(1, Ordering::Relaxed);
-        let text = format!("{}\n{number}\n{}\n{}", asked.as_str(), now.ms(), self.shared.ownership.node());
-        let hash = xxhash_rust::xxh3::xxh3_128(text.as_bytes());
-        let moment = Moment {
+        let id_seed =
+            format!("{}\n{number}\n{}\n{}", requested_id.as_str(), now.ms(), self.shared.ownership.node());
+        let hash = xxhash_rust::xxh3::xxh3_128(id_seed.as_bytes());
+        let env = Moment {
             now,
             decision_id: format!("{FALLBACK_ID_PREFIX}{hash:032x}"),
             learning_since: active.learning_since,
@@ -61,27 +62,31 @@ impl Region {
         };
         let playbook = &active.playbook;
         let Some((mut customer, line)) = saved else {
-            let question = Customer::new(asked).first_request(question, playbook)?;
-            return Ok((asked.clone(), decide_without_turn(asked, None, playbook, &question, &moment)));
+            let request = Customer::new(requested_id).first_request(request, playbook)?;
+            return Ok((
+                requested_id.clone(),
+                decide_without_turn(requested_id, None, playbook, &request, &env),
+            ));
         };
         customer.refresh(playbook, now);
-        let question = customer.first_request(question, playbook)?;
-        let question = DecisionRequest { line: question.line.clone().or(line), ..question };
-        let decision = decide_without_turn(asked, Some(&customer), playbook, &question, &moment);
+        let request = customer.first_request(request, playbook)?;
+        let request = DecisionRequest { line: request.line.clone().or(line), ..request };
+        let decision = decide_without_turn(requested_id, Some(&customer), playbook, &request, &env);
         Ok((customer.customer_id().clone(), decision))
     }
 
     /// Resolves an id to its customer's last saved state and its line. `None` if they are unavailable.
-    async fn read_last_saved(&self, asked: &CustomerId) -> Option<(Customer, Option<Name>)> {
-        let _reading = self.fallbacks.readings.try_acquire().ok()?;
-        let (mut id, mut line) = (asked.clone(), None);
-        let mut others = self.shared.playbook.current().playbook.possible_ids(asked.as_str()).into_iter();
-        for _ in 0..HOPS_MAX + others.len() {
+    async fn read_last_saved(&self, requested_id: &CustomerId) -> Option<(Customer, Option<Name>)> {
+        let _permit = self.fallbacks.read_permits.try_acquire().ok()?;
+        let (mut id, mut line) = (requested_id.clone(), None);
+        let mut alternative_ids =
+            self.shared.playbook.current().playbook.possible_ids(requested_id.as_str()).into_iter();
+        for _ in 0..HOPS_MAX + alternative_ids.len() {
             let saved = self.last_snapshot(&id).await?;
             if saved.bytes().is_empty()
-                && let Some(other) = others.next().as_deref().and_then(CustomerId::new)
+                && let Some(alternative_id) = alternative_ids.next().as_deref().and_then(CustomerId::new)
             {
-                id = other;
+                id = alternative_id;
                 continue;
             }
             match StoredEntry::open(&id, &saved) {
@@ -98,8 +103,8 @@ impl Region {
 
     async fn last_snapshot(&self, id: &CustomerId) -> Option<Snapshot> {
         let shard = self.shared.ownership.shard_count().shard_of(id.hash64());
-        if let Some(hosted) = self.place(shard).serving()
-            && let Some(snapshot) = hosted.shard.saved_state(id)
+        if let Some(running) = self.slot(shard).serving()
+            && let Some(snapshot) = running.shard.saved_state(id)
         {
             return Some(snapshot);
         }

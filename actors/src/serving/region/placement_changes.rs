@@ -3,7 +3,7 @@
 //! A handover parks the shard's new calls, finishes its turns in flight, evicts its customers, and only then confirms. Other
 //! shards are unaffected. The parked calls then fail as not owned and are retried at the new owner.
 
-use super::place::{HeldEpoch, ShardPlace, ShardState};
+use super::slot::{HeldEpoch, ShardPlace, ShardState};
 use crate::serving::metrics;
 use crate::serving::shared::SharedState;
 use cluster::handoff::OwnershipChange;
@@ -82,11 +82,11 @@ impl Follower {
     /// Nothing is started yet: the first call does that. What an earlier epoch has in memory is forgotten.
     fn take_over(&self, shard: ShardId, epoch: Epoch, from: Option<&NodeId>) {
         if from.is_some_and(|from| self.has_gone(from)) {
-            self.shared.activation_limit.took_over(self.shared.uptime_ms());
+            self.shared.activation_limit.record_failover(self.shared.uptime_ms());
         }
         let Some(before) = self.places[shard.0 as usize].begin(epoch) else { return };
         if let ShardState::Leaving { since } = &before {
-            metrics::handover("called_off", since.elapsed());
+            metrics::record_handover("called_off", since.elapsed());
         }
         tracing::debug!(%shard, %epoch, "acquired a shard");
     }
@@ -124,7 +124,7 @@ impl Follower {
             None => {}
             Some(HeldEpoch { epoch: served, standing: ShardState::Serving(hosted) }) if served == epoch => {
                 tokio::task::spawn_local(async move {
-                    hosted.calls.over().await;
+                    hosted.calls.wait_until_idle().await;
                     drop(hosted);
                     shared.ownership.released(shard, epoch);
                 });
@@ -137,7 +137,7 @@ impl Follower {
     fn stop(&self, shard: ShardId, epoch: Epoch) {
         let Some(before) = self.places[shard.0 as usize].begin(epoch) else { return };
         if let ShardState::Leaving { since } = &before {
-            metrics::handover("moved", since.elapsed());
+            metrics::record_handover("moved", since.elapsed());
         }
         tracing::debug!(%shard, "released a shard");
     }

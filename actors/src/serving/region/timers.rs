@@ -4,9 +4,9 @@
 //! almost nothing. Only the customer's turn removes a row, so timers fire at least once, and repeats are harmless. After
 //! downtime, overdue timers fire oldest first under a rate limit. A stuck timer occupies one slot and blocks no other.
 
-use crate::serving::call::{Answer, CustomerCall, Urgency};
+use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
-use crate::serving::identity::{Ask, Entries};
+use crate::serving::identity::{EntryRequest, EntryRouter};
 use crate::serving::metrics;
 use crate::serving::region::Region;
 use crate::serving::timers::queue::{Row, ShardRead, TimerQueue};
@@ -55,7 +55,7 @@ impl TimerRound {
 impl Region {
     /// Reads and fires timers concurrently until the region stops. Each timer gets its own `entries`, since its row may name an
     /// alias of another node's customer.
-    pub async fn run_timers<E: Entries>(&self, entries: impl Fn() -> E) {
+    pub async fn run_timers<E: EntryRouter>(&self, entries: impl Fn() -> E) {
         tokio::join!(self.keep_reading(), self.keep_firing(entries));
     }
 
@@ -67,14 +67,14 @@ impl Region {
         }
     }
 
-    async fn keep_firing<E: Entries>(&self, entries: impl Fn() -> E) {
+    async fn keep_firing<E: EntryRouter>(&self, entries: impl Fn() -> E) {
         let (mut rounds, mut round) = (rounds(), TimerRound::default());
         let mut rows = Vec::new().into_iter();
         let mut firing = FuturesUnordered::new();
         while !self.is_stopping() {
             tokio::select! {
                 _ = rounds.tick(), if rows.len() == 0 => {
-                    metrics::timers(round.fired, round.failed);
+                    metrics::record_timers(round.fired, round.failed);
                     round = TimerRound::default();
                     rows = self.take_due().into_iter();
                 }
@@ -95,7 +95,7 @@ impl Region {
     }
 
     /// Runs one round, reaching other nodes' customers through `entries`.
-    pub async fn fire_due_timers_through<E: Entries>(&self, entries: impl Fn() -> E) -> TimerRound {
+    pub async fn fire_due_timers_through<E: EntryRouter>(&self, entries: impl Fn() -> E) -> TimerRound {
         let mut round = TimerRound::default();
         self.read_due(&mut round).await;
         let due = self.take_due();
@@ -107,7 +107,7 @@ impl Region {
             round.count(is_done);
             firing.extend(rows.next().map(|row| self.fire(row, entries())));
         }
-        metrics::timers(round.fired, round.failed);
+        metrics::record_timers(round.fired, round.failed);
         round
     }
 
@@ -117,7 +117,7 @@ impl Region {
     }
 
     fn timers_per_round(&self) -> usize {
-        let per_second = self.shared.options.wakes_per_second_max as usize;
+        let per_second = self.shared.options.timers_per_second_max as usize;
         (per_second * ROUND.as_millis() as usize / 1_000).max(1)
     }
 
@@ -179,7 +179,7 @@ impl Region {
     }
 
     /// Fires a timer and returns whether its row is finished. The next round drops the rows of shards that have moved.
-    async fn fire<E: Entries>(&self, row: Row, entries: E) -> bool {
+    async fn fire<E: EntryRouter>(&self, row: Row, entries: E) -> bool {
         let fired = match CustomerId::new(&row.customer) {
             Some(customer) => {
                 let command = Arc::new(Command::Timer(Timestamp::from_ms(row.at_ms)));
@@ -191,7 +191,7 @@ impl Region {
         };
         let is_due = |next_at: Option<Timestamp>| next_at.is_some_and(|at| at.ms() == row.at_ms);
         let is_done = match fired {
-            Ok(Answer { reply: Reply::Woken { next_at }, .. }) => !is_due(next_at),
+            Ok(CallResponse { reply: Reply::Woken { next_at }, .. }) => !is_due(next_at),
             Ok(_) => false,
             Err(_) => false,
         };
@@ -217,12 +217,14 @@ pub(crate) struct LocalEntries<'a> {
     deadline: Instant,
 }
 
-impl Entries for LocalEntries<'_> {
+impl EntryRouter for LocalEntries<'_> {
     type Error = TurnError;
 
-    async fn ask(&self, ask: Ask) -> Result<Answer, TurnError> {
-        let Ask { customer, via, command } = ask;
-        let (deadline, urgency) = (self.deadline, Urgency::Bulk);
-        self.region.call(CustomerCall { customer, via, traceparent: None, command, deadline, urgency }).await
+    async fn run_turn(&self, ask: EntryRequest) -> Result<CallResponse, TurnError> {
+        let EntryRequest { customer, via, command } = ask;
+        let (deadline, urgency) = (self.deadline, CallPriority::Bulk);
+        self.region
+            .call(CustomerCall { customer, via, traceparent: None, command, deadline, priority: urgency })
+            .await
     }
 }

@@ -29,7 +29,9 @@ impl Shard {
         for address in wanted {
             let record = timeout_at(halfway(call.deadline), book.look_up(&address, &playbook)).await;
             let record = record.ok().and_then(Result::ok);
-            known.lookups.insert(address.clone(), record.as_ref().map(|record| record.listing.clone()));
+            known
+                .lookups
+                .insert(address.clone(), record.as_ref().map(|record| record.blocklist_status.clone()));
             known.records.extend(record.map(|record| (address, record)));
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! A failure can leave an extra row but never loses one. An extra row only fires a spurious timer.
 
-use crate::serving::call::{CustomerCall, Urgency};
+use crate::serving::call::{CallPriority, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
@@ -39,7 +39,7 @@ impl Shard {
         let span = TraceSpan::of_store("store timer", call.traceparent.as_ref());
         let stored = with_store_timeout(
             call.deadline,
-            self.shared.store_for(call.urgency).put_due(self.fence(), rows),
+            self.shared.store_for(call.priority).put_due(self.fence(), rows),
         )
         .await;
         span.end_with(stored.as_ref());
@@ -54,14 +54,14 @@ impl Shard {
     }
 
     /// Removes finished rows. A row left behind fires a spurious timer, which removes it.
-    pub(super) async fn remove_due(&self, rows: Vec<DueRow>, urgency: Urgency) {
+    pub(super) async fn remove_due(&self, rows: Vec<DueRow>, urgency: CallPriority) {
         if rows.is_empty() {
             return;
         }
         let removed =
             with_store_timeout(Instant::now(), self.shared.store_for(urgency).remove_due(self.fence(), rows))
                 .await;
-        metrics::due_rows_removed(matches!(removed, Some(Ok(()))));
+        metrics::record_timer_removal(matches!(removed, Some(Ok(()))));
     }
 
     /// Cancels the retry timer of a message whose result is known. Returns the rows that are still to be removed.

@@ -3,7 +3,7 @@
 //! Otherwise a busy customer would be written once per request. An event sent singly keeps its own turn, because its sender may
 //! count revisions. For the queue, see [`super::activation`].
 
-use crate::serving::call::{Answer, CustomerCall, Urgency};
+use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::shard::{QueuedCall, Shard};
 use engine::command::event::Event;
@@ -25,7 +25,7 @@ impl Shard {
             let Some(answers) = split_answer(result, &counts) else { return Some(first) };
             let others = self.activations().take_first(&customer, counts.len() - 1);
             once(first).chain(others).zip(answers).for_each(|(waiting, answer)| waiting.reply.send(answer));
-            self.end_turn(&customer, done, Urgency::Bulk, failed).await;
+            self.end_turn(&customer, done, CallPriority::Bulk, failed).await;
             first = self.activations().next(&customer)?;
         }
     }
@@ -33,7 +33,7 @@ impl Shard {
 
 /// Whether a call may share its turn.
 pub(super) fn may_share(call: &CustomerCall) -> bool {
-    matches!(*call.command, Command::Events(_)) && call.urgency == Urgency::Bulk && call.via.is_none()
+    matches!(*call.command, Command::Events(_)) && call.priority == CallPriority::Bulk && call.via.is_none()
 }
 
 /// What a shared turn needs of a call that stays in the queue meanwhile.
@@ -72,18 +72,18 @@ fn join_calls(first: &CustomerCall, behind: Vec<SharedCall>) -> Option<(Customer
         traceparent: None,
         command: Arc::new(Command::Events(calls.iter().flat_map(SharedCall::events).cloned().collect())),
         deadline: calls.iter().map(|call| call.deadline).fold(first.deadline, Ord::min),
-        urgency: Urgency::Bulk,
+        priority: CallPriority::Bulk,
     };
     Some((call, calls.iter().map(|call| call.events().len()).collect()))
 }
 
 /// Splits the result among the callers. `None`: each call must be retried separately.
 fn split_answer(
-    result: Result<Answer, TurnError>,
+    result: Result<CallResponse, TurnError>,
     counts: &[usize],
-) -> Option<Vec<Result<Answer, TurnError>>> {
+) -> Option<Vec<Result<CallResponse, TurnError>>> {
     match result {
-        Ok(Answer {
+        Ok(CallResponse {
             reply: Reply::Events(outcomes),
             customer,
             revision,
@@ -95,7 +95,14 @@ fn split_answer(
             let own = |count: &usize| {
                 let reply = Reply::Events(outcomes.by_ref().take(*count).collect());
                 let is_new_customer = std::mem::take(&mut is_new_customer);
-                Ok(Answer { customer: customer.clone(), reply, revision, is_new_customer, shard, epoch })
+                Ok(CallResponse {
+                    customer: customer.clone(),
+                    reply,
+                    revision,
+                    is_new_customer,
+                    shard,
+                    epoch,
+                })
             };
             Some(counts.iter().map(own).collect())
         }

@@ -86,7 +86,7 @@ impl Shard {
     pub(super) async fn settle(&self, moves: &UnitMoves, deadline: Instant) {
         self.settle_doubtful(moves);
         if !moves.given_back.is_empty() {
-            Box::pin(with_store_timeout(deadline, self.shared.leases.give_back(&moves.given_back))).await;
+            Box::pin(with_store_timeout(deadline, self.shared.leases.release(&moves.given_back))).await;
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Start reading here. The reply is sent only after the save, so it never reflects state that a crash could lose.
 
-use crate::serving::call::{Answer, CustomerCall};
+use crate::serving::call::{CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
@@ -55,15 +55,18 @@ impl ActiveCustomer {
 
 impl Shard {
     /// Runs the turn and records its metrics. Also returns the timer rows that can be deleted.
-    pub(super) async fn run_turn(&self, mut call: CustomerCall) -> (Result<Answer, TurnError>, Vec<DueRow>) {
+    pub(super) async fn run_turn(
+        &self,
+        mut call: CustomerCall,
+    ) -> (Result<CallResponse, TurnError>, Vec<DueRow>) {
         let began = Instant::now();
-        let turns = metrics::turns_of(&call.command);
+        let turns = metrics::turn_metrics(&call.command);
         let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);
         span.record("rapport.command", turns.command);
         span.record("rapport.shard", i64::from(self.id.0));
         let mut done = Vec::new();
         let result = self.apply_and_save(&call, &mut done).await;
-        span.end(turns.ended(result.as_ref().err(), began.elapsed()));
+        span.end(turns.record(result.as_ref().err(), began.elapsed()));
         let mut done = if result.is_ok() { self.due_rows(&call.customer, done) } else { Vec::new() };
         if !done.is_empty() && matches!(*call.command, Command::Dispatched(_)) {
             done = self.discard_due(done);
@@ -75,7 +78,7 @@ impl Shard {
         &self,
         call: &CustomerCall,
         done: &mut Vec<Timestamp>,
-    ) -> Result<Answer, TurnError> {
+    ) -> Result<CallResponse, TurnError> {
         if Instant::now() >= call.deadline {
             return Err(TurnError::DeadlinePassed);
         }
@@ -103,14 +106,14 @@ impl Shard {
         // Dispatch only now that the turn is durable and ownership is confirmed.
         for mut dispatch in outcome.dispatches.drain(..) {
             dispatch.traceparent.clone_from(&call.traceparent);
-            self.shared.options.way_out.hand_out(dispatch, self.epoch.0);
+            self.shared.options.dispatcher.enqueue(dispatch, self.epoch.0);
         }
-        outcome.decisions.iter().for_each(|logged| metrics::decided(&logged.decision));
-        metrics::plans_entered(&outcome.plans);
-        metrics::orders_moved(&outcome.orders);
-        metrics::journeys_turned_away(outcome.turned_away);
+        outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
+        metrics::record_ledger_entries(&outcome.plans);
+        metrics::record_order_transitions(&outcome.orders);
+        metrics::record_refused_journeys(outcome.turned_away);
         outcome.refused_by.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
-        Ok(Answer { is_new_customer, ..self.answer(call, outcome.reply, revision) })
+        Ok(CallResponse { is_new_customer, ..self.answer(call, outcome.reply, revision) })
     }
 
     /// Queues a message of another node here. It concerns no customer, so it needs no turn.
@@ -119,10 +122,10 @@ impl Shard {
         call: &CustomerCall,
         message: &OutboundMessage,
         epoch: u64,
-    ) -> Result<Answer, TurnError> {
+    ) -> Result<CallResponse, TurnError> {
         self.still_owner().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
-        self.shared.options.way_out.hand_out(message.clone(), epoch);
-        let busy_ms = self.shared.options.way_out.backlog.busy_for(&message.channel).as_millis() as u64;
+        self.shared.options.dispatcher.enqueue(message.clone(), epoch);
+        let busy_ms = self.shared.options.dispatcher.backlog.busy_for(&message.channel).as_millis() as u64;
         Ok(self.answer(call, Reply::Relayed { busy_ms }, 0))
     }
 
@@ -136,7 +139,7 @@ impl Shard {
         self.wait_for_rate_limit(call.deadline).await?;
         let key = key_of(&call.customer);
         let span = TraceSpan::of_store("store load", call.traceparent.as_ref());
-        let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.urgency).load(&key)).await;
+        let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.priority).load(&key)).await;
         span.end_with(loaded.as_ref());
         let stored = match loaded {
             None => return Err(TurnError::Unavailable("reading the customer took too long".to_owned())),
@@ -158,13 +161,13 @@ impl Shard {
 
     /// Rate-limits loads after a failover. Fails at once if the wait would exceed the deadline.
     async fn wait_for_rate_limit(&self, deadline: Instant) -> Result<(), TurnError> {
-        let wait_us = self.shared.activation_limit.wait_us(self.shared.uptime_ms());
+        let wait_us = self.shared.activation_limit.reserve_delay_us(self.shared.uptime_ms());
         if wait_us == 0 {
             return Ok(());
         }
         let moment = Instant::now() + Duration::from_micros(wait_us);
         if moment >= deadline {
-            return Err(TurnError::Overloaded { what: "customers to be read", retry_after_ms: 1_000 });
+            return Err(TurnError::Overloaded { queue: "customers to be read", retry_after_ms: 1_000 });
         }
         tokio::time::sleep_until(moment).await;
         Ok(())
@@ -237,7 +240,7 @@ impl Shard {
             Command::Decide(request) => request.run.is_some(),
             command => matches!(command, Command::EnterJourney(_)),
         };
-        let backlog = &self.shared.options.way_out.backlog;
+        let backlog = &self.shared.options.dispatcher.backlog;
         is_of_run && outcome.dispatches.iter().any(|message| !backlog.busy_for(&message.channel).is_zero())
     }
 
@@ -285,7 +288,7 @@ impl Shard {
             facts: self.fact_row(outcome, revision),
         };
         let span = TraceSpan::of_store("store save", call.traceparent.as_ref());
-        let saved = with_store_timeout(call.deadline, self.shared.store_for(call.urgency).save(save)).await;
+        let saved = with_store_timeout(call.deadline, self.shared.store_for(call.priority).save(save)).await;
         span.end_with(saved.as_ref());
         let error = match saved {
             Some(Ok(())) => {
@@ -304,7 +307,7 @@ impl Shard {
         let Some(stored) = &active.stored else { return Ok(0) };
         if stored.fence < self.fence() {
             let key = key_of(&call.customer);
-            let taken = self.shared.store_for(call.urgency).take_over(&key, self.fence(), stored);
+            let taken = self.shared.store_for(call.priority).take_over(&key, self.fence(), stored);
             match with_store_timeout(call.deadline, taken).await {
                 Some(Ok(())) => self.keep(call, active),
                 Some(Err(error)) => return Err(as_not_applied(not_applied(error, self.id.0))),
@@ -319,7 +322,7 @@ impl Shard {
     /// Settles earlier writes with unknown outcomes. The sender of a timer command may rely on this.
     async fn make_certain(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<(), TurnError> {
         let key = key_of(&call.customer);
-        let store = self.shared.store_for(call.urgency);
+        let store = self.shared.store_for(call.priority);
         let certain = store.make_certain(&key, self.fence(), active.stored.as_ref());
         match with_store_timeout(call.deadline, certain).await {
             Some(certain) => certain.map_err(|error| as_not_applied(not_applied(error, self.id.0))),
@@ -329,12 +332,12 @@ impl Shard {
         }
     }
 
-    async fn erase(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<Answer, TurnError> {
+    async fn erase(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<CallResponse, TurnError> {
         let key = key_of(&call.customer);
         let span = TraceSpan::of_store("store erase", call.traceparent.as_ref());
         let erased = with_store_timeout(
             call.deadline,
-            self.shared.store_for(call.urgency).erase(&key, self.fence(), active.revision()),
+            self.shared.store_for(call.priority).erase(&key, self.fence(), active.revision()),
         )
         .await;
         span.end_with(erased.as_ref());
@@ -375,8 +378,8 @@ impl Shard {
         Fence(self.epoch.0)
     }
 
-    fn answer(&self, call: &CustomerCall, reply: Reply, revision: u64) -> Answer {
-        Answer {
+    fn answer(&self, call: &CustomerCall, reply: Reply, revision: u64) -> CallResponse {
+        CallResponse {
             customer: call.customer.clone(),
             reply,
             revision,
@@ -409,7 +412,7 @@ fn key_of(customer: &CustomerId) -> CustomerKey {
 pub(super) fn not_applied(error: StoreError, shard: u32) -> TurnError {
     match error {
         StoreError::Fenced { .. } => TurnError::NotOwner { shard },
-        StoreError::Busy { .. } => TurnError::Overloaded { what: "the store", retry_after_ms: 200 },
+        StoreError::Busy { .. } => TurnError::Overloaded { queue: "the store", retry_after_ms: 200 },
         StoreError::MaybeApplied(detail) => TurnError::MaybeApplied(detail),
         StoreError::Corrupt(detail) => TurnError::Corrupt(detail),
         StoreError::Unavailable(detail) => TurnError::Unavailable(detail),

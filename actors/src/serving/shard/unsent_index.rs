@@ -33,7 +33,8 @@ pub fn row(customer: &CustomerId, now_ms: i64) -> Row {
 impl Shard {
     pub(super) async fn index_unsent(&self, call: &CustomerCall) -> Result<(), TurnError> {
         let now_ms = (self.shared.clock)().ms();
-        let write = self.shared.store_for(call.urgency).write_rows(vec![row(&call.customer, now_ms)], now_ms);
+        let write =
+            self.shared.store_for(call.priority).write_rows(vec![row(&call.customer, now_ms)], now_ms);
         match with_store_timeout(call.deadline, write).await {
             Some(written) => written.map_err(|error| as_not_applied(not_applied(error, self.id.0))),
             None => Err(TurnError::Unavailable("indexing an unsent message took too long".to_owned())),

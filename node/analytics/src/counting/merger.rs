@@ -204,7 +204,7 @@ impl Merger {
             let (version, bucket) = self.buckets.entry(key.clone()).or_default();
             if *version < round {
                 *version = round;
-                actors::serving::metrics::evidence_dropped(bucket.merge_bounded(added));
+                actors::serving::metrics::record_evidence_dropped(bucket.merge_bounded(added));
                 bucket.settle(now);
                 let (partition, value) = (OUTCOMES.to_owned(), bucket.encode());
                 rows.push(Row { partition, key, version: round, value, expires_at_ms: None });

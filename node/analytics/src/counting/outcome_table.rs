@@ -3,7 +3,7 @@
 use super::merger::Merger;
 use super::{TICK, UNWOKEN_EVERY, is_woken_within};
 use crate::learner::apart;
-use actors::serving::evidence::{CURRENT_TABLE, evidence_table, evidence_table_after};
+use actors::serving::evidence::{CURRENT_TABLE, load_evidence_table, load_evidence_table_with_base};
 use actors::serving::tables::Chain;
 use learning::EvidenceTable;
 use learning::schedule::table_is_due;
@@ -29,11 +29,11 @@ pub(super) fn start_job(core: &Arc<Core>) {
         let known = active.evidence.as_deref();
         let id = core.store.value(CURRENT_TABLE).await?;
         if let Some(id) = id.filter(|id| known.is_none_or(|known| **known.id() != **id)) {
-            let table = Arc::new(evidence_table_after(&*core.store, &id, known).await?);
+            let table = Arc::new(load_evidence_table_with_base(&*core.store, &id, known).await?);
             // Moving the priors of a large catalogue takes milliseconds.
             let node = Arc::clone(&core.node);
             apart(move || node.learn(&table)).await?;
-            actors::serving::metrics::evidence_published();
+            actors::serving::metrics::record_evidence_published();
         }
         Ok(())
     });
@@ -53,7 +53,7 @@ impl Publisher {
     pub async fn begin(store: &dyn Store) -> Result<Publisher, StoreError> {
         let (id, revision) = Document::with_format(store, CURRENT_TABLE, Format::TEXT).read().await?;
         let last = match id {
-            Some(id) => evidence_table(store, &id).await?,
+            Some(id) => load_evidence_table(store, &id).await?,
             None => EvidenceTable::freeze(learning::OutcomeCounts::default()),
         };
         let next_silence = last.counts().next_silence();

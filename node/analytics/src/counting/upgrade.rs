@@ -6,7 +6,7 @@ use super::delta::Delta;
 use super::merger::PLAN;
 use crate::results::counts::Activity;
 use crate::results::rows::{ACTIVITY_KEY, GroupsByDay, activity_partition, groups_partition};
-use actors::serving::evidence::{CURRENT_TABLE, released_total};
+use actors::serving::evidence::{CURRENT_TABLE, sum_legacy_counts};
 use actors::serving::tables::Chain;
 use learning::EvidenceTable;
 use node_runtime::consumer::{Checkpoint, Consumer};
@@ -64,7 +64,7 @@ pub(super) async fn move_released(
         store.write_rows(rows, now.ms()).await?;
     }
     let (until, mut delta) = catch_up(store, until, &ahead, zone).await?;
-    (delta.has_gap, delta.outcomes) = (state.has_gap, released_total(store).await?);
+    (delta.has_gap, delta.outcomes) = (state.has_gap, sum_legacy_counts(store).await?);
     if store.value(PLAN).await?.is_some() {
         return Ok(None);
     }

@@ -4,7 +4,7 @@
 //! time. Both playbooks use a model named by a logged decision, never one newer than the decision. For the estimates, see
 //! [`engine::decision::backtest`].
 
-use actors::serving::evidence::evidence_table;
+use actors::serving::evidence::load_evidence_table;
 use engine::customer::fact::decode;
 use engine::decision::backtest::{Backtest, BacktestResult};
 use engine::decision::log::LoggedDecision;
@@ -137,7 +137,7 @@ async fn model_of(
         }
     }
     let evidence = match logged.evidence.as_deref() {
-        Some(id) => if_stored(evidence_table(store, id).await)?,
+        Some(id) => if_stored(load_evidence_table(store, id).await)?,
         None => None,
     };
     let interactions = match logged.interactions.as_deref() {

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use actors::serving::evidence::evidence_before;
+use actors::serving::evidence::load_initial_evidence;
 use compiler::compile::compile;
 use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
 use learning::audience::Impression;
@@ -260,7 +260,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
             expires_at_ms: None,
         };
         inner.write_rows(vec![row(0), row(63)], 0).await.unwrap();
-        let first_table = evidence_before(&*inner, time(0)).await.unwrap();
+        let first_table = load_initial_evidence(&*inner, time(0)).await.unwrap();
         assert!(Progress::of_totals(&*inner).await.is_err(), "no empty report before the move");
 
         let (faulty, mut writes) = (Faulty::new(Arc::clone(&inner)), 0);
@@ -273,7 +273,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         let counts = count_all(&inner, time(0)).await.outcome_counts();
         assert_reports(&*inner, 30).await;
         assert_eq!(counts.of("released", "app").shown(), 2);
-        assert_eq!(evidence_before(&*inner, time(0)).await.unwrap(), first_table);
+        assert_eq!(load_initial_evidence(&*inner, time(0)).await.unwrap(), first_table);
         assert_eq!(released_counts(&*inner, 63).await, Ok(Vec::new()));
         for (key, _) in &records {
             assert_eq!(inner.value(key).await, Ok(None), "{key}");

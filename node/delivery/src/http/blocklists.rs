@@ -244,7 +244,7 @@ pub async fn look_up(
         .map_err(|why| Problem::bad("bad_request", format!("address: {why}")))?;
     let record = Addresses::of(&core).look_up(&address, &list.playbook).await?;
     Ok(reply::json(&ListedAnswer {
-        listed: record.listing.lists.iter().any(|id| **id == *list.id()),
+        listed: record.blocklist_status.lists.iter().any(|id| **id == *list.id()),
         address,
     }))
 }

@@ -214,7 +214,7 @@ pub async fn send(
     let result = core.state::<Gateway>().trials.send(message, origin.epoch(), filled_for, patience).await;
     let Some(result) = result else {
         let overloaded =
-            TurnError::Overloaded { what: "the channel's messages", retry_after_ms: RETRY_AFTER_MS };
+            TurnError::Overloaded { queue: "the channel's messages", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
     let (result, detail) = describe_result(result);
@@ -288,7 +288,7 @@ impl Sampler {
             playbook.channels.keys().filter_map(|channel| self.customer.address(channel, playbook, self.now));
         for address in BTreeSet::from_iter(addresses.map(|address| address.normalized)) {
             let record = Addresses::of(core).look_up(&address, playbook).await;
-            self.addresses.insert(address, record.ok().map(|record| record.listing));
+            self.addresses.insert(address, record.ok().map(|record| record.blocklist_status));
         }
     }
 

@@ -108,7 +108,7 @@ async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChang
         }));
     }
     Ok(match identity::add_alias(&admitted, &customer, &alias, new.line).await? {
-        Ok(added) if added.answer.revision == before.revision => Ok(AliasOutcome::Unchanged),
+        Ok(added) if added.response.revision == before.revision => Ok(AliasOutcome::Unchanged),
         Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_nobody(&before) }),
         Err(refusal) if refusal.code == "alias_is_merged" => Ok(AliasOutcome::Unchanged),
         Err(refusal) => Err(refusal),

@@ -5,7 +5,7 @@
 //! regardless of their Rust names.
 
 use crate::call_error::CallError;
-use actors::serving::call::Answer;
+use actors::serving::call::CallResponse;
 use bytes::Bytes;
 use cluster::NodeId;
 pub use cluster::command::PROTOCOL;
@@ -169,8 +169,8 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
 
 impl CallOutcome {
     /// An answer, ready to travel.
-    pub fn from_answer(answer: Answer) -> CallOutcome {
-        let Answer { customer, reply, revision, is_new_customer, shard, epoch } = answer;
+    pub fn from_answer(answer: CallResponse) -> CallOutcome {
+        let CallResponse { customer, reply, revision, is_new_customer, shard, epoch } = answer;
         let reply = match reply {
             Reply::Export(export) => match state_as_json(&export.state) {
                 Ok(state) => PeerReply::Export { view: Box::new(export.view), state },
@@ -185,8 +185,8 @@ impl CallOutcome {
     }
 }
 
-impl From<PeerAnswer> for Answer {
-    fn from(answered: PeerAnswer) -> Answer {
+impl From<PeerAnswer> for CallResponse {
+    fn from(answered: PeerAnswer) -> CallResponse {
         let PeerAnswer { customer, revision, is_new_customer, shard, epoch, reply } = answered;
         let reply = match reply {
             PeerReply::Plain(reply) => reply,
@@ -194,7 +194,7 @@ impl From<PeerAnswer> for Answer {
                 Reply::Export(Box::new(Export { view: *view, state: KeptState::Written(state) }))
             }
         };
-        Answer { customer, reply, revision, is_new_customer, shard, epoch }
+        CallResponse { customer, reply, revision, is_new_customer, shard, epoch }
     }
 }
 

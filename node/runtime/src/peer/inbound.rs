@@ -295,6 +295,6 @@ fn no_hello_in_time() -> String {
 }
 
 fn overloaded() -> CallOutcome {
-    let error = TurnError::Overloaded { what: "calls of this peer", retry_after_ms: 1_000 };
+    let error = TurnError::Overloaded { queue: "calls of this peer", retry_after_ms: 1_000 };
     CallOutcome::Failed { error: error.into(), hint: None }
 }

@@ -5,7 +5,7 @@ use super::handshake::Handshake;
 use super::tls::Tls;
 use super::{PeerBounds, PeerError, PeerHandler, Peers};
 use crate::call_error::CallError;
-use actors::serving::call::Answer;
+use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
 use bytes::Bytes;
 use cluster::id::ClusterId;
@@ -54,7 +54,7 @@ pub(super) fn call(text: &str) -> PeerCall {
 fn answered() -> CallOutcome {
     let refusal = CommandError { code: "unknown_tag", detail: "none".into() };
     let (customer, reply) = (customer("ann"), Reply::Refused(refusal));
-    CallOutcome::from_answer(Answer {
+    CallOutcome::from_answer(CallResponse {
         customer,
         reply,
         revision: 3,
@@ -75,7 +75,7 @@ fn frames() -> Vec<Frame> {
     let hint = Some(OwnerHint { node: node("n2"), epoch: 8 });
     let errors = [
         CallError::Turn(TurnError::NotOwner { shard: 3 }),
-        CallError::Turn(TurnError::Overloaded { what: "the shard", retry_after_ms: 5 }),
+        CallError::Turn(TurnError::Overloaded { queue: "the shard", retry_after_ms: 5 }),
         CallError::Turn(TurnError::MaybeApplied("x".into())),
         CallError::Stopping,
         CallError::OwnerUnreachable { shard: 1, detail: "gone".into() },
@@ -200,7 +200,7 @@ impl PeerHandler for Echo {
             let echo = |RoutedCall { epoch, call }: RoutedCall| {
                 let refusal = CommandError { code: "echo", detail: format!("{:?}", call.command) };
                 let (customer, reply) = (call.customer, Reply::Refused(refusal));
-                CallOutcome::from_answer(Answer {
+                CallOutcome::from_answer(CallResponse {
                     customer,
                     reply,
                     revision: 1,
@@ -279,7 +279,7 @@ async fn a_call_goes_to_the_other_node_and_its_answer_comes_back() {
             let Ok(CallOutcome::Answered(answered)) = ask(a, b, "b", call(&text)).await else {
                 panic!("{n}")
             };
-            let answer = Answer::from(answered);
+            let answer = CallResponse::from(answered);
             let Reply::Refused(refusal) = answer.reply else { panic!("{n}") };
             assert!(refusal.detail.contains(&text), "each hears its own answer: {refusal:?}");
             assert_eq!((answer.epoch, refusal.code), (6, "echo"));
@@ -312,7 +312,7 @@ async fn multiplexed_calls_each_get_their_own_reply() {
     assert_eq!(outcomes.len(), 8);
     for (n, outcome) in outcomes.into_iter().enumerate() {
         let CallOutcome::Answered(answered) = outcome else { panic!("{outcome:?}") };
-        let answer = Answer::from(answered);
+        let answer = CallResponse::from(answered);
         let Reply::Refused(refusal) = answer.reply else { panic!("{n}") };
         assert!(refusal.detail.contains(&format!("text {n}")), "{n}: {refusal:?}");
         assert_eq!(answer.epoch, n as u64);
@@ -451,6 +451,6 @@ async fn what_is_no_frame_ends_the_connection_with_a_reason() {
 #[test]
 fn an_answer_travels_whole() {
     let CallOutcome::Answered(answered) = answered() else { panic!("answered") };
-    let answer: Answer = PeerAnswer::clone(&answered).into();
+    let answer: CallResponse = PeerAnswer::clone(&answered).into();
     assert_eq!((answer.revision, answer.shard, answer.epoch), (3, 4, 5));
 }

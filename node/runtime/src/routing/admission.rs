@@ -2,7 +2,7 @@
 //!
 //! The region separately bounds the queues of each shard and customer.
 
-use actors::serving::call::Urgency;
+use actors::serving::call::CallPriority;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -27,10 +27,10 @@ pub enum Priority {
 
 impl Priority {
     /// Whether its calls come before others at the store.
-    pub fn urgency(self) -> Urgency {
+    pub fn urgency(self) -> CallPriority {
         match self {
-            Priority::Batch => Urgency::Bulk,
-            Priority::Event | Priority::Decision | Priority::Care => Urgency::Awaited,
+            Priority::Batch => CallPriority::Bulk,
+            Priority::Event | Priority::Decision | Priority::Care => CallPriority::Interactive,
         }
     }
 

@@ -9,7 +9,7 @@ use crate::call_error::CallError;
 use crate::metrics;
 use crate::peer::PeerError;
 use crate::peer::frame::{CallOutcome, PeerCall, RoutedCall};
-use actors::serving::call::{Answer, CustomerCall};
+use actors::serving::call::{CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use cluster::{Epoch, NodeId};
 use engine::command::{Command, Reply};
@@ -36,10 +36,10 @@ struct BatchCall<'a> {
 type NodeBatch<'a> = Vec<(BatchCall<'a>, Epoch)>;
 
 /// The answers to the calls of a batch, as far as there are any.
-type Answers = [Option<Result<Answer, CallError>>];
+type Answers = [Option<Result<CallResponse, CallError>>];
 
 /// A call and its answer; no answer when the call has to be asked by itself.
-type BatchAnswer<'a> = (BatchCall<'a>, Option<Result<Answer, CallError>>);
+type BatchAnswer<'a> = (BatchCall<'a>, Option<Result<CallResponse, CallError>>);
 
 impl<'a> BatchCall<'a> {
     fn new(admitted: AdmittedCall<'a>, (ix, (customer, command)): (usize, (CustomerId, Command))) -> Self {
@@ -54,9 +54,10 @@ impl Router {
     pub fn call_batch(
         &self,
         mut calls: Vec<(CustomerId, Command)>,
-    ) -> LocalBoxFuture<'_, Vec<Result<Answer, CallError>>> {
+    ) -> LocalBoxFuture<'_, Vec<Result<CallResponse, CallError>>> {
         Box::pin(async move {
-            let mut answers: Vec<Option<Result<Answer, CallError>>> = calls.iter().map(|_| None).collect();
+            let mut answers: Vec<Option<Result<CallResponse, CallError>>> =
+                calls.iter().map(|_| None).collect();
             self.find_ids(&mut calls, &mut answers).await;
             let unanswered = calls.into_iter().enumerate().filter(|(ix, _)| answers[*ix].is_none());
             let unanswered = unanswered.collect();
@@ -122,7 +123,7 @@ impl Router {
         let mut single_calls = Vec::new();
         for (call, answer) in join_all(asking).await.into_iter().flatten() {
             match answer {
-                None | Some(Ok(Answer { reply: Reply::Elsewhere(_), .. })) => single_calls.push(call),
+                None | Some(Ok(CallResponse { reply: Reply::Elsewhere(_), .. })) => single_calls.push(call),
                 Some(Err(error)) if error.is_safe_to_retry(&call.command) => single_calls.push(call),
                 answer => answers[call.ix] = answer,
             }
@@ -142,7 +143,10 @@ impl Router {
         let customer_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
             let (customer, command) = (call.customer.clone(), Arc::clone(&call.command));
             let AdmittedCall { deadline, urgency, .. } = call.admitted;
-            (CustomerCall { customer, via: None, traceparent: None, command, deadline, urgency }, *epoch)
+            (
+                CustomerCall { customer, via: None, traceparent: None, command, deadline, priority: urgency },
+                *epoch,
+            )
         };
         let calls = batch.iter().map(customer_call).collect();
         let answers = region.serve_batch(calls, last_deadline(&batch), self.deadline).await;

@@ -8,7 +8,7 @@ use crate::call_error::CallError;
 use crate::jobs::Jobs;
 use crate::peer::PeerHandler;
 use crate::peer::frame::{CallOutcome, Frame, OwnerHint, PeerCall, RoutedCall};
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use cluster::Epoch;
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock};
@@ -98,15 +98,19 @@ impl Router {
         answers.into_iter().zip(keys).map(outcome).collect()
     }
 
-    async fn serve_here(&self, calls: Vec<RoutedCall>, deadline: Instant) -> Vec<Result<Answer, CallError>> {
+    async fn serve_here(
+        &self,
+        calls: Vec<RoutedCall>,
+        deadline: Instant,
+    ) -> Vec<Result<CallResponse, CallError>> {
         let region = match self.node.open_region() {
             Ok(region) => region,
             Err(error) => return calls.iter().map(|_| Err(error.clone())).collect(),
         };
         // One node asks another for many customers at once only when it loads them.
-        let urgency = if calls.len() > 1 { Urgency::Bulk } else { Urgency::Awaited };
+        let urgency = if calls.len() > 1 { CallPriority::Bulk } else { CallPriority::Interactive };
         let with_deadline = |RoutedCall { epoch, call: PeerCall { customer, via, traceparent, command } }| {
-            (CustomerCall { customer, via, traceparent, command, deadline, urgency }, Epoch(epoch))
+            (CustomerCall { customer, via, traceparent, command, deadline, priority: urgency }, Epoch(epoch))
         };
         match <[RoutedCall; 1]>::try_from(calls) {
             Ok([routed]) => {

@@ -3,7 +3,7 @@
 //! Leaves out whose a customer is: the region refuses calls for shards that it does not own.
 
 use crate::call_error::CallError;
-use actors::serving::call::{Answer, CustomerCall};
+use actors::serving::call::{CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::region::Region;
 use actors::serving::region::batch::CallBatch;
@@ -26,7 +26,7 @@ impl LocalRegion {
         call: CustomerCall,
         epoch: Epoch,
         patience: Duration,
-    ) -> Result<Answer, CallError> {
+    ) -> Result<CallResponse, CallError> {
         let last_moment = call.deadline + patience;
         match timeout_at(last_moment, self.region.call_with_epoch(call, epoch)).await {
             Ok(answer) => Ok(answer?),
@@ -41,7 +41,7 @@ impl LocalRegion {
         calls: CallBatch,
         deadline: Instant,
         patience: Duration,
-    ) -> Vec<Result<Answer, CallError>> {
+    ) -> Vec<Result<CallResponse, CallError>> {
         let count = calls.len();
         match timeout_at(deadline + patience, self.region.call_batch(calls)).await {
             Ok(answers) => answers.into_iter().map(|answer| answer.map_err(CallError::from)).collect(),

@@ -13,9 +13,9 @@ use crate::call_error::CallError;
 use crate::metrics;
 use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall};
 use crate::peer::{PeerError, Peers};
-use actors::serving::call::{Answer, CustomerCall, Urgency};
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
-use actors::serving::identity::{Ask, Entries};
+use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::region::timers::TIMER_TIMEOUT;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
@@ -103,7 +103,7 @@ impl Router {
         customer: &'a CustomerId,
         command: Command,
         priority: Priority,
-    ) -> LocalBoxFuture<'a, Result<Answer, CallError>> {
+    ) -> LocalBoxFuture<'a, Result<CallResponse, CallError>> {
         Box::pin(async move {
             let admitted = self.admit(priority)?;
             let customer = admitted.find_id(customer).await?;
@@ -150,7 +150,7 @@ impl Router {
 
     fn overloaded(&self) -> CallError {
         metrics::count_refused_call();
-        TurnError::Overloaded { what: "the node's calls in flight", retry_after_ms: self.retry_after_ms }
+        TurnError::Overloaded { queue: "the node's calls in flight", retry_after_ms: self.retry_after_ms }
             .into()
     }
 
@@ -186,7 +186,7 @@ impl Router {
             router: self,
             region: Arc::clone(region),
             deadline: Instant::now() + TIMER_TIMEOUT,
-            urgency: Urgency::Bulk,
+            urgency: CallPriority::Bulk,
             _ticket: None,
         }
     }
@@ -209,7 +209,7 @@ pub struct AdmittedCall<'a> {
     router: &'a Router,
     pub(super) region: Arc<LocalRegion>,
     pub(super) deadline: Instant,
-    pub(super) urgency: Urgency,
+    pub(super) urgency: CallPriority,
     /// `None` for timers, which have their own limits.
     _ticket: Option<Ticket>,
 }
@@ -217,19 +217,19 @@ pub struct AdmittedCall<'a> {
 /// A call without an answer, and the owner that the asked node has named.
 type FailedAttempt = (CallError, Option<OwnerHint>);
 
-impl Entries for AdmittedCall<'_> {
+impl EntryRouter for AdmittedCall<'_> {
     type Error = CallError;
 
-    fn ask(&self, ask: Ask) -> impl Future<Output = Result<Answer, CallError>> {
+    fn run_turn(&self, ask: EntryRequest) -> impl Future<Output = Result<CallResponse, CallError>> {
         self.ask_owner(ask)
     }
 }
 
 impl AdmittedCall<'_> {
     /// Asks the owner of one entry, and asks again while that is safe and the deadline has not passed.
-    fn ask_owner(&self, ask: Ask) -> LocalBoxFuture<'_, Result<Answer, CallError>> {
+    fn ask_owner(&self, ask: EntryRequest) -> LocalBoxFuture<'_, Result<CallResponse, CallError>> {
         Box::pin(async move {
-            let Ask { customer, via, command } = ask;
+            let EntryRequest { customer, via, command } = ask;
             let traceparent = TRACEPARENT.try_with(Name::clone).ok();
             let call = PeerCall { customer, via, traceparent, command };
             let mut owner = self.router.find_owner(&call, None);
@@ -270,7 +270,7 @@ impl AdmittedCall<'_> {
         &self.router.node
     }
 
-    async fn ask_this_node(&self, call: PeerCall, epoch: Epoch) -> Result<Answer, FailedAttempt> {
+    async fn ask_this_node(&self, call: PeerCall, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
         let PeerCall { customer, via, traceparent, command } = call;
         let call = CustomerCall {
             customer,
@@ -278,13 +278,13 @@ impl AdmittedCall<'_> {
             traceparent,
             command,
             deadline: self.deadline,
-            urgency: self.urgency,
+            priority: self.urgency,
         };
         let served = self.region.serve_call(call, epoch, self.router.deadline).await;
         served.map_err(|error| (error, None))
     }
 
-    async fn ask_other_node(&self, mut call: PeerCall, owner: &Route) -> Result<Answer, FailedAttempt> {
+    async fn ask_other_node(&self, mut call: PeerCall, owner: &Route) -> Result<CallResponse, FailedAttempt> {
         let shard = owner.shard.0;
         let unreachable = |detail: String| (CallError::OwnerUnreachable { shard, detail }, None);
         let Some(peers) = self.router.peers.get() else {
@@ -296,7 +296,7 @@ impl AdmittedCall<'_> {
         metrics::count_forwarded_calls(1);
         let span = TraceSpan::child("forward", SpanKind::Client, &mut call.traceparent);
         span.record("rapport.owner", tracing::field::display(&owner.node));
-        let result: Result<Answer, FailedAttempt> =
+        let result: Result<CallResponse, FailedAttempt> =
             match peers.send_call(&address, &owner.node, call, owner.epoch, self.deadline).await {
                 Ok(CallOutcome::Answered(answer)) => Ok(answer.into()),
                 Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
@@ -306,7 +306,7 @@ impl AdmittedCall<'_> {
                 Err(PeerError::Full) => {
                     let what = "calls being forwarded to the owner";
                     let retry_after_ms = self.router.retry_after_ms;
-                    Err((TurnError::Overloaded { what, retry_after_ms }.into(), None))
+                    Err((TurnError::Overloaded { queue: what, retry_after_ms }.into(), None))
                 }
             };
         span.end(result.as_ref().err().map(|(error, _)| error.code()));

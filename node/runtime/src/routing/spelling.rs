@@ -6,7 +6,7 @@
 use super::NodeState;
 use super::router::AdmittedCall;
 use crate::call_error::CallError;
-use actors::serving::call::Answer;
+use actors::serving::call::CallResponse;
 use actors::serving::identity;
 use engine::command::{Command, Reply};
 use playbook::Playbook;
@@ -54,7 +54,7 @@ pub fn who() -> Command {
 }
 
 /// Whether nobody is kept under the id that was asked [`who`].
-pub fn is_nobody(answer: &Answer) -> bool {
+pub fn is_nobody(answer: &CallResponse) -> bool {
     answer.reply == Reply::Identity(IdentityReply::NotListed)
 }
 

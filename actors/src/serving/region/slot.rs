@@ -4,7 +4,7 @@
 //! For what triggers the transitions, see [`super::placement_changes`].
 
 use crate::serving::error::TurnError;
-use crate::serving::in_flight::{Calls, Ticket};
+use crate::serving::in_flight::{CallPermit, InFlightCalls};
 use crate::serving::shard::{Shard, ShardActor};
 use actix::Addr;
 use cluster::Epoch;
@@ -47,13 +47,13 @@ pub(super) struct RunningShard {
     pub shard: Arc<Shard>,
     /// Started for the first call that comes from a thread without turns.
     pub actor: OnceLock<Addr<ShardActor>>,
-    pub calls: Arc<Calls>,
+    pub calls: Arc<InFlightCalls>,
 }
 
 /// The result of a shard lookup.
 pub(super) enum ShardAccess {
     /// The shard, which counts the call until the ticket is dropped.
-    Served(Arc<RunningShard>, Ticket),
+    Served(Arc<RunningShard>, CallPermit),
     /// Ownership is changing: check again, then wait for the next placement.
     Wait,
 }
@@ -80,7 +80,7 @@ impl ShardPlace {
                 hosted
             }
         };
-        let ticket = hosted.calls.enter(waiting_max)?;
+        let ticket = hosted.calls.try_acquire(waiting_max)?;
         Ok(ShardAccess::Served(hosted, ticket))
     }
 
