@@ -9,7 +9,7 @@
 #[path = "tags/mix.rs"]
 mod mix;
 
-use actors::serving::shard::passivation::Resident;
+use actors::serving::shard::passivation::CustomerCache;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
@@ -66,12 +66,12 @@ fn fill_shards(customers: usize) {
     let kinds = kinds();
     let shard_count = (customers / CUSTOMERS_PER_SHARD).max(1);
     let before = resident_set_bytes();
-    let mut shards: Vec<Resident> = (0..shard_count).map(|_| Resident::default()).collect();
+    let mut shards: Vec<CustomerCache> = (0..shard_count).map(|_| CustomerCache::default()).collect();
     for n in 0..customers {
         let id = CustomerId::new(&id(n)).expect("an id");
         let bytes = kinds[n % KINDS].as_slice().into();
         let snapshot = Snapshot::check(bytes).expect("whole");
-        shards[(id.hash64() % shard_count as u64) as usize].keep(&id, snapshot, 1);
+        shards[(id.hash64() % shard_count as u64) as usize].insert(&id, snapshot, 1);
     }
     let taken = resident_set_bytes() - before;
     let counted: u64 = shards.iter().map(|shard| shard.size().1).sum();

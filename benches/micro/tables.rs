@@ -7,7 +7,7 @@
 #[path = "tables/sample.rs"]
 mod sample;
 
-use actors::serving::tables::Chain;
+use actors::serving::tables::DeltaChain;
 use learning::audience::Impression;
 use learning::challenger::Standing;
 use learning::drift::Drift;
@@ -51,7 +51,7 @@ fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange
 
 /// Bytes of a year's tables of counts: as they are stored, and whole.
 async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
-    let (store, mut chain, mut counts) = (Memory::new(), Chain::default(), OutcomeCounts::default());
+    let (store, mut chain, mut counts) = (Memory::new(), DeltaChain::default(), OutcomeCounts::default());
     let (mut bytes, mut last) = ([0; 2], 0);
     for minute in 1..=minutes {
         let now = Timestamp::from_ms(1_800_000_000_000 + minute as i64 * 60_000);

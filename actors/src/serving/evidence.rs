@@ -2,7 +2,7 @@
 //!
 //! A turn saves its count deltas with its facts. The node's analytics aggregates them and publishes the tables.
 
-use crate::serving::tables::{self, Chain};
+use crate::serving::tables::{self, DeltaChain};
 use learning::{EvidenceTable, OutcomeCounts};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -33,7 +33,7 @@ pub async fn load_initial_evidence(
         return Ok(None);
     }
     let table = EvidenceTable::freeze(legacy_counts);
-    Chain::default().put(store, table.id(), table.bytes(), now).await?;
+    DeltaChain::default().put(store, table.id(), table.bytes(), now).await?;
     Ok(Some(Arc::new(table)))
 }
 
@@ -51,7 +51,7 @@ pub async fn load_evidence_table_with_base(
     id: &str,
     base: Option<&EvidenceTable>,
 ) -> Result<EvidenceTable, StoreError> {
-    let bytes = tables::read_after(store, id, base.map(|table| (&**table.id(), table.bytes()))).await?;
+    let bytes = tables::read_with_base(store, id, base.map(|table| (&**table.id(), table.bytes()))).await?;
     let bytes = bytes.ok_or_else(|| StoreError::Corrupt(format!("evidence table {id} is missing")))?;
     EvidenceTable::read(id, &bytes).map_err(|error| corrupt(&error))
 }

@@ -20,7 +20,7 @@ use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use cluster::{Epoch, ShardId};
 use fallback::Fallbacks;
 use learning::active::ActivePlaybook;
-use slot::{RunningShard, ShardAccess, ShardPlace};
+use slot::{RunningShard, ShardAccess, ShardSlot};
 use std::cell::Cell;
 use std::pin::pin;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub struct Region {
     /// Empty if the region runs on the thread that started it.
     arbiters: Vec<Arbiter>,
     threads: Vec<ArbiterHandle>,
-    slots: Arc<[ShardPlace]>,
+    slots: Arc<[ShardSlot]>,
     stopping: AtomicBool,
     fallbacks: Fallbacks,
 }
@@ -82,7 +82,7 @@ impl Region {
             false => arbiters.iter().map(Arbiter::handle).collect(),
         };
         let timers = Timers::new(ownership.shard_count().get());
-        let slots = (0..ownership.shard_count().get()).map(|_| ShardPlace::default()).collect();
+        let slots = (0..ownership.shard_count().get()).map(|_| ShardSlot::default()).collect();
         let activation_limit = ActivationLimit::new(options.activations_per_second_max);
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
@@ -182,8 +182,8 @@ impl Region {
         permit: CallPermit,
         call: CustomerCall,
     ) -> oneshot::Receiver<Result<CallResponse, TurnError>> {
-        let (reply, receiver) = ReplyTo::to_one();
-        let queued_call = QueuedCall { call, reply, _ticket: permit, _bulk_turn: None };
+        let (reply, receiver) = ReplyTo::single();
+        let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: None };
         if self.arbiters.is_empty() || RUNS_TURNS.get() {
             running.shard.enqueue(queued_call);
         } else {
@@ -212,10 +212,10 @@ impl Region {
             return Ok(ShardAccess::Wait);
         }
         let start_shard = || Shard::new(shard, epoch, Arc::clone(&self.shared));
-        self.slot(shard).enter(epoch, self.shared.options.waiting_per_shard_max, start_shard)
+        self.slot(shard).admit(epoch, self.shared.options.waiting_per_shard_max, start_shard)
     }
 
-    fn slot(&self, shard: ShardId) -> &ShardPlace {
+    fn slot(&self, shard: ShardId) -> &ShardSlot {
         &self.slots[shard.0 as usize]
     }
 

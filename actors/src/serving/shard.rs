@@ -21,11 +21,11 @@ use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::region::CallPermit;
 use crate::serving::shared::SharedState;
-use activation::{Activations, ArrivalOutcome};
+use activation::{Activations, EnqueueOutcome};
 use actix::{Actor, Context, Handler, Message};
 use engine::customer::snapshot::Snapshot;
 use parking_lot::{Mutex, MutexGuard};
-use passivation::Resident;
+use passivation::CustomerCache;
 use playbook::base::customer_id::CustomerId;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
@@ -36,32 +36,32 @@ use tokio::sync::oneshot;
 pub(crate) struct QueuedCall {
     pub call: CustomerCall,
     pub reply: ReplyTo,
-    /// Counts the call in its shard until the turn is over, whether or not somebody still waits.
-    pub _ticket: CallPermit,
-    /// Counts the call among the turns of bulk loads, likewise.
-    pub _bulk_turn: Option<BulkTurnPermit>,
+    /// Counts the call as in flight until its turn ends, even if the caller has gone.
+    pub _permit: CallPermit,
+    /// Counts the call against the limit on bulk turns until its turn ends.
+    pub _bulk_permit: Option<BulkTurnPermit>,
 }
 
 /// A reply channel. Dropping it unanswered signals an unknown outcome.
 pub(crate) struct ReplyTo(ReplyChannel);
 
 enum ReplyChannel {
-    One(oneshot::Sender<Result<CallResponse, TurnError>>),
+    Single(oneshot::Sender<Result<CallResponse, TurnError>>),
     /// A call of a batch, with its index.
     InBatch(usize, Arc<BatchReplies>),
 }
 
-/// Collects a batch's answers. The caller is notified once, when the last reference is dropped.
+/// Collects a batch's results. The caller is notified once, when the last reference is dropped.
 pub(crate) struct BatchReplies {
-    /// Holds as many as there are calls.
-    pub answers: mpsc::SyncSender<(usize, Result<CallResponse, TurnError>)>,
-    pub _open: oneshot::Sender<()>,
+    /// Has capacity for every call of the batch.
+    pub results: mpsc::SyncSender<(usize, Result<CallResponse, TurnError>)>,
+    pub _done_sender: oneshot::Sender<()>,
 }
 
 impl ReplyTo {
-    pub fn to_one() -> (ReplyTo, oneshot::Receiver<Result<CallResponse, TurnError>>) {
-        let (reply, answered) = oneshot::channel();
-        (ReplyTo(ReplyChannel::One(reply)), answered)
+    pub fn single() -> (ReplyTo, oneshot::Receiver<Result<CallResponse, TurnError>>) {
+        let (sender, receiver) = oneshot::channel();
+        (ReplyTo(ReplyChannel::Single(sender)), receiver)
     }
 
     pub fn in_batch(ix: usize, replies: Arc<BatchReplies>) -> ReplyTo {
@@ -71,8 +71,8 @@ impl ReplyTo {
     /// Sends the result, or discards it if the caller has gone.
     pub fn send(self, result: Result<CallResponse, TurnError>) {
         match self.0 {
-            ReplyChannel::One(reply) => drop(reply.send(result)),
-            ReplyChannel::InBatch(ix, replies) => drop(replies.answers.try_send((ix, result))),
+            ReplyChannel::Single(reply) => drop(reply.send(result)),
+            ReplyChannel::InBatch(ix, replies) => drop(replies.results.try_send((ix, result))),
         }
     }
 }
@@ -81,104 +81,102 @@ impl Message for QueuedCall {
     type Result = ();
 }
 
-/// A shard's state. Customers of the shard take their turns side by side, on any thread that serves. No lock is held for longer than
-/// it takes to look something up.
+/// A shard's state. Turns of different customers run concurrently, on any serving thread. Locks are held only for lookups.
 pub(crate) struct Shard {
     pub id: cluster::ShardId,
     pub epoch: cluster::Epoch,
     pub shared: Arc<SharedState>,
     pub owner: OwnerCheck,
     activations: Mutex<Activations>,
-    resident: Mutex<Resident>,
+    cache: Mutex<CustomerCache>,
 }
 
-/// Nothing panics half-way under these locks.
-fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
     state.lock()
 }
 
 impl Shard {
     pub fn new(id: cluster::ShardId, epoch: cluster::Epoch, shared: Arc<SharedState>) -> Arc<Self> {
         let activations = Mutex::new(Activations::new(shared.options.waiting_per_customer_max));
-        let owners = Arc::clone(&shared);
-        let owner = OwnerCheck::new(move || owners.holds(id, epoch));
-        Arc::new(Shard { id, epoch, shared, owner, activations, resident: Mutex::default() })
+        let node_state = Arc::clone(&shared);
+        let owner = OwnerCheck::new(move || node_state.owns_shard(id, epoch));
+        Arc::new(Shard { id, epoch, shared, owner, activations, cache: Mutex::default() })
     }
 
     pub(super) fn activations(&self) -> MutexGuard<'_, Activations> {
-        locked(&self.activations)
+        lock(&self.activations)
     }
 
-    pub(super) fn resident(&self) -> MutexGuard<'_, Resident> {
-        locked(&self.resident)
+    pub(super) fn cache(&self) -> MutexGuard<'_, CustomerCache> {
+        lock(&self.cache)
     }
 
-    /// A customer as it was saved last, if it is in memory here. A turn under way is not waited for.
+    /// The customer's last saved state, if it is cached here. Does not wait for a turn in progress.
     pub fn saved_state(&self, customer: &CustomerId) -> Option<Snapshot> {
-        let idle = self.resident().touch(customer)?;
+        let idle = self.cache().touch(customer)?;
         // Another node may have saved it since.
-        self.still_owner().ok()?;
+        self.check_ownership().ok()?;
         Some(idle.snapshot)
     }
 
     /// Queues a call. If its customer is idle, serves it on this thread.
-    pub fn enqueue(self: &Arc<Self>, waiting: QueuedCall) {
-        if let engine::command::Command::Relay(message, epoch) = &*waiting.call.command {
-            let queued = self.relay(&waiting.call, message, *epoch);
-            return waiting.reply.send(queued);
+    pub fn enqueue(self: &Arc<Self>, queued: QueuedCall) {
+        if let engine::command::Command::Relay(message, epoch) = &*queued.call.command {
+            let result = self.relay(&queued.call, message, *epoch);
+            return queued.reply.send(result);
         }
-        let arrival = self.activations().arrive(waiting);
-        match arrival {
-            ArrivalOutcome::First(waiting) => {
-                tokio::task::spawn_local(Arc::clone(self).serve_customer(waiting));
+        let outcome = self.activations().enqueue(queued);
+        match outcome {
+            EnqueueOutcome::First(queued) => {
+                tokio::task::spawn_local(Arc::clone(self).serve_customer(queued));
             }
-            ArrivalOutcome::Queued => {}
-            ArrivalOutcome::Refused(waiting) => {
-                let refused =
+            EnqueueOutcome::Queued => {}
+            EnqueueOutcome::Refused(queued) => {
+                let error =
                     TurnError::Overloaded { queue: "the queue of this customer", retry_after_ms: 1_000 };
-                waiting.reply.send(Err(refused));
+                queued.reply.send(Err(error));
             }
         }
     }
 
-    /// One turn at a time, in the order of arrival, until nobody waits (I3).
+    /// Runs the customer's turns one at a time, in arrival order, until the queue is empty.
     async fn serve_customer(self: Arc<Self>, first: QueuedCall) {
         let customer = first.call.customer.clone();
         let mut next = Some(first);
-        while let Some(waiting) = next {
-            let urgency = waiting.call.priority;
-            let (result, done) = self.run_turn(waiting.call).await;
-            let failed = result.as_ref().err().cloned();
-            waiting.reply.send(result);
-            self.end_turn(&customer, done, urgency, failed).await;
+        while let Some(queued) = next {
+            let priority = queued.call.priority;
+            let (result, finished_timers) = self.run_turn(queued.call).await;
+            let failure = result.as_ref().err().cloned();
+            queued.reply.send(result);
+            self.end_turn(&customer, finished_timers, priority, failure).await;
             next = self.activations().next(&customer);
-            if let Some(waiting) = next.take_if(|waiting| shared_turn::may_share(&waiting.call)) {
+            if let Some(queued) = next.take_if(|queued| shared_turn::may_share(&queued.call)) {
                 // Boxed to keep every call's future small.
-                next = Box::pin(self.share_turns(waiting)).await;
+                next = Box::pin(self.run_shared_turns(queued)).await;
             }
             // Evict only once this customer is idle, or each of thousands of shards would keep one too many.
             self.passivate();
         }
     }
 
-    /// What is left to do when a turn is answered.
+    /// Cleans up after a turn's reply has been sent.
     async fn end_turn(
         &self,
         customer: &CustomerId,
-        done: Vec<DueRow>,
-        urgency: CallPriority,
-        failed: Option<TurnError>,
+        finished_timers: Vec<DueRow>,
+        priority: CallPriority,
+        failure: Option<TurnError>,
     ) {
         // Must precede the customer's next turn, which may write the same row again.
-        self.remove_due(done, urgency).await;
-        if let Some(error) = failed {
+        self.remove_timers(finished_timers, priority).await;
+        if let Some(error) = failure {
             self.fail_waiting(customer, &error);
         }
     }
 
     /// After a store failure, fails the queued calls at once instead of letting each time out. None of them has started.
     fn fail_waiting(&self, customer: &CustomerId, error: &TurnError) {
-        let told = match error {
+        let queued_error = match error {
             TurnError::MaybeApplied(detail) | TurnError::Unavailable(detail) => {
                 TurnError::Unavailable(format!("the previous turn failed: {detail}"))
             }
@@ -186,22 +184,22 @@ impl Shard {
             TurnError::Overloaded { .. } | TurnError::DeadlinePassed => return,
         };
         let waiting_calls = self.activations().take_all(customer);
-        for waiting in waiting_calls {
-            waiting.reply.send(Err(told.clone()));
+        for queued in waiting_calls {
+            queued.reply.send(Err(queued_error.clone()));
         }
     }
 }
 
-/// The customers in memory go with the last turn in flight.
+/// Runs when the last turn in flight ends, and removes the cached customers from the node's totals.
 impl Drop for Shard {
     fn drop(&mut self) {
-        let (customers, bytes) = self.resident().size();
+        let (customers, bytes) = self.cache().size();
         self.shared.resident_customers.fetch_sub(customers, Ordering::Relaxed);
         self.shared.resident_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 }
 
-/// The actix actor around a shard: takes its turns for threads that do not take their own.
+/// Runs a shard's turns for callers on threads that do not run turns themselves.
 pub(crate) struct ShardActor {
     shard: Arc<Shard>,
 }
@@ -219,7 +217,7 @@ impl Actor for ShardActor {
 impl Handler<QueuedCall> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, waiting: QueuedCall, _context: &mut Context<Self>) {
-        self.shard.enqueue(waiting);
+    fn handle(&mut self, queued: QueuedCall, _context: &mut Context<Self>) {
+        self.shard.enqueue(queued);
     }
 }

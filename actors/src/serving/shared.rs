@@ -34,20 +34,20 @@ pub(crate) struct SharedState {
 }
 
 impl SharedState {
-    /// The store for calls of this urgency.
-    pub fn store_for(&self, urgency: CallPriority) -> &dyn Store {
-        match urgency {
+    /// The store handle for calls of this priority.
+    pub fn store_for(&self, priority: CallPriority) -> &dyn Store {
+        match priority {
             CallPriority::Interactive => &*self.store,
             CallPriority::Bulk => &*self.bulk_store,
         }
     }
 
     /// Whether this node owns the shard under this epoch, by its lease.
-    pub fn holds(&self, shard: cluster::ShardId, epoch: cluster::Epoch) -> bool {
+    pub fn owns_shard(&self, shard: cluster::ShardId, epoch: cluster::Epoch) -> bool {
         self.ownership.holds(shard, epoch, self.uptime_ms())
     }
 
-    /// Milliseconds since the node's monotonic clock began: the clock of leases.
+    /// Milliseconds on the node's monotonic clock, which times leases.
     pub fn uptime_ms(&self) -> u64 {
         self.options.uptime.ms()
     }

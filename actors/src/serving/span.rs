@@ -22,7 +22,7 @@ pub enum SpanKind {
     Internal,
 }
 
-/// A span that ends when it is dropped, or nothing. One word, because the futures of all calls hold it.
+/// An optional span that ends on drop. Pointer-sized, because every call's future holds one.
 pub struct TraceSpan(Option<Box<Span>>);
 
 impl TraceSpan {
@@ -30,12 +30,12 @@ impl TraceSpan {
     #[cold]
     pub fn start(name: &str, kind: SpanKind, traceparent: &mut Option<Name>) -> TraceSpan {
         let Some(start) = TRACER.get() else { return TraceSpan(None) };
-        let (span, own) = start(name, kind, traceparent.as_deref());
-        *traceparent = own;
+        let (span, span_traceparent) = start(name, kind, traceparent.as_deref());
+        *traceparent = span_traceparent;
         TraceSpan(Some(Box::new(span)))
     }
 
-    /// The same, but only within a sampled trace.
+    /// Like [`TraceSpan::start`], but only within a sampled trace.
     #[inline]
     pub fn child(name: &'static str, kind: SpanKind, traceparent: &mut Option<Name>) -> TraceSpan {
         match traceparent {
@@ -44,7 +44,7 @@ impl TraceSpan {
         }
     }
 
-    /// Sets an attribute. Those that the tracer does not declare are ignored.
+    /// Sets an attribute. Attributes that the tracer does not declare are ignored.
     #[inline]
     pub fn record(&self, key: &'static str, value: impl Value) {
         if let Some(span) = &self.0 {
@@ -63,11 +63,11 @@ impl TraceSpan {
 
     /// The span of a store request, which has no children.
     #[inline]
-    pub(crate) fn of_store(name: &'static str, traceparent: Option<&Name>) -> TraceSpan {
+    pub(crate) fn for_store_request(name: &'static str, traceparent: Option<&Name>) -> TraceSpan {
         TraceSpan::child(name, SpanKind::Client, &mut traceparent.cloned())
     }
 
-    /// Ends such a span with the store's result; `None` is a timeout.
+    /// Ends a store request's span with its result; `None` is a timeout.
     #[inline]
     pub(crate) fn end_with<T>(self, result: Option<&Result<T, StoreError>>) {
         self.end(result.map_or(Some("timeout"), |result| result.is_err().then_some("failed")));

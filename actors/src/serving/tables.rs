@@ -12,28 +12,28 @@ use storage::{Store, StoreError};
 
 /// The key prefix of the daily records.
 const DAY_KEY_PREFIX: &str = "tables-";
-/// The day before which all tables are gone.
-const PURGED: &str = "tables-purged";
+/// The key of the record that holds the first day not yet purged.
+const PURGED_UNTIL_KEY: &str = "tables-purged";
 /// Maximum length of a delta chain. An explanation reads all of it.
 const CHAIN_LENGTH_MAX: usize = 24;
-/// Days purged at once: the rest comes with the next round.
-const DAYS_AT_ONCE: i64 = 40;
+/// Maximum days purged per call.
+const PURGE_DAYS_MAX: i64 = 40;
 
 /// A writer's latest table, the base of its next delta.
 #[derive(Debug, Default)]
-pub struct Chain {
-    latest: Option<Latest>,
+pub struct DeltaChain {
+    latest: Option<LatestTable>,
 }
 
 #[derive(Debug)]
-struct Latest {
-    /// Its id, then those of its bases.
-    names: Vec<Name>,
+struct LatestTable {
+    /// The table's id, followed by the ids of its bases.
+    ids: Vec<Name>,
     bytes: Vec<u8>,
-    at: Timestamp,
+    stored_at: Timestamp,
 }
 
-impl Chain {
+impl DeltaChain {
     /// Stores a table. Call this before any decision uses it, so that a replay can find it.
     pub async fn put(
         &mut self,
@@ -42,119 +42,121 @@ impl Chain {
         bytes: &[u8],
         now: Timestamp,
     ) -> Result<(), StoreError> {
-        let mut names = with_bases(store, id).await?;
-        if names.is_empty() {
-            // An older one may be deleted meanwhile.
-            let is_fit =
-                |latest: &&Latest| latest.names.len() < CHAIN_LENGTH_MAX && now.since_ms(latest.at) < DAY_MS;
-            let latest = self.latest.as_ref().filter(is_fit);
-            let shorter = latest.map(|latest| (latest, difference(&latest.names[0], &latest.bytes, bytes)));
-            let shorter = shorter.filter(|(_, shorter)| shorter.len() < bytes.len() / 2);
-            names.push(Name::clone(id));
-            names.extend(shorter.iter().flat_map(|(latest, _)| latest.names.iter().cloned()));
-            record_used(store, &names, now).await?;
-            let stored = shorter.map_or_else(|| bytes.to_vec(), |(_, shorter)| shorter);
+        let mut ids = chain_ids(store, id).await?;
+        if ids.is_empty() {
+            // A base older than a day may be purged concurrently.
+            let is_usable_base = |latest: &&LatestTable| {
+                latest.ids.len() < CHAIN_LENGTH_MAX && now.since_ms(latest.stored_at) < DAY_MS
+            };
+            let latest = self.latest.as_ref().filter(is_usable_base);
+            let delta = latest.map(|latest| (latest, difference(&latest.ids[0], &latest.bytes, bytes)));
+            let delta = delta.filter(|(_, delta)| delta.len() < bytes.len() / 2);
+            ids.push(Name::clone(id));
+            ids.extend(delta.iter().flat_map(|(latest, _)| latest.ids.iter().cloned()));
+            record_used(store, &ids, now).await?;
+            let stored = delta.map_or_else(|| bytes.to_vec(), |(_, delta)| delta);
             store.put_evidence_table(id, stored.into()).await?;
         } else {
-            record_used(store, &names, now).await?;
+            record_used(store, &ids, now).await?;
         }
-        self.latest = Some(Latest { names, bytes: bytes.to_vec(), at: now });
+        self.latest = Some(LatestTable { ids, bytes: bytes.to_vec(), stored_at: now });
         Ok(())
     }
 }
 
 /// Retains a table and its bases for another day.
-pub async fn keep(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), StoreError> {
-    record_used(store, &with_bases(store, id).await?, now).await
+pub async fn retain(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), StoreError> {
+    record_used(store, &chain_ids(store, id).await?, now).await
 }
 
 /// The ids of a table and its bases; empty if it is missing.
-async fn with_bases(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreError> {
-    let (mut names, mut next) = (Vec::new(), Some(Name::clone(id)));
-    while let Some(name) = next.take().filter(|_| names.len() <= CHAIN_LENGTH_MAX) {
-        if let Some(stored) = store.evidence_table(&name).await? {
+async fn chain_ids(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreError> {
+    let (mut ids, mut next) = (Vec::new(), Some(Name::clone(id)));
+    while let Some(table_id) = next.take().filter(|_| ids.len() <= CHAIN_LENGTH_MAX) {
+        if let Some(stored) = store.evidence_table(&table_id).await? {
             next = base_of(&stored).map(Name::from);
-            names.push(name);
+            ids.push(table_id);
         }
     }
-    Ok(names)
+    Ok(ids)
 }
 
-/// A table by its id, whole.
+/// Reads a table, applying its chain of deltas.
 ///
 /// # Errors
-/// Those of the store; [`StoreError::Corrupt`] when a table that it differs from is not there.
+/// Store errors, including [`StoreError::Corrupt`] if a base table is missing.
 pub async fn read(store: &dyn Store, id: &str) -> Result<Option<Vec<u8>>, StoreError> {
-    read_after(store, id, None).await
+    read_with_base(store, id, None).await
 }
 
-/// The same for a reader that has an earlier table, by its id and bytes: only the differences from that one are read.
-pub async fn read_after(
+/// Like [`read`], but reads only the deltas since `cached`, the id and bytes of an earlier table.
+pub async fn read_with_base(
     store: &dyn Store,
     id: &str,
-    known: Option<(&str, &[u8])>,
+    cached: Option<(&str, &[u8])>,
 ) -> Result<Option<Vec<u8>>, StoreError> {
     let Some(mut stored) = store.evidence_table(id).await? else { return Ok(None) };
-    let mut differences = Vec::new();
+    let mut deltas = Vec::new();
     while let Some(base) = base_of(&stored).map(str::to_owned) {
-        differences.push(stored);
+        deltas.push(stored);
         let missing = || StoreError::Corrupt(format!("base table {base} of delta {id} is missing"));
-        if differences.len() > CHAIN_LENGTH_MAX {
+        if deltas.len() > CHAIN_LENGTH_MAX {
             return Err(StoreError::Corrupt(format!("the delta chain of table {id} is too long")));
         }
-        stored = match known.filter(|(known, _)| *known == base) {
+        stored = match cached.filter(|(cached_id, _)| *cached_id == base) {
             Some((_, bytes)) => bytes.into(),
             None => store.evidence_table(&base).await?.ok_or_else(missing)?,
         };
     }
     let mut table = stored.to_vec();
-    for difference in differences.iter().rev() {
-        table = whole(&table, difference).map_err(|error| StoreError::Corrupt(error.to_string()))?;
+    for delta in deltas.iter().rev() {
+        table = whole(&table, delta).map_err(|error| StoreError::Corrupt(error.to_string()))?;
     }
     Ok(Some(table))
 }
 
 /// Records that today's decisions may reference these tables.
 async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
-    let mut add = |noted: Option<&str>| {
-        let mut all = named(noted);
-        all.extend(tables.iter().map(|table| &**table));
-        Ok(if all.is_empty() { Change::Keep } else { Change::Set(Vec::from_iter(all).join("\n")) })
+    let mut add = |record: Option<&str>| {
+        let mut ids = parse_table_ids(record);
+        ids.extend(tables.iter().map(|table| &**table));
+        Ok(if ids.is_empty() { Change::Keep } else { Change::Set(Vec::from_iter(ids).join("\n")) })
     };
     update(store, &day_key(day(now)), None, &mut add).await
 }
 
 /// Deletes the tables that no decision after `before` can reference, and returns their number.
 pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Result<usize, StoreError> {
-    let purged = match store.value(PURGED).await? {
-        Some(purged) => purged,
+    let purged_until = match store.value(PURGED_UNTIL_KEY).await? {
+        Some(purged_until) => purged_until,
         None => {
             // Reads all keys, once in the life of a store.
             let keys = all_keys(store, "").await?;
             let days = keys.iter().filter_map(|key| key.strip_prefix(DAY_KEY_PREFIX)?.parse::<i64>().ok());
             let first = days.fold(day(now) - 1, i64::min).to_string();
-            store.compare_and_set(PURGED, None, &first).await?;
+            store.compare_and_set(PURGED_UNTIL_KEY, None, &first).await?;
             first
         }
     };
-    let unreadable = |error| StoreError::Corrupt(format!("the record {PURGED:?} can't be read: {error}"));
-    let first: i64 = purged.parse().map_err(unreadable)?;
-    // A decision of the last second of a day may name a table for a moment longer.
-    let end = (day(before) - 1).min(first + DAYS_AT_ONCE);
+    let unreadable =
+        |error| StoreError::Corrupt(format!("the record {PURGED_UNTIL_KEY:?} can't be read: {error}"));
+    let first: i64 = purged_until.parse().map_err(unreadable)?;
+    // Keep an extra day: a decision around midnight may still reference the previous day's table.
+    let end = (day(before) - 1).min(first + PURGE_DAYS_MAX);
     if first >= end {
         return Ok(0);
     }
     let mut expired = BTreeSet::new();
     for day in first..end {
-        let noted = store.value(&day_key(day)).await?;
-        expired.extend(named(noted.as_deref()).into_iter().map(str::to_owned));
+        let record = store.value(&day_key(day)).await?;
+        expired.extend(parse_table_ids(record.as_deref()).into_iter().map(str::to_owned));
     }
     for day in end..=day(now) + 1 {
         if expired.is_empty() {
             break;
         }
-        let noted = store.value(&day_key(day)).await?;
-        for table in named(noted.as_deref()) {
+        let record = store.value(&day_key(day)).await?;
+        for table in parse_table_ids(record.as_deref()) {
             expired.remove(table);
         }
     }
@@ -162,11 +164,11 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
         store.delete_evidence_table(table).await?;
     }
     for day in first..end {
-        if let Some(noted) = store.value(&day_key(day)).await? {
-            store.compare_and_delete(&day_key(day), &noted).await?;
+        if let Some(record) = store.value(&day_key(day)).await? {
+            store.compare_and_delete(&day_key(day), &record).await?;
         }
     }
-    store.compare_and_set(PURGED, Some(&purged), &end.to_string()).await?;
+    store.compare_and_set(PURGED_UNTIL_KEY, Some(&purged_until), &end.to_string()).await?;
     Ok(expired.len())
 }
 
@@ -178,8 +180,8 @@ fn day_key(day: i64) -> String {
     format!("{DAY_KEY_PREFIX}{day}")
 }
 
-fn named(note: Option<&str>) -> BTreeSet<&str> {
-    note.unwrap_or_default().lines().collect()
+fn parse_table_ids(record: Option<&str>) -> BTreeSet<&str> {
+    record.unwrap_or_default().lines().collect()
 }
 
 #[cfg(test)]
@@ -192,14 +194,14 @@ mod tests {
         Timestamp::from_ms(day * DAY_MS)
     }
 
-    /// A table for each hour, in which little changes.
+    /// An hourly table that differs only slightly from the previous one.
     fn table(hour: usize) -> Vec<u8> {
         (0..4_000_usize).map(|n| if n % 400 == 7 { hour as u8 } else { (n * n % 251) as u8 }).collect()
     }
 
     #[tokio::test]
-    async fn tables_are_kept_as_differences_while_a_decision_may_name_them() {
-        let (store, mut chain) = (Memory::default(), Chain::default());
+    async fn tables_are_stored_as_deltas_while_decisions_may_reference_them() {
+        let (store, mut chain) = (Memory::default(), DeltaChain::default());
         for hour in 0..60 {
             let (id, now) = (format!("t{hour}").into(), at(100 + hour as i64 / 24));
             chain.put(&store, &id, &table(hour), now).await.expect("stored");
@@ -216,7 +218,7 @@ mod tests {
         for hour in 24..60 {
             assert_eq!(read(&store, &format!("t{hour}")).await, Ok(Some(table(hour))), "{hour}");
         }
-        keep(&store, &"t59".into(), at(500)).await.expect("noted");
+        retain(&store, &"t59".into(), at(500)).await.expect("retained");
         while store.value("tables-purged").await.expect("read").as_deref() != Some("499") {
             purge(&store, at(500), at(500)).await.expect("purged");
         }

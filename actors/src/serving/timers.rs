@@ -23,7 +23,6 @@ impl Timers {
         self.queue().schedule(epoch, &Row { shard: shard.0, at_ms, customer });
     }
 
-    /// Ignores poisoning: a panic can lose only the cached copy of a row.
     pub(crate) fn queue(&self) -> MutexGuard<'_, TimerQueue> {
         self.queue.lock()
     }

@@ -33,7 +33,7 @@ async fn send_thread_batch(shared: Arc<SharedState>, thread_batch: ThreadBatch) 
         let timeout = queued_call.call.deadline.saturating_duration_since(started_at) / 2;
         let permit = shared.bulk_turns.acquire(|| shared.uptime_ms());
         let permit = tokio::time::timeout_at(started_at + timeout, permit).await.ok();
-        running.shard.enqueue(QueuedCall { _bulk_turn: permit, ..queued_call });
+        running.shard.enqueue(QueuedCall { _bulk_permit: permit, ..queued_call });
     }
 }
 
@@ -45,7 +45,7 @@ impl Region {
         let deadline = deadline + Duration::from_millis(DEADLINE_GRACE_MS);
         let ((sender, receiver), (done_sender, done_receiver)) =
             (mpsc::sync_channel(count), oneshot::channel());
-        let replies = Arc::new(BatchReplies { answers: sender, _open: done_sender });
+        let replies = Arc::new(BatchReplies { results: sender, _done_sender: done_sender });
         let mut results: BatchResults = (0..count).map(|_| None).collect();
         let mut in_flight = Vec::with_capacity(count);
         let mut thread_batches: Vec<ThreadBatch> = self.threads.iter().map(|_| Vec::new()).collect();
@@ -55,7 +55,7 @@ impl Region {
                 Ok(ShardAccess::Served(running, permit)) => {
                     let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
                     let reply = ReplyTo::in_batch(ix, Arc::clone(&replies));
-                    let queued_call = QueuedCall { call, reply, _ticket: permit, _bulk_turn: None };
+                    let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: None };
                     let thread_ix = shard.0 as usize % thread_batches.len();
                     thread_batches[thread_ix].push((running, queued_call));
                 }

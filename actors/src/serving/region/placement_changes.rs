@@ -3,7 +3,7 @@
 //! A handover parks the shard's new calls, finishes its turns in flight, evicts its customers, and only then confirms. Other
 //! shards are unaffected. The parked calls then fail as not owned and are retried at the new owner.
 
-use super::slot::{HeldEpoch, ShardPlace, ShardState};
+use super::slot::{EpochState, ShardSlot, ShardState};
 use crate::serving::metrics;
 use crate::serving::shared::SharedState;
 use cluster::handoff::OwnershipChange;
@@ -14,30 +14,32 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 /// Handovers further apart than this are logged as separate rebalances.
-const QUIET: Duration = Duration::from_secs(5);
+const REBALANCE_GAP: Duration = Duration::from_secs(5);
 
 /// Follows the placement until the task is dropped.
-pub(super) async fn follow_placement(shared: Arc<SharedState>, places: Arc<[ShardPlace]>) {
+pub(super) async fn follow_placement(shared: Arc<SharedState>, slots: Arc<[ShardSlot]>) {
     let changed = Arc::new(Notify::new());
     let waker = Arc::clone(&changed);
     shared.ownership.on_change(Box::new(move || waker.notify_one()));
     let mut watch = shared.ownership.watch();
-    let follower = Follower { shared, places };
-    let mut arrivals = Arrivals::default();
+    let follower = PlacementFollower { shared, slots };
+    let mut takeovers = RecentTakeovers::default();
     loop {
         let changes = watch.changes();
         for change in &changes {
-            follower.on(change);
+            follower.apply(change);
         }
         follower.shared.placement_changed.notify_waiters();
-        arrivals.record(&changes);
-        if arrivals.count > 0 && (arrivals.are_over() || follower.are_whole(&changes)) {
-            tracing::info!(shards = arrivals.count, "acquired shards");
-            arrivals = Arrivals::default();
+        takeovers.record(&changes);
+        if takeovers.count > 0
+            && (takeovers.has_settled() || follower.completes_startup_or_failover(&changes))
+        {
+            tracing::info!(shards = takeovers.count, "acquired shards");
+            takeovers = RecentTakeovers::default();
         }
-        match arrivals.last_at {
-            // On a timeout, the next iteration logs them.
-            Some(last_at) => drop(timeout_at(last_at + QUIET, changed.notified()).await),
+        match takeovers.last_at {
+            // On a timeout, the next iteration logs the takeovers.
+            Some(last_at) => drop(timeout_at(last_at + REBALANCE_GAP, changed.notified()).await),
             None => changed.notified().await,
         }
     }
@@ -45,33 +47,33 @@ pub(super) async fn follow_placement(shared: Arc<SharedState>, places: Arc<[Shar
 
 /// Takeovers not logged yet. A rebalance is logged as one line, however many steps it takes.
 #[derive(Default)]
-struct Arrivals {
+struct RecentTakeovers {
     count: usize,
     last_at: Option<Instant>,
 }
 
-impl Arrivals {
+impl RecentTakeovers {
     fn record(&mut self, changes: &[OwnershipChange]) {
-        let taken =
+        let count =
             changes.iter().filter(|change| matches!(change, OwnershipChange::TakeOver { .. })).count();
-        if taken > 0 {
-            self.count += taken;
+        if count > 0 {
+            self.count += count;
             self.last_at = Some(Instant::now());
         }
     }
 
-    fn are_over(&self) -> bool {
-        self.last_at.is_some_and(|last_at| Instant::now() >= last_at + QUIET)
+    fn has_settled(&self) -> bool {
+        self.last_at.is_some_and(|last_at| Instant::now() >= last_at + REBALANCE_GAP)
     }
 }
 
-struct Follower {
+struct PlacementFollower {
     shared: Arc<SharedState>,
-    places: Arc<[ShardPlace]>,
+    slots: Arc<[ShardSlot]>,
 }
 
-impl Follower {
-    fn on(&self, change: &OwnershipChange) {
+impl PlacementFollower {
+    fn apply(&self, change: &OwnershipChange) {
         match change {
             OwnershipChange::TakeOver { shard, epoch, from } => self.take_over(*shard, *epoch, from.as_ref()),
             OwnershipChange::HandOff { shard, epoch, .. } => self.hand_off(*shard, *epoch),
@@ -79,20 +81,20 @@ impl Follower {
         }
     }
 
-    /// Nothing is started yet: the first call does that. What an earlier epoch has in memory is forgotten.
+    /// Drops the in-memory state of an earlier epoch. The shard starts lazily, on its first call.
     fn take_over(&self, shard: ShardId, epoch: Epoch, from: Option<&NodeId>) {
-        if from.is_some_and(|from| self.has_gone(from)) {
+        if from.is_some_and(|from| self.has_failed(from)) {
             self.shared.activation_limit.record_failover(self.shared.uptime_ms());
         }
-        let Some(before) = self.places[shard.0 as usize].begin(epoch) else { return };
-        if let ShardState::Leaving { since } = &before {
+        let Some(previous) = self.slots[shard.0 as usize].advance_epoch(epoch) else { return };
+        if let ShardState::Leaving { since } = &previous {
             metrics::record_handover("called_off", since.elapsed());
         }
         tracing::debug!(%shard, %epoch, "acquired a shard");
     }
 
     /// Whether a node failed and lost all its shards at once. A live node hands over a few at a time, which needs no rate limit.
-    fn has_gone(&self, node: &NodeId) -> bool {
+    fn has_failed(&self, node: &NodeId) -> bool {
         let ownership = &self.shared.ownership;
         let is_up =
             |node| ownership.view().state.members.get(node).is_some_and(|member| member.phase.is_up());
@@ -101,31 +103,34 @@ impl Follower {
 
     /// Whether these changes are the node's first shards or complete a failover, leaving no shard without a live owner. These are
     /// logged immediately, because failover time matters.
-    fn are_whole(&self, changes: &[OwnershipChange]) -> bool {
+    fn completes_startup_or_failover(&self, changes: &[OwnershipChange]) -> bool {
         let is_first =
             |change: &OwnershipChange| matches!(change, OwnershipChange::TakeOver { from: None, .. });
-        let from_gone = |change: &OwnershipChange| match change {
-            OwnershipChange::TakeOver { from: Some(from), .. } => self.has_gone(from),
+        let is_from_failed_node = |change: &OwnershipChange| match change {
+            OwnershipChange::TakeOver { from: Some(from), .. } => self.has_failed(from),
             _ => false,
         };
         let view = self.shared.ownership.view();
         if changes.iter().any(is_first) {
-            let us = self.shared.ownership.node();
-            return !view.state.placement.handovers().values().any(|to| to == us);
+            let local_node = self.shared.ownership.node();
+            return !view.state.placement.handovers().values().any(|to| to == local_node);
         }
-        let runs = |node: &NodeId| view.state.members.get(node).is_some_and(|member| member.phase.is_up());
-        changes.iter().any(from_gone) && view.state.placement.owners().all(|(_, owner, _)| runs(owner))
+        let is_up = |node: &NodeId| view.state.members.get(node).is_some_and(|member| member.phase.is_up());
+        changes.iter().any(is_from_failed_node)
+            && view.state.placement.owners().all(|(_, owner, _)| is_up(owner))
     }
 
     fn hand_off(&self, shard: ShardId, epoch: Epoch) {
         let shared = Arc::clone(&self.shared);
-        match self.places[shard.0 as usize].leave(epoch) {
+        match self.slots[shard.0 as usize].leave(epoch) {
             // This handover is already in progress.
             None => {}
-            Some(HeldEpoch { epoch: served, standing: ShardState::Serving(hosted) }) if served == epoch => {
+            Some(EpochState { epoch: served_epoch, state: ShardState::Serving(running) })
+                if served_epoch == epoch =>
+            {
                 tokio::task::spawn_local(async move {
-                    hosted.calls.wait_until_idle().await;
-                    drop(hosted);
+                    running.calls.wait_until_idle().await;
+                    drop(running);
                     shared.ownership.released(shard, epoch);
                 });
             }
@@ -133,10 +138,10 @@ impl Follower {
         }
     }
 
-    /// The shard is another node's under `epoch`.
+    /// Stops serving a shard that another node owns as of `epoch`.
     fn stop(&self, shard: ShardId, epoch: Epoch) {
-        let Some(before) = self.places[shard.0 as usize].begin(epoch) else { return };
-        if let ShardState::Leaving { since } = &before {
+        let Some(previous) = self.slots[shard.0 as usize].advance_epoch(epoch) else { return };
+        if let ShardState::Leaving { since } = &previous {
             metrics::record_handover("moved", since.elapsed());
         }
         tracing::debug!(%shard, "released a shard");

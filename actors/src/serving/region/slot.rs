@@ -14,8 +14,8 @@ use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
 #[derive(Default)]
-pub(super) struct ShardPlace {
-    held: Mutex<HeldEpoch>,
+pub(super) struct ShardSlot {
+    current: Mutex<EpochState>,
     parked: AtomicU64,
 }
 
@@ -24,9 +24,9 @@ pub(super) struct ShardPlace {
 /// The epoch never decreases. A caller with a stale placement must not replace newer state, or two actors could serve the shard
 /// under one epoch.
 #[derive(Default)]
-pub(super) struct HeldEpoch {
+pub(super) struct EpochState {
     pub epoch: Epoch,
-    pub standing: ShardState,
+    pub state: ShardState,
 }
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(super) enum ShardState {
     Serving(Arc<RunningShard>),
     /// Calls wait until the handover completes or is cancelled.
     Leaving {
-        /// Since when calls wait.
+        /// When calls started to wait.
         since: Instant,
     },
 }
@@ -45,83 +45,82 @@ pub(super) enum ShardState {
 /// A shard under one epoch.
 pub(super) struct RunningShard {
     pub shard: Arc<Shard>,
-    /// Started for the first call that comes from a thread without turns.
+    /// Started lazily, by the first call from a thread that does not run turns.
     pub actor: OnceLock<Addr<ShardActor>>,
     pub calls: Arc<InFlightCalls>,
 }
 
 /// The result of a shard lookup.
 pub(super) enum ShardAccess {
-    /// The shard, which counts the call until the ticket is dropped.
+    /// The running shard. The call counts as in flight until the permit is dropped.
     Served(Arc<RunningShard>, CallPermit),
     /// Ownership is changing: check again, then wait for the next placement.
     Wait,
 }
 
-impl ShardPlace {
-    /// Lets a call in under `epoch`, beginning to serve the shard if need be.
-    pub fn enter(
+impl ShardSlot {
+    /// Admits a call under `epoch`, starting the shard if necessary.
+    pub fn admit(
         &self,
         epoch: Epoch,
         waiting_max: usize,
         start: impl FnOnce() -> Arc<Shard>,
     ) -> Result<ShardAccess, TurnError> {
-        let mut held = self.held();
-        if epoch < held.epoch {
+        let mut current = self.lock();
+        if epoch < current.epoch {
             return Ok(ShardAccess::Wait);
         }
-        let hosted = match &held.standing {
-            ShardState::Leaving { .. } if epoch == held.epoch => return Ok(ShardAccess::Wait),
-            ShardState::Serving(hosted) if epoch == held.epoch => Arc::clone(hosted),
+        let running = match &current.state {
+            ShardState::Leaving { .. } if epoch == current.epoch => return Ok(ShardAccess::Wait),
+            ShardState::Serving(running) if epoch == current.epoch => Arc::clone(running),
             _ => {
-                let hosted =
+                let running =
                     Arc::new(RunningShard { shard: start(), actor: OnceLock::new(), calls: Arc::default() });
-                *held = HeldEpoch { epoch, standing: ShardState::Serving(Arc::clone(&hosted)) };
-                hosted
+                *current = EpochState { epoch, state: ShardState::Serving(Arc::clone(&running)) };
+                running
             }
         };
-        let ticket = hosted.calls.try_acquire(waiting_max)?;
-        Ok(ShardAccess::Served(hosted, ticket))
+        let permit = running.calls.try_acquire(waiting_max)?;
+        Ok(ShardAccess::Served(running, permit))
     }
 
     /// Advances to a new epoch, whichever node owns it, and returns the previous state. `None` if a call has already advanced
     /// that far.
-    pub fn begin(&self, epoch: Epoch) -> Option<ShardState> {
-        let mut held = self.held();
-        let next = HeldEpoch { epoch, standing: ShardState::Idle };
-        (held.epoch < epoch).then(|| std::mem::replace(&mut *held, next).standing)
+    pub fn advance_epoch(&self, epoch: Epoch) -> Option<ShardState> {
+        let mut current = self.lock();
+        let next = EpochState { epoch, state: ShardState::Idle };
+        (current.epoch < epoch).then(|| std::mem::replace(&mut *current, next).state)
     }
 
     /// Starts parking calls for a handover and returns the previous state. `None` if already leaving or at a newer epoch.
-    pub fn leave(&self, epoch: Epoch) -> Option<HeldEpoch> {
-        let mut held = self.held();
-        let is_leaving = held.epoch == epoch && matches!(held.standing, ShardState::Leaving { .. });
-        let next = HeldEpoch { epoch, standing: ShardState::Leaving { since: Instant::now() } };
-        (held.epoch <= epoch && !is_leaving).then(|| std::mem::replace(&mut *held, next))
+    pub fn leave(&self, epoch: Epoch) -> Option<EpochState> {
+        let mut current = self.lock();
+        let is_leaving = current.epoch == epoch && matches!(current.state, ShardState::Leaving { .. });
+        let next = EpochState { epoch, state: ShardState::Leaving { since: Instant::now() } };
+        (current.epoch <= epoch && !is_leaving).then(|| std::mem::replace(&mut *current, next))
     }
 
-    /// The shard as it is served; `None` when it is not.
+    /// The running shard, if this node is serving it.
     pub fn serving(&self) -> Option<Arc<RunningShard>> {
-        match &self.held().standing {
-            ShardState::Serving(hosted) => Some(Arc::clone(hosted)),
+        match &self.lock().state {
+            ShardState::Serving(running) => Some(Arc::clone(running)),
             _ => None,
         }
     }
 
     /// Counts a parked call until the guard is dropped.
     pub fn park(&self, waiting_max: usize) -> Result<ParkedCall<'_>, TurnError> {
-        let before = self.parked.fetch_add(1, Ordering::AcqRel);
+        let previous_count = self.parked.fetch_add(1, Ordering::AcqRel);
         let parked = ParkedCall(&self.parked);
-        if before >= waiting_max as u64 {
+        if previous_count >= waiting_max as u64 {
             Err(crate::serving::error::overloaded("the moving shard"))
         } else {
             Ok(parked)
         }
     }
 
-    /// Nothing in here panics half-way.
-    fn held(&self) -> MutexGuard<'_, HeldEpoch> {
-        self.held.lock()
+    fn lock(&self) -> MutexGuard<'_, EpochState> {
+        self.current.lock()
     }
 }
 
@@ -159,31 +158,31 @@ mod tests {
         let active = ActivePlaybook::new(Active::new(Arc::new(compiled.playbook), now));
         let region =
             Region::start(options, Arc::new(Memory::default()), active, Arc::new(move || now), ownership);
-        let place = ShardPlace::default();
-        let begin = |epoch| Shard::new(ShardId(0), epoch, Arc::clone(&region.shared));
-        let enter = |epoch| match place.enter(Epoch(epoch), 10, || begin(Epoch(epoch))) {
-            Ok(ShardAccess::Served(hosted, _)) => Some(hosted),
+        let slot = ShardSlot::default();
+        let start_shard = |epoch| Shard::new(ShardId(0), epoch, Arc::clone(&region.shared));
+        let admit = |epoch| match slot.admit(Epoch(epoch), 10, || start_shard(Epoch(epoch))) {
+            Ok(ShardAccess::Served(running, _)) => Some(running),
             Ok(ShardAccess::Wait) => None,
             Err(error) => panic!("{error}"),
         };
-        let first = enter(2).expect("served");
+        let first = admit(2).expect("served");
         let is_first =
-            |hosted: Option<Arc<RunningShard>>| hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, &first));
-        assert!(enter(1).is_none(), "a call that looked at the placement before");
+            |running: Option<Arc<RunningShard>>| running.is_some_and(|running| Arc::ptr_eq(&running, &first));
+        assert!(admit(1).is_none(), "a call that looked at the placement before");
         assert!(
-            place.begin(Epoch(1)).is_none() && place.begin(Epoch(2)).is_none(),
+            slot.advance_epoch(Epoch(1)).is_none() && slot.advance_epoch(Epoch(2)).is_none(),
             "news that a call overtook"
         );
-        assert!(place.leave(Epoch(1)).is_none(), "a handover that is over");
-        assert!(is_first(place.serving()) && is_first(enter(2)), "one shard an epoch");
+        assert!(slot.leave(Epoch(1)).is_none(), "a handover that is over");
+        assert!(is_first(slot.serving()) && is_first(admit(2)), "one shard an epoch");
 
-        assert!(place.leave(Epoch(2)).is_some() && place.leave(Epoch(2)).is_none(), "it leaves once");
-        assert!(enter(2).is_none(), "calls wait");
-        assert!(place.begin(Epoch(3)).is_some(), "it has gone");
+        assert!(slot.leave(Epoch(2)).is_some() && slot.leave(Epoch(2)).is_none(), "it leaves once");
+        assert!(admit(2).is_none(), "calls wait");
+        assert!(slot.advance_epoch(Epoch(3)).is_some(), "it has gone");
         assert!(
-            enter(2).is_none() && place.serving().is_none(),
+            admit(2).is_none() && slot.serving().is_none(),
             "nothing is begun under an epoch that is over"
         );
-        assert!(enter(4).is_some());
+        assert!(admit(4).is_some());
     }
 }

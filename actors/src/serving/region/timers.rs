@@ -21,12 +21,12 @@ use storage::StoreError;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
 
 /// The polling interval. A timer can be late by about this much.
-pub(crate) const ROUND: Duration = Duration::from_millis(250);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Shards read in one round at most: after a start, 16,384 shards are read within some seconds.
+/// Maximum shards read per round. At startup, 16,384 shards take a few seconds.
 pub(crate) const READS_PER_ROUND: usize = 1_024;
 
-/// Shards read at once.
+/// Maximum concurrent shard reads.
 pub(crate) const READS_IN_FLIGHT: usize = 16;
 
 /// How long a fired timer waits for its turn.
@@ -46,66 +46,66 @@ pub struct TimerRound {
 }
 
 impl TimerRound {
-    fn count(&mut self, is_done: bool) {
+    fn record(&mut self, is_done: bool) {
         self.fired += usize::from(is_done);
         self.failed += usize::from(!is_done);
     }
 }
 
 impl Region {
-    /// Reads and fires timers concurrently until the region stops. Each timer gets its own `entries`, since its row may name an
+    /// Reads and fires timers concurrently until the region stops. Each timer gets its own router, since its row may name an
     /// alias of another node's customer.
-    pub async fn run_timers<E: EntryRouter>(&self, entries: impl Fn() -> E) {
-        tokio::join!(self.keep_reading(), self.keep_firing(entries));
+    pub async fn run_timers<E: EntryRouter>(&self, new_router: impl Fn() -> E) {
+        tokio::join!(self.read_loop(), self.fire_loop(new_router));
     }
 
-    async fn keep_reading(&self) {
-        let mut rounds = rounds();
+    async fn read_loop(&self) {
+        let mut ticker = poll_ticker();
         while !self.is_stopping() {
-            rounds.tick().await;
+            ticker.tick().await;
             self.read_due(&mut TimerRound::default()).await;
         }
     }
 
-    async fn keep_firing<E: EntryRouter>(&self, entries: impl Fn() -> E) {
-        let (mut rounds, mut round) = (rounds(), TimerRound::default());
+    async fn fire_loop<E: EntryRouter>(&self, new_router: impl Fn() -> E) {
+        let (mut ticker, mut round) = (poll_ticker(), TimerRound::default());
         let mut rows = Vec::new().into_iter();
         let mut firing = FuturesUnordered::new();
         while !self.is_stopping() {
             tokio::select! {
-                _ = rounds.tick(), if rows.len() == 0 => {
+                _ = ticker.tick(), if rows.len() == 0 => {
                     metrics::record_timers(round.fired, round.failed);
                     round = TimerRound::default();
                     rows = self.take_due().into_iter();
                 }
-                Some(is_done) = firing.next() => round.count(is_done),
+                Some(is_done) = firing.next() => round.record(is_done),
             }
-            let free = self.in_flight_max().saturating_sub(firing.len());
-            firing.extend(rows.by_ref().take(free).map(|row| self.fire(row, entries())));
+            let free_slots = self.in_flight_max().saturating_sub(firing.len());
+            firing.extend(rows.by_ref().take(free_slots).map(|row| self.fire(row, new_router())));
         }
     }
 
     /// Runs one complete round within the configured limits and returns its counts. Reaches only this node's customers.
     pub async fn fire_due_timers(&self) -> TimerRound {
-        self.fire_due_timers_through(|| LocalEntries {
+        self.fire_due_timers_through(|| LocalRouter {
             region: self,
             deadline: Instant::now() + TIMER_TIMEOUT,
         })
         .await
     }
 
-    /// Runs one round, reaching other nodes' customers through `entries`.
-    pub async fn fire_due_timers_through<E: EntryRouter>(&self, entries: impl Fn() -> E) -> TimerRound {
+    /// Runs one round, reaching other nodes' customers through routers from `new_router`.
+    pub async fn fire_due_timers_through<E: EntryRouter>(&self, new_router: impl Fn() -> E) -> TimerRound {
         let mut round = TimerRound::default();
         self.read_due(&mut round).await;
         let due = self.take_due();
         round.is_full = due.len() == self.timers_per_round();
         let mut rows = due.into_iter();
         let mut firing: FuturesUnordered<_> =
-            rows.by_ref().take(self.in_flight_max()).map(|row| self.fire(row, entries())).collect();
+            rows.by_ref().take(self.in_flight_max()).map(|row| self.fire(row, new_router())).collect();
         while let Some(is_done) = firing.next().await {
-            round.count(is_done);
-            firing.extend(rows.next().map(|row| self.fire(row, entries())));
+            round.record(is_done);
+            firing.extend(rows.next().map(|row| self.fire(row, new_router())));
         }
         metrics::record_timers(round.fired, round.failed);
         round
@@ -118,7 +118,7 @@ impl Region {
 
     fn timers_per_round(&self) -> usize {
         let per_second = self.shared.options.timers_per_second_max as usize;
-        (per_second * ROUND.as_millis() as usize / 1_000).max(1)
+        (per_second * POLL_INTERVAL.as_millis() as usize / 1_000).max(1)
     }
 
     fn in_flight_max(&self) -> usize {
@@ -130,7 +130,7 @@ impl Region {
         !self.is_stopping() && self.shared.ownership.lease().held_at(self.shared.uptime_ms())
     }
 
-    /// The rows of one round.
+    /// Dequeues the due rows for one round.
     fn take_due(&self) -> Vec<Row> {
         match self.may_fire() {
             true => self.timers().take_due((self.shared.clock)().ms(), self.timers_per_round()),
@@ -142,24 +142,24 @@ impl Region {
         if !self.may_fire() {
             return;
         }
-        let (placement, us) = (self.shared.ownership.placement(), self.shared.ownership.node());
-        self.timers().own(|shard| placement.owned(shard, us));
+        let (placement, local_node) = (self.shared.ownership.placement(), self.shared.ownership.node());
+        self.timers().own(|shard| placement.owned(shard, local_node));
         let shards = self.timers().take_reads((self.shared.clock)().ms(), READS_PER_ROUND);
         let mut shards = shards.into_iter();
-        let mut reading: FuturesUnordered<_> =
+        let mut reads: FuturesUnordered<_> =
             shards.by_ref().take(READS_IN_FLIGHT).map(|read| self.read_shard(read)).collect();
-        while let Some(read) = reading.next().await {
-            round.shards_read += usize::from(read.is_ok());
-            round.failed += usize::from(read.is_err());
+        while let Some(result) = reads.next().await {
+            round.shards_read += usize::from(result.is_ok());
+            round.failed += usize::from(result.is_err());
             if let Some(next) = shards.next() {
-                reading.push(self.read_shard(next));
+                reads.push(self.read_shard(next));
             }
         }
     }
 
     async fn read_shard(&self, read: ShardRead) -> Result<(), StoreError> {
-        let reading = self.shared.store.due(read.shard, read.until_ms, read.rows_max);
-        let rows = match timeout(READ_TIMEOUT, reading).await {
+        let query = self.shared.store.due(read.shard, read.until_ms, read.rows_max);
+        let rows = match timeout(READ_TIMEOUT, query).await {
             Ok(rows) => rows,
             Err(_) => Err(StoreError::Unavailable("reading due timers timed out".to_owned())),
         };
@@ -179,18 +179,18 @@ impl Region {
     }
 
     /// Fires a timer and returns whether its row is finished. The next round drops the rows of shards that have moved.
-    async fn fire<E: EntryRouter>(&self, row: Row, entries: E) -> bool {
-        let fired = match CustomerId::new(&row.customer) {
+    async fn fire<E: EntryRouter>(&self, row: Row, router: E) -> bool {
+        let result = match CustomerId::new(&row.customer) {
             Some(customer) => {
                 let command = Arc::new(Command::Timer(Timestamp::from_ms(row.at_ms)));
-                crate::serving::identity::call(&entries, &customer, command).await
+                crate::serving::identity::call(&router, &customer, command).await
             }
             None => {
                 Err(TurnError::Corrupt("a row of the timer index has no valid customer id".to_owned()).into())
             }
         };
         let is_due = |next_at: Option<Timestamp>| next_at.is_some_and(|at| at.ms() == row.at_ms);
-        let is_done = match fired {
+        let is_done = match result {
             Ok(CallResponse { reply: Reply::Woken { next_at }, .. }) => !is_due(next_at),
             Ok(_) => false,
             Err(_) => false,
@@ -205,26 +205,24 @@ impl Region {
     }
 }
 
-pub(crate) fn rounds() -> Interval {
-    let mut rounds = interval(ROUND);
-    rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    rounds
+pub(crate) fn poll_ticker() -> Interval {
+    let mut ticker = interval(POLL_INTERVAL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticker
 }
 
-/// This node's entries. Bypasses admission control, because timers have their own limits.
-pub(crate) struct LocalEntries<'a> {
+/// Routes to this node's entries only. Bypasses admission control, because timers have their own limits.
+pub(crate) struct LocalRouter<'a> {
     region: &'a Region,
     deadline: Instant,
 }
 
-impl EntryRouter for LocalEntries<'_> {
+impl EntryRouter for LocalRouter<'_> {
     type Error = TurnError;
 
-    async fn run_turn(&self, ask: EntryRequest) -> Result<CallResponse, TurnError> {
-        let EntryRequest { customer, via, command } = ask;
-        let (deadline, urgency) = (self.deadline, CallPriority::Bulk);
-        self.region
-            .call(CustomerCall { customer, via, traceparent: None, command, deadline, priority: urgency })
-            .await
+    async fn run_turn(&self, request: EntryRequest) -> Result<CallResponse, TurnError> {
+        let EntryRequest { customer, via, command } = request;
+        let (deadline, priority) = (self.deadline, CallPriority::Bulk);
+        self.region.call(CustomerCall { customer, via, traceparent: None, command, deadline, priority }).await
     }
 }

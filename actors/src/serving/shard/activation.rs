@@ -7,14 +7,14 @@ use crate::serving::shard::QueuedCall;
 use playbook::base::customer_id::CustomerId;
 use std::collections::{HashMap, VecDeque};
 
-/// The customers being served, and what waits for each.
+/// The call queue of each active customer.
 pub(crate) struct Activations {
     queues: HashMap<CustomerId, VecDeque<QueuedCall>>,
     waiting_per_customer_max: usize,
 }
 
-/// What became of a call that arrived.
-pub(crate) enum ArrivalOutcome {
+/// The result of enqueuing a call.
+pub(crate) enum EnqueueOutcome {
     /// The customer was idle: the caller must serve it, starting with this call.
     First(QueuedCall),
     /// The customer is being served; the call waits.
@@ -28,17 +28,17 @@ impl Activations {
         Activations { queues: HashMap::new(), waiting_per_customer_max }
     }
 
-    /// Puts a call at the end of its customer's queue. The first call of an idle customer need not stand in it.
-    pub fn arrive(&mut self, waiting: QueuedCall) -> ArrivalOutcome {
-        match self.queues.get_mut(&waiting.call.customer) {
-            Some(queue) if queue.len() >= self.waiting_per_customer_max => ArrivalOutcome::Refused(waiting),
+    /// Appends a call to its customer's queue. If the customer was idle, returns the call to be run at once.
+    pub fn enqueue(&mut self, queued: QueuedCall) -> EnqueueOutcome {
+        match self.queues.get_mut(&queued.call.customer) {
+            Some(queue) if queue.len() >= self.waiting_per_customer_max => EnqueueOutcome::Refused(queued),
             Some(queue) => {
-                queue.push_back(waiting);
-                ArrivalOutcome::Queued
+                queue.push_back(queued);
+                EnqueueOutcome::Queued
             }
             None => {
-                self.queues.insert(waiting.call.customer.clone(), VecDeque::new());
-                ArrivalOutcome::First(waiting)
+                self.queues.insert(queued.call.customer.clone(), VecDeque::new());
+                EnqueueOutcome::First(queued)
             }
         }
     }
@@ -52,9 +52,9 @@ impl Activations {
         next
     }
 
-    /// The calls that wait for a customer, in their order.
-    pub fn waiting(&self, customer: &CustomerId) -> impl Iterator<Item = &CustomerCall> {
-        self.queues.get(customer).into_iter().flatten().map(|waiting| &waiting.call)
+    /// The customer's queued calls, oldest first.
+    pub fn queued_calls(&self, customer: &CustomerId) -> impl Iterator<Item = &CustomerCall> {
+        self.queues.get(customer).into_iter().flatten().map(|queued| &queued.call)
     }
 
     /// Dequeues `count` calls. The customer stays active.
@@ -68,7 +68,7 @@ impl Activations {
     }
 
     /// Whether the customer is being served.
-    pub fn is_served(&self, customer: &str) -> bool {
+    pub fn is_active(&self, customer: &str) -> bool {
         self.queues.contains_key(customer)
     }
 }

@@ -1,10 +1,10 @@
-//! A turn's lookups of addresses, and its changes of the address index.
+//! A turn's address lookups and updates to the address index.
 
 use crate::serving::address_book::AddressRecord;
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
-use crate::serving::shard::turn::{as_not_applied, not_applied};
+use crate::serving::shard::turn::{as_not_applied, to_turn_error};
 use engine::command::addresses::{AddressLookups, RecipientChange};
 use std::slice;
 use std::time::Duration;
@@ -16,23 +16,29 @@ const LOOKUP_TIMEOUT_MIN: Duration = Duration::from_millis(250);
 /// The addresses that one turn has looked up.
 #[derive(Default)]
 pub(super) struct TurnAddresses {
-    /// As the command sees them.
+    /// The lookup results passed to the command.
     pub lookups: AddressLookups,
     records: Vec<(String, AddressRecord)>,
 }
 
 impl Shard {
-    /// Looks up the addresses that the command lacked. A failure is a result too, so no address is asked for twice.
-    pub(super) async fn look_up(&self, wanted: Vec<String>, known: &mut TurnAddresses, call: &CustomerCall) {
-        let Some(book) = &self.shared.options.addresses else { return };
+    /// Looks up the addresses that the command needs. Failures are cached too, so no address is looked up twice.
+    pub(super) async fn look_up_addresses(
+        &self,
+        missing: Vec<String>,
+        addresses: &mut TurnAddresses,
+        call: &CustomerCall,
+    ) {
+        let Some(address_book) = &self.shared.options.addresses else { return };
         let playbook = self.shared.playbook.current().playbook;
-        for address in wanted {
-            let record = timeout_at(halfway(call.deadline), book.look_up(&address, &playbook)).await;
+        for address in missing {
+            let record =
+                timeout_at(lookup_deadline(call.deadline), address_book.look_up(&address, &playbook)).await;
             let record = record.ok().and_then(Result::ok);
-            known
+            addresses
                 .lookups
                 .insert(address.clone(), record.as_ref().map(|record| record.blocklist_status.clone()));
-            known.records.extend(record.map(|record| (address, record)));
+            addresses.records.extend(record.map(|record| (address, record)));
         }
     }
 
@@ -40,34 +46,41 @@ impl Shard {
     pub(super) async fn index_recipients(
         &self,
         changes: &[RecipientChange],
-        known: &TurnAddresses,
+        addresses: &TurnAddresses,
         call: &CustomerCall,
     ) -> Result<(), TurnError> {
-        let Some(book) = &self.shared.options.addresses else { return Ok(()) };
+        let Some(address_book) = &self.shared.options.addresses else { return Ok(()) };
         for change in changes {
             let write = match change {
                 RecipientChange::Forgotten(address) => {
-                    book.forget_recipient(address, slice::from_ref(&call.customer))
+                    address_book.forget_recipient(address, slice::from_ref(&call.customer))
                 }
                 RecipientChange::SentTo(address) => {
-                    let record =
-                        known.records.iter().find(|(known, _)| known == address).map(|(_, record)| record);
+                    let record = addresses
+                        .records
+                        .iter()
+                        .find(|(other, _)| other == address)
+                        .map(|(_, record)| record);
                     if record.is_some_and(|record| record.recipient.as_ref() == Some(&call.customer)) {
                         continue;
                     }
-                    book.set_recipient(address, &call.customer, record.map_or(0, |record| record.version))
+                    address_book.set_recipient(
+                        address,
+                        &call.customer,
+                        record.map_or(0, |record| record.version),
+                    )
                 }
             };
-            let written = timeout_at(halfway(call.deadline), write).await;
-            let written = written
+            let result = timeout_at(lookup_deadline(call.deadline), write).await;
+            let result = result
                 .map_err(|_| TurnError::Unavailable("writing the address index took too long".to_owned()))?;
-            written.map_err(|error| as_not_applied(not_applied(error, self.id.0)))?;
+            result.map_err(|error| as_not_applied(to_turn_error(error, self.id.0)))?;
         }
         Ok(())
     }
 }
 
-fn halfway(deadline: Instant) -> Instant {
+fn lookup_deadline(deadline: Instant) -> Instant {
     let now = Instant::now();
     now + (deadline.saturating_duration_since(now) / 2).max(LOOKUP_TIMEOUT_MIN)
 }

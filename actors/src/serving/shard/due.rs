@@ -6,7 +6,7 @@ use crate::serving::call::{CallPriority, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
-use crate::serving::shard::turn::{as_not_applied, not_applied, with_store_timeout};
+use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_timeout};
 use crate::serving::span::TraceSpan;
 use crate::serving::timers::queue::Row;
 use engine::command::entry::StoredEntry;
@@ -15,10 +15,10 @@ use playbook::base::timestamp::Timestamp;
 use storage::DueRow;
 use tokio::time::Instant;
 
-/// The key of every row: one customer has one.
+/// All timer rows use the same key, since a customer has a single timer.
 const KEY: &str = "wake";
 
-/// The row that an entry's state asks for; `None`: it waits for nothing.
+/// The row for an entry's next timer, or `None` if nothing is scheduled.
 pub fn due_row(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Option<DueRow> {
     entry.next_due(id).map(|at| row(shard, id, at))
 }
@@ -29,24 +29,24 @@ fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> DueRow {
 
 impl Shard {
     /// Stores a timer, which fires even if the turn fails.
-    pub(super) async fn record_due(
+    pub(super) async fn store_timer(
         &self,
         call: &CustomerCall,
-        noted: Option<Timestamp>,
+        due_at: Option<Timestamp>,
     ) -> Result<(), TurnError> {
-        let Some(at) = noted else { return Ok(()) };
+        let Some(at) = due_at else { return Ok(()) };
         let rows = self.due_rows(&call.customer, vec![at]);
-        let span = TraceSpan::of_store("store timer", call.traceparent.as_ref());
-        let stored = with_store_timeout(
+        let span = TraceSpan::for_store_request("store timer", call.traceparent.as_ref());
+        let result = with_store_timeout(
             call.deadline,
             self.shared.store_for(call.priority).put_due(self.fence(), rows),
         )
         .await;
-        span.end_with(stored.as_ref());
-        match stored {
+        span.end_with(result.as_ref());
+        match result {
             Some(Ok(())) => {}
-            // Of the turn itself nothing was saved yet.
-            Some(Err(error)) => return Err(as_not_applied(not_applied(error, self.id.0))),
+            // The turn itself has not been saved yet.
+            Some(Err(error)) => return Err(as_not_applied(to_turn_error(error, self.id.0))),
             None => return Err(TurnError::Unavailable("writing the timer index timed out".to_owned())),
         }
         self.shared.timers.schedule(self.id, self.epoch, call.customer.to_arc(), at.ms());
@@ -54,25 +54,27 @@ impl Shard {
     }
 
     /// Removes finished rows. A row left behind fires a spurious timer, which removes it.
-    pub(super) async fn remove_due(&self, rows: Vec<DueRow>, urgency: CallPriority) {
+    pub(super) async fn remove_timers(&self, rows: Vec<DueRow>, priority: CallPriority) {
         if rows.is_empty() {
             return;
         }
-        let removed =
-            with_store_timeout(Instant::now(), self.shared.store_for(urgency).remove_due(self.fence(), rows))
-                .await;
-        metrics::record_timer_removal(matches!(removed, Some(Ok(()))));
+        let result = with_store_timeout(
+            Instant::now(),
+            self.shared.store_for(priority).remove_due(self.fence(), rows),
+        )
+        .await;
+        metrics::record_timer_removal(matches!(result, Some(Ok(()))));
     }
 
     /// Cancels the retry timer of a message whose result is known. Returns the rows that are still to be removed.
-    pub(super) fn discard_due(&self, rows: Vec<DueRow>) -> Vec<DueRow> {
+    pub(super) fn cancel_timers(&self, rows: Vec<DueRow>) -> Vec<DueRow> {
         for row in &rows {
             self.shared.timers.queue().forget(&Row::new(row.shard, row.at_ms, row.customer.clone()));
         }
         self.shared.store.defer_due_removal(self.fence(), rows)
     }
 
-    pub(super) fn due_rows(&self, customer: &CustomerId, moments: Vec<Timestamp>) -> Vec<DueRow> {
-        moments.into_iter().map(|at| row(self.id.0, customer, at)).collect()
+    pub(super) fn due_rows(&self, customer: &CustomerId, times: Vec<Timestamp>) -> Vec<DueRow> {
+        times.into_iter().map(|at| row(self.id.0, customer, at)).collect()
     }
 }

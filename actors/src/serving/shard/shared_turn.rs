@@ -13,19 +13,20 @@ use std::iter::once;
 use std::sync::Arc;
 
 impl Shard {
-    /// Serves `first` together with the calls behind it, again and again. Returns the next call that needs a turn of its own.
-    pub(super) async fn share_turns(&self, mut first: QueuedCall) -> Option<QueuedCall> {
+    /// Coalesces `first` with the calls queued behind it, and repeats while possible. Returns the next call that needs its own turn.
+    pub(super) async fn run_shared_turns(&self, mut first: QueuedCall) -> Option<QueuedCall> {
         let customer = first.call.customer.clone();
         loop {
-            let behind = self.activations().waiting(&customer).map_while(SharedCall::of).collect();
-            let Some((call, counts)) = join_calls(&first.call, behind) else { return Some(first) };
-            let (result, done) = self.run_turn(call).await;
-            let failed = result.as_ref().err().cloned();
-            // Nothing was applied, for a reason that need not hold for each: all together may make the customer too large.
-            let Some(answers) = split_answer(result, &counts) else { return Some(first) };
+            let following =
+                self.activations().queued_calls(&customer).map_while(SharedCall::from_call).collect();
+            let Some((call, counts)) = join_calls(&first.call, following) else { return Some(first) };
+            let (result, finished_timers) = self.run_turn(call).await;
+            let failure = result.as_ref().err().cloned();
+            // Nothing was applied, but the calls may succeed separately, for example if only their sum makes the customer too large.
+            let Some(results) = split_response(result, &counts) else { return Some(first) };
             let others = self.activations().take_first(&customer, counts.len() - 1);
-            once(first).chain(others).zip(answers).for_each(|(waiting, answer)| waiting.reply.send(answer));
-            self.end_turn(&customer, done, CallPriority::Bulk, failed).await;
+            once(first).chain(others).zip(results).for_each(|(queued, result)| queued.reply.send(result));
+            self.end_turn(&customer, finished_timers, CallPriority::Bulk, failure).await;
             first = self.activations().next(&customer)?;
         }
     }
@@ -36,14 +37,14 @@ pub(super) fn may_share(call: &CustomerCall) -> bool {
     matches!(*call.command, Command::Events(_)) && call.priority == CallPriority::Bulk && call.via.is_none()
 }
 
-/// What a shared turn needs of a call that stays in the queue meanwhile.
+/// The command and deadline of a call, which stays queued while the shared turn runs.
 struct SharedCall {
     command: Arc<Command>,
     deadline: tokio::time::Instant,
 }
 
 impl SharedCall {
-    fn of(call: &CustomerCall) -> Option<SharedCall> {
+    fn from_call(call: &CustomerCall) -> Option<SharedCall> {
         may_share(call).then(|| SharedCall { command: Arc::clone(&call.command), deadline: call.deadline })
     }
 
@@ -56,13 +57,14 @@ impl SharedCall {
 }
 
 /// Combines as many calls as fit into a turn, under their earliest deadline. Also returns each call's event count.
-fn join_calls(first: &CustomerCall, behind: Vec<SharedCall>) -> Option<(CustomerCall, Vec<usize>)> {
-    let mut room = EVENTS_PER_TURN_MAX;
-    let fits = |call: SharedCall| {
-        room = room.checked_sub(call.events().len())?;
+fn join_calls(first: &CustomerCall, following: Vec<SharedCall>) -> Option<(CustomerCall, Vec<usize>)> {
+    let mut remaining = EVENTS_PER_TURN_MAX;
+    let take_if_fits = |call: SharedCall| {
+        remaining = remaining.checked_sub(call.events().len())?;
         Some(call)
     };
-    let calls: Vec<SharedCall> = once(SharedCall::of(first)?).chain(behind).map_while(fits).collect();
+    let calls: Vec<SharedCall> =
+        once(SharedCall::from_call(first)?).chain(following).map_while(take_if_fits).collect();
     if calls.len() < 2 {
         return None;
     }
@@ -78,7 +80,7 @@ fn join_calls(first: &CustomerCall, behind: Vec<SharedCall>) -> Option<(Customer
 }
 
 /// Splits the result among the callers. `None`: each call must be retried separately.
-fn split_answer(
+fn split_response(
     result: Result<CallResponse, TurnError>,
     counts: &[usize],
 ) -> Option<Vec<Result<CallResponse, TurnError>>> {
@@ -92,7 +94,7 @@ fn split_answer(
             epoch,
         }) => {
             let mut outcomes = outcomes.into_iter();
-            let own = |count: &usize| {
+            let next_response = |count: &usize| {
                 let reply = Reply::Events(outcomes.by_ref().take(*count).collect());
                 let is_new_customer = std::mem::take(&mut is_new_customer);
                 Ok(CallResponse {
@@ -104,7 +106,7 @@ fn split_answer(
                     epoch,
                 })
             };
-            Some(counts.iter().map(own).collect())
+            Some(counts.iter().map(next_response).collect())
         }
         Ok(_) | Err(TurnError::DeadlinePassed | TurnError::Corrupt(_)) => None,
         Err(error) => Some(counts.iter().map(|_| Err(error.clone())).collect()),

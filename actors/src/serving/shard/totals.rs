@@ -1,7 +1,7 @@
 //! How a turn takes units of totals from the node's [leases](crate::serving::leases).
 //!
-//! A command is applied as if there were units. If the node is short of some, it leases them and applies the command again. Only the
-//! store's answer makes a total "used up": a lease that fails is an error that the caller may retry.
+//! A command is first applied optimistically. If the node lacks units, it leases them and applies the command again. A total counts as
+//! exhausted only if the store says so; a failed lease is a retryable error.
 
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
@@ -15,7 +15,7 @@ use engine::command::outcome::Outcome;
 use engine::decision::totals::{UnitMoves, UnitsLeft};
 use tokio::time::Instant;
 
-/// Shortages of a turn that are handled even after its deadline: a lease, its result, and a second total.
+/// Rounds of shortages handled even after the deadline: enough for a lease, its result, and a second total.
 const ROUNDS_MIN: u32 = 4;
 
 impl Shard {
@@ -25,83 +25,82 @@ impl Shard {
         call: &CustomerCall,
         active: &ActiveCustomer,
     ) -> Result<(Outcome, EntryAfter), TurnError> {
-        let (mut left, mut rounds) = (self.shared.leases.sold_out(), 0);
+        let (mut units_left, mut rounds) = (self.shared.leases.sold_out(), 0);
         let mut addresses = TurnAddresses::default();
         let mut definitions = TurnDefinitions::default();
         loop {
             let (outcome, after) =
-                self.apply(call, active, &left, &addresses.lookups, &mut definitions.misses)?;
+                self.apply(call, active, &units_left, &addresses.lookups, &mut definitions.misses)?;
             if !definitions.misses.is_empty()
                 && Box::pin(self.load_definitions(&mut definitions, call.deadline)).await?
             {
                 continue;
             }
-            let wanted = addresses.lookups.take_wanted();
-            if !wanted.is_empty() {
-                Box::pin(self.look_up(wanted, &mut addresses, call)).await;
+            let missing = addresses.lookups.take_wanted();
+            if !missing.is_empty() {
+                Box::pin(self.look_up_addresses(missing, &mut addresses, call)).await;
                 continue;
             }
-            let short = self.shared.leases.take(&outcome.units.taken, &outcome.units.required);
-            if short.is_empty() {
+            let shortages = self.shared.leases.take(&outcome.units.taken, &outcome.units.required);
+            if shortages.is_empty() {
                 if !outcome.recipients.is_empty() {
-                    let indexed =
-                        Box::pin(self.index_recipients(&outcome.recipients, &addresses, call)).await;
-                    indexed.inspect_err(|_| self.untake(&outcome.units))?;
+                    let result = Box::pin(self.index_recipients(&outcome.recipients, &addresses, call)).await;
+                    result.inspect_err(|_| self.release_units(&outcome.units))?;
                 }
                 return Ok((outcome, after));
             }
             rounds += 1;
-            for one in short {
+            for shortage in shortages {
                 if rounds > ROUNDS_MIN && Instant::now() >= call.deadline {
-                    return Err(not_leased(&one.name, "other calls took the units first"));
+                    return Err(lease_error(&shortage.name, "other calls took the units first"));
                 }
-                Box::pin(self.resolve(one, &mut left, call.deadline)).await?;
+                Box::pin(self.resolve_shortage(shortage, &mut units_left, call.deadline)).await?;
             }
         }
     }
 
-    /// Leases the missing units or, if the store has none, notes in `left` what the command has to make do with.
-    async fn resolve(
+    /// Leases the missing units or, if the store has none, records in `units_left` how many the command may use.
+    async fn resolve_shortage(
         &self,
-        short: Shortage,
-        left: &mut Vec<UnitsLeft>,
+        shortage: Shortage,
+        units_left: &mut Vec<UnitsLeft>,
         deadline: Instant,
     ) -> Result<(), TurnError> {
-        let name = short.name.clone();
-        let Some(units) = short.last_units else {
-            return match with_store_timeout(deadline, self.shared.leases.refill(short)).await {
-                Some(leased) => leased.map_err(|error| not_leased(&name, &error.to_string())),
-                None => Err(not_leased(&name, "the store took too long")),
+        let name = shortage.name.clone();
+        let Some(units) = shortage.last_units else {
+            return match with_store_timeout(deadline, self.shared.leases.refill(shortage)).await {
+                Some(result) => result.map_err(|error| lease_error(&name, &error.to_string())),
+                None => Err(lease_error(&name, "the store took too long")),
             };
         };
-        match left.iter_mut().find(|told| told.name == name) {
-            None => left.push(UnitsLeft { name, units }),
-            Some(told) if told.units > 0 => told.units = 0,
-            Some(_) => return Err(not_leased(&name, "the total is used up")),
+        match units_left.iter_mut().find(|total| total.name == name) {
+            None => units_left.push(UnitsLeft { name, units }),
+            Some(total) if total.units > 0 => total.units = 0,
+            Some(_) => return Err(lease_error(&name, "the total is used up")),
         }
         Ok(())
     }
 
-    /// Settles what a saved turn gives back or owes.
-    pub(super) async fn settle(&self, moves: &UnitMoves, deadline: Instant) {
-        self.settle_doubtful(moves);
-        if !moves.given_back.is_empty() {
-            Box::pin(with_store_timeout(deadline, self.shared.leases.release(&moves.given_back))).await;
+    /// Settles the units that a saved turn releases or owes.
+    pub(super) async fn settle_units(&self, changes: &UnitMoves, deadline: Instant) {
+        self.charge_owed_units(changes);
+        if !changes.given_back.is_empty() {
+            Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.given_back))).await;
         }
     }
 
-    /// A turn that may have been saved owes, and gives nothing back.
-    pub(super) fn settle_doubtful(&self, moves: &UnitMoves) {
-        self.shared.leases.add(&moves.owed, -1);
+    /// Charges the units owed by a turn that may have been saved. Releases none.
+    pub(super) fn charge_owed_units(&self, changes: &UnitMoves) {
+        self.shared.leases.add(&changes.owed, -1);
     }
 
-    /// The turn was certainly not saved: its units are there for others.
-    pub(super) fn untake(&self, moves: &UnitMoves) {
-        self.shared.leases.add(moves.taken.iter().map(|taking| &taking.unit), 1);
+    /// Releases the units taken by a turn that was definitely not saved.
+    pub(super) fn release_units(&self, changes: &UnitMoves) {
+        self.shared.leases.add(changes.taken.iter().map(|taken| &taken.unit), 1);
     }
 }
 
-fn not_leased(total: &str, why: &str) -> TurnError {
+fn lease_error(total: &str, reason: &str) -> TurnError {
     let cap = total.split(['/', '@']).next().unwrap_or(total);
-    TurnError::Unavailable(format!("no unit of {cap} could be leased: {why}"))
+    TurnError::Unavailable(format!("no unit of {cap} could be leased: {reason}"))
 }

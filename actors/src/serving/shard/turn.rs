@@ -40,7 +40,7 @@ const STORE_TIMEOUT_MIN_MS: u64 = 500;
 
 /// A customer between activation and save.
 pub(super) struct ActiveCustomer {
-    /// As stored; `None` for one never seen.
+    /// The stored row, or `None` for a new customer.
     stored: Option<StoredCustomer>,
     /// The validated snapshot. Erasure works even if validation failed.
     snapshot: Result<Snapshot, TurnError>,
@@ -59,102 +59,104 @@ impl Shard {
         &self,
         mut call: CustomerCall,
     ) -> (Result<CallResponse, TurnError>, Vec<DueRow>) {
-        let began = Instant::now();
-        let turns = metrics::turn_metrics(&call.command);
+        let started_at = Instant::now();
+        let turn_metrics = metrics::turn_metrics(&call.command);
         let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);
-        span.record("rapport.command", turns.command);
+        span.record("rapport.command", turn_metrics.command);
         span.record("rapport.shard", i64::from(self.id.0));
-        let mut done = Vec::new();
-        let result = self.apply_and_save(&call, &mut done).await;
-        span.end(turns.record(result.as_ref().err(), began.elapsed()));
-        let mut done = if result.is_ok() { self.due_rows(&call.customer, done) } else { Vec::new() };
-        if !done.is_empty() && matches!(*call.command, Command::Dispatched(_)) {
-            done = self.discard_due(done);
+        let mut finished_timers = Vec::new();
+        let result = self.apply_and_save(&call, &mut finished_timers).await;
+        span.end(turn_metrics.record(result.as_ref().err(), started_at.elapsed()));
+        let mut finished_timers =
+            if result.is_ok() { self.due_rows(&call.customer, finished_timers) } else { Vec::new() };
+        if !finished_timers.is_empty() && matches!(*call.command, Command::Dispatched(_)) {
+            finished_timers = self.cancel_timers(finished_timers);
         }
-        (result, done)
+        (result, finished_timers)
     }
 
     async fn apply_and_save(
         &self,
         call: &CustomerCall,
-        done: &mut Vec<Timestamp>,
+        finished_timers: &mut Vec<Timestamp>,
     ) -> Result<CallResponse, TurnError> {
         if Instant::now() >= call.deadline {
             return Err(TurnError::DeadlinePassed);
         }
-        self.still_owner().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
+        self.check_ownership().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
         let customer = self.activate(call).await?;
         if customer.snapshot.is_err() && *call.command == Command::Erase {
             return self.erase(call, &customer).await;
         }
-        let (mut outcome, after) = self.apply_within_totals(call, &customer).await?;
-        *done = std::mem::take(&mut outcome.due.done);
-        let is_new_customer = customer.stored.is_none() && matches!(after, EntryAfter::Kept(_));
-        let revision = match after {
+        let (mut outcome, update) = self.apply_within_totals(call, &customer).await?;
+        *finished_timers = std::mem::take(&mut outcome.due.done);
+        let is_new_customer = customer.stored.is_none() && matches!(update, EntryAfter::Kept(_));
+        let revision = match update {
             EntryAfter::Kept(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
             EntryAfter::Same => {
                 // A dry run checks totals but consumes no units.
-                self.settle(&outcome.units, call.deadline).await;
+                self.settle_units(&outcome.units, call.deadline).await;
                 if matches!(*call.command, Command::Timer(_)) {
-                    self.make_certain(call, &customer).await?;
+                    self.settle_unknown_writes(call, &customer).await?;
                 }
                 self.claim_row(call, &customer).await?
             }
             EntryAfter::Nothing => return self.erase(call, &customer).await,
         };
-        self.still_owner().map_err(|()| lost_lease(&outcome))?;
+        self.check_ownership().map_err(|()| lost_lease(&outcome))?;
         // Dispatch only now that the turn is durable and ownership is confirmed.
-        for mut dispatch in outcome.dispatches.drain(..) {
-            dispatch.traceparent.clone_from(&call.traceparent);
-            self.shared.options.dispatcher.enqueue(dispatch, self.epoch.0);
+        for mut message in outcome.dispatches.drain(..) {
+            message.traceparent.clone_from(&call.traceparent);
+            self.shared.options.dispatcher.enqueue(message, self.epoch.0);
         }
         outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
         metrics::record_ledger_entries(&outcome.plans);
         metrics::record_order_transitions(&outcome.orders);
         metrics::record_refused_journeys(outcome.turned_away);
         outcome.refused_by.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
-        Ok(CallResponse { is_new_customer, ..self.answer(call, outcome.reply, revision) })
+        Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
     }
 
-    /// Queues a message of another node here. It concerns no customer, so it needs no turn.
+    /// Queues a message relayed by another node. It touches no customer state, so it needs no turn.
     pub(super) fn relay(
         &self,
         call: &CustomerCall,
         message: &OutboundMessage,
         epoch: u64,
     ) -> Result<CallResponse, TurnError> {
-        self.still_owner().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
+        self.check_ownership().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
         self.shared.options.dispatcher.enqueue(message.clone(), epoch);
         let busy_ms = self.shared.options.dispatcher.backlog.busy_for(&message.channel).as_millis() as u64;
-        Ok(self.answer(call, Reply::Relayed { busy_ms }, 0))
+        Ok(self.build_response(call, Reply::Relayed { busy_ms }, 0))
     }
 
     /// Gets the customer from the cache or the store. State written by a former owner is cached only after its takeover.
     async fn activate(&self, call: &CustomerCall) -> Result<ActiveCustomer, TurnError> {
-        if let Some(idle) = self.resident().touch(&call.customer) {
+        if let Some(idle) = self.cache().touch(&call.customer) {
             let snapshot = Arc::clone(idle.snapshot.bytes());
             let stored = StoredCustomer { fence: self.fence(), revision: idle.revision, snapshot };
             return Ok(ActiveCustomer { stored: Some(stored), snapshot: Ok(idle.snapshot) });
         }
         self.wait_for_rate_limit(call.deadline).await?;
-        let key = key_of(&call.customer);
-        let span = TraceSpan::of_store("store load", call.traceparent.as_ref());
+        let key = customer_key(&call.customer);
+        let span = TraceSpan::for_store_request("store load", call.traceparent.as_ref());
         let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.priority).load(&key)).await;
         span.end_with(loaded.as_ref());
         let stored = match loaded {
             None => return Err(TurnError::Unavailable("reading the customer took too long".to_owned())),
-            Some(loaded) => loaded.map_err(|error| not_applied(error, self.id.0))?,
+            Some(loaded) => loaded.map_err(|error| to_turn_error(error, self.id.0))?,
         };
         let Some(stored) = stored else {
             return Ok(ActiveCustomer { stored: None, snapshot: Ok(Snapshot::none()) });
         };
-        let whose = stored.fence.cmp(&self.fence());
-        if whose == Ordering::Greater {
+        let fence_order = stored.fence.cmp(&self.fence());
+        if fence_order == Ordering::Greater {
             return Err(TurnError::NotOwner { shard: self.id.0 });
         }
-        let active = ActiveCustomer { snapshot: self.checked(call, &stored.snapshot), stored: Some(stored) };
-        if whose == Ordering::Equal {
-            self.keep(call, &active);
+        let active =
+            ActiveCustomer { snapshot: self.validate_snapshot(call, &stored.snapshot), stored: Some(stored) };
+        if fence_order == Ordering::Equal {
+            self.cache_customer(call, &active);
         }
         Ok(active)
     }
@@ -165,32 +167,32 @@ impl Shard {
         if wait_us == 0 {
             return Ok(());
         }
-        let moment = Instant::now() + Duration::from_micros(wait_us);
-        if moment >= deadline {
+        let ready_at = Instant::now() + Duration::from_micros(wait_us);
+        if ready_at >= deadline {
             return Err(TurnError::Overloaded { queue: "customers to be read", retry_after_ms: 1_000 });
         }
-        tokio::time::sleep_until(moment).await;
+        tokio::time::sleep_until(ready_at).await;
         Ok(())
     }
 
     /// Validates stored bytes once, so that turns can decode them lazily.
-    fn checked(&self, call: &CustomerCall, bytes: &Arc<[u8]>) -> Result<Snapshot, TurnError> {
-        let why = match check_stored(bytes) {
+    fn validate_snapshot(&self, call: &CustomerCall, bytes: &Arc<[u8]>) -> Result<Snapshot, TurnError> {
+        let error = match check_stored(bytes) {
             Ok(snapshot) => return Ok(snapshot),
-            Err(why) => why,
+            Err(error) => error,
         };
         tracing::error!(
             shard = self.id.0,
             customer = call.customer.pseudonym(),
-            why,
+            why = error,
             "can't read a stored customer"
         );
-        Err(TurnError::Corrupt(why))
+        Err(TurnError::Corrupt(error))
     }
 
-    fn keep(&self, call: &CustomerCall, active: &ActiveCustomer) {
+    fn cache_customer(&self, call: &CustomerCall, active: &ActiveCustomer) {
         if let Ok(snapshot) = &active.snapshot {
-            self.counted(|resident| resident.keep(&call.customer, snapshot.clone(), active.revision()));
+            self.update_cache(|cache| cache.insert(&call.customer, snapshot.clone(), active.revision()));
         }
     }
 
@@ -199,49 +201,52 @@ impl Shard {
         &self,
         call: &CustomerCall,
         active: &ActiveCustomer,
-        left: &[UnitsLeft],
+        units_left: &[UnitsLeft],
         lookups: &AddressLookups,
         misses: &mut Vec<DefinitionKey>,
     ) -> Result<(Outcome, EntryAfter), TurnError> {
         let before = active.snapshot.as_ref().map_err(TurnError::clone)?;
         let playbook = self.shared.playbook.current();
         let now = (self.shared.clock)();
-        let applied = catch_unwind(AssertUnwindSafe(|| {
+        let result = catch_unwind(AssertUnwindSafe(|| {
             let id = &call.customer;
             let entry = StoredEntry::open(id, before);
-            let own = match &entry {
+            let customer_playbook = match &entry {
                 StoredEntry::Customer(customer) => active_for(customer, &playbook),
                 StoredEntry::Alias(_) => Cow::Borrowed(&playbook),
             };
             let addresses = self.shared.options.addresses.as_ref().map(|_| lookups);
-            let turn = Turn { active: &own, now, before: before.bytes(), left, addresses };
+            let turn =
+                Turn { active: &customer_playbook, now, before: before.bytes(), left: units_left, addresses };
             let applied = entry.apply(id, &call.command, call.via.as_ref(), turn);
-            *misses = own.definitions.take_misses();
+            *misses = customer_playbook.definitions.take_misses();
             applied
         }));
-        let (outcome, after) = applied.map_err(|_| {
+        let (outcome, update) = result.map_err(|_| {
             tracing::error!(shard = self.id.0, customer = call.customer.pseudonym(), "a turn panicked");
             TurnError::Corrupt("a turn of this customer failed; nothing was changed".to_owned())
         })?;
-        match after {
-            EntryAfter::Kept(snapshot) if snapshot.len() > bytes_max(&call.command) => {
-                Ok((Outcome::refused("customer_too_large", too_large(snapshot.len())), EntryAfter::Same))
-            }
+        match update {
+            EntryAfter::Kept(snapshot) if snapshot.len() > bytes_max(&call.command) => Ok((
+                Outcome::refused("customer_too_large", too_large_message(snapshot.len())),
+                EntryAfter::Same,
+            )),
             _ if self.overruns_channel(&call.command, &outcome) => {
                 Ok((Outcome::refused(CHANNEL_BUSY, "the channel has enough to send"), EntryAfter::Same))
             }
-            after => Ok((outcome, after)),
+            update => Ok((outcome, update)),
         }
     }
 
     /// Whether a campaign run would add a message to a busy channel. Only the outcome names the channel of a journey or a preference.
     fn overruns_channel(&self, command: &Command, outcome: &Outcome) -> bool {
-        let is_of_run = match command {
+        let is_campaign_run = match command {
             Command::Decide(request) => request.run.is_some(),
             command => matches!(command, Command::EnterJourney(_)),
         };
         let backlog = &self.shared.options.dispatcher.backlog;
-        is_of_run && outcome.dispatches.iter().any(|message| !backlog.busy_for(&message.channel).is_zero())
+        is_campaign_run
+            && outcome.dispatches.iter().any(|message| !backlog.busy_for(&message.channel).is_zero())
     }
 
     /// Stores the timer, saves, and settles units of totals. A save with an unknown outcome consumes its units.
@@ -253,18 +258,18 @@ impl Shard {
         outcome: &Outcome,
     ) -> Result<u64, TurnError> {
         if outcome.has_new_unsent {
-            Box::pin(self.index_unsent(call)).await.inspect_err(|_| self.untake(&outcome.units))?;
+            Box::pin(self.index_unsent(call)).await.inspect_err(|_| self.release_units(&outcome.units))?;
         }
-        let saved = match self.record_due(call, outcome.due.noted).await {
+        let result = match self.store_timer(call, outcome.due.noted).await {
             Ok(()) => self.save(call, before, snapshot, outcome).await,
             Err(error) => Err(error),
         };
-        match &saved {
-            Ok(_) => self.settle(&outcome.units, call.deadline).await,
-            Err(TurnError::MaybeApplied(_)) => self.settle_doubtful(&outcome.units),
-            Err(_) => self.untake(&outcome.units),
+        match &result {
+            Ok(_) => self.settle_units(&outcome.units, call.deadline).await,
+            Err(TurnError::MaybeApplied(_)) => self.charge_owed_units(&outcome.units),
+            Err(_) => self.release_units(&outcome.units),
         }
-        saved
+        result
     }
 
     /// Makes the turn durable. On failure or an unknown outcome, evicts the customer so that the next call reloads it.
@@ -277,7 +282,7 @@ impl Shard {
     ) -> Result<u64, TurnError> {
         let revision = before.revision() + 1;
         let save = Save {
-            customer: key_of(&call.customer),
+            customer: customer_key(&call.customer),
             fence: self.fence(),
             revision,
             snapshot: Arc::clone(snapshot.bytes()),
@@ -287,18 +292,18 @@ impl Shard {
             plans: plan_rows(outcome),
             facts: self.fact_row(outcome, revision),
         };
-        let span = TraceSpan::of_store("store save", call.traceparent.as_ref());
-        let saved = with_store_timeout(call.deadline, self.shared.store_for(call.priority).save(save)).await;
-        span.end_with(saved.as_ref());
-        let error = match saved {
+        let span = TraceSpan::for_store_request("store save", call.traceparent.as_ref());
+        let result = with_store_timeout(call.deadline, self.shared.store_for(call.priority).save(save)).await;
+        span.end_with(result.as_ref());
+        let error = match result {
             Some(Ok(())) => {
-                self.counted(|resident| resident.keep(&call.customer, snapshot, revision));
+                self.update_cache(|cache| cache.insert(&call.customer, snapshot, revision));
                 return Ok(revision);
             }
-            Some(Err(error)) => not_applied(error, self.id.0),
+            Some(Err(error)) => to_turn_error(error, self.id.0),
             None => TurnError::MaybeApplied("saving took too long".to_owned()),
         };
-        self.counted(|resident| resident.forget(&call.customer));
+        self.update_cache(|cache| cache.remove(&call.customer));
         Err(error)
     }
 
@@ -306,11 +311,11 @@ impl Shard {
     async fn claim_row(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<u64, TurnError> {
         let Some(stored) = &active.stored else { return Ok(0) };
         if stored.fence < self.fence() {
-            let key = key_of(&call.customer);
-            let taken = self.shared.store_for(call.priority).take_over(&key, self.fence(), stored);
-            match with_store_timeout(call.deadline, taken).await {
-                Some(Ok(())) => self.keep(call, active),
-                Some(Err(error)) => return Err(as_not_applied(not_applied(error, self.id.0))),
+            let key = customer_key(&call.customer);
+            let takeover = self.shared.store_for(call.priority).take_over(&key, self.fence(), stored);
+            match with_store_timeout(call.deadline, takeover).await {
+                Some(Ok(())) => self.cache_customer(call, active),
+                Some(Err(error)) => return Err(as_not_applied(to_turn_error(error, self.id.0))),
                 None => {
                     return Err(TurnError::Unavailable("taking the customer over took too long".to_owned()));
                 }
@@ -320,12 +325,16 @@ impl Shard {
     }
 
     /// Settles earlier writes with unknown outcomes. The sender of a timer command may rely on this.
-    async fn make_certain(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<(), TurnError> {
-        let key = key_of(&call.customer);
+    async fn settle_unknown_writes(
+        &self,
+        call: &CustomerCall,
+        active: &ActiveCustomer,
+    ) -> Result<(), TurnError> {
+        let key = customer_key(&call.customer);
         let store = self.shared.store_for(call.priority);
-        let certain = store.make_certain(&key, self.fence(), active.stored.as_ref());
-        match with_store_timeout(call.deadline, certain).await {
-            Some(certain) => certain.map_err(|error| as_not_applied(not_applied(error, self.id.0))),
+        let request = store.make_certain(&key, self.fence(), active.stored.as_ref());
+        match with_store_timeout(call.deadline, request).await {
+            Some(result) => result.map_err(|error| as_not_applied(to_turn_error(error, self.id.0))),
             None => {
                 Err(TurnError::Unavailable("confirming the customer's stored state timed out".to_owned()))
             }
@@ -333,33 +342,33 @@ impl Shard {
     }
 
     async fn erase(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<CallResponse, TurnError> {
-        let key = key_of(&call.customer);
-        let span = TraceSpan::of_store("store erase", call.traceparent.as_ref());
-        let erased = with_store_timeout(
+        let key = customer_key(&call.customer);
+        let span = TraceSpan::for_store_request("store erase", call.traceparent.as_ref());
+        let result = with_store_timeout(
             call.deadline,
             self.shared.store_for(call.priority).erase(&key, self.fence(), active.revision()),
         )
         .await;
-        span.end_with(erased.as_ref());
-        self.counted(|resident| resident.forget(&call.customer));
-        let erasure = match erased {
+        span.end_with(result.as_ref());
+        self.update_cache(|cache| cache.remove(&call.customer));
+        let erasure = match result {
             Some(Ok(erasure)) => erasure,
-            Some(Err(error)) => return Err(not_applied(error, self.id.0)),
+            Some(Err(error)) => return Err(to_turn_error(error, self.id.0)),
             None => return Err(TurnError::MaybeApplied("erasing took too long".to_owned())),
         };
-        self.still_owner().map_err(|()| TurnError::MaybeApplied("the lease expired".to_owned()))?;
+        self.check_ownership().map_err(|()| TurnError::MaybeApplied("the lease expired".to_owned()))?;
         let at = (self.shared.clock)();
         let receipt = Receipt {
             receipt_id: receipt_id(self.id.0, active.revision(), at.ms()),
             at,
             removed: [erasure.snapshots, erasure.contacts, erasure.decisions, erasure.plans],
         };
-        Ok(self.answer(call, Reply::Erased(receipt), 0))
+        Ok(self.build_response(call, Reply::Erased(receipt), 0))
     }
 
-    /// Whether this node still owns the shard under the epoch it began with, by its lease on the monotonic clock.
-    pub(super) fn still_owner(&self) -> Result<(), ()> {
-        if self.shared.holds(self.id, self.epoch) { Ok(()) } else { Err(()) }
+    /// Checks the lease, on the monotonic clock, to confirm that this node still owns the shard under the same epoch.
+    pub(super) fn check_ownership(&self) -> Result<(), ()> {
+        if self.shared.owns_shard(self.id, self.epoch) { Ok(()) } else { Err(()) }
     }
 
     fn fact_row(&self, outcome: &Outcome, revision: u64) -> Option<FactRow> {
@@ -373,12 +382,12 @@ impl Shard {
         Some(FactRow { at_ms, body: body.into(), personal: personal.into(), owner: self.owner.clone() })
     }
 
-    /// The epoch as the store sees it.
+    /// The epoch as the store's fencing token.
     pub(super) fn fence(&self) -> Fence {
         Fence(self.epoch.0)
     }
 
-    fn answer(&self, call: &CustomerCall, reply: Reply, revision: u64) -> CallResponse {
+    fn build_response(&self, call: &CustomerCall, reply: Reply, revision: u64) -> CallResponse {
         CallResponse {
             customer: call.customer.clone(),
             reply,
@@ -393,23 +402,22 @@ impl Shard {
 /// Validates stored bytes.
 pub(crate) fn check_stored(bytes: &Arc<[u8]>) -> Result<Snapshot, String> {
     match catch_unwind(|| Snapshot::check_entry(Arc::clone(bytes))) {
-        Ok(checked) => checked.map_err(|error| error.to_string()),
+        Ok(result) => result.map_err(|error| error.to_string()),
         Err(_) => Err("checking it panicked".to_owned()),
     }
 }
 
 /// Awaits a store request until the deadline, but at least for the minimum store timeout. `None` on timeout.
-pub(super) async fn with_store_timeout<T>(deadline: Instant, answer: impl Future<Output = T>) -> Option<T> {
-    let until = deadline.max(Instant::now() + Duration::from_millis(STORE_TIMEOUT_MIN_MS));
-    timeout_at(until, answer).await.ok()
+pub(super) async fn with_store_timeout<T>(deadline: Instant, request: impl Future<Output = T>) -> Option<T> {
+    let extended_deadline = deadline.max(Instant::now() + Duration::from_millis(STORE_TIMEOUT_MIN_MS));
+    timeout_at(extended_deadline, request).await.ok()
 }
 
-fn key_of(customer: &CustomerId) -> CustomerKey {
+fn customer_key(customer: &CustomerId) -> CustomerKey {
     CustomerKey { hash: customer.hash64(), id: customer.to_arc() }
 }
 
-/// What a store's error means for the caller.
-pub(super) fn not_applied(error: StoreError, shard: u32) -> TurnError {
+pub(super) fn to_turn_error(error: StoreError, shard: u32) -> TurnError {
     match error {
         StoreError::Fenced { .. } => TurnError::NotOwner { shard },
         StoreError::Busy { .. } => TurnError::Overloaded { queue: "the store", retry_after_ms: 200 },
@@ -439,30 +447,30 @@ fn bytes_max(command: &Command) -> usize {
     }
 }
 
-fn too_large(bytes: usize) -> String {
+fn too_large_message(bytes: usize) -> String {
     format!(
         "the customer would take {bytes} bytes, at most {SNAPSHOT_BYTES_MAX} are kept; nothing was changed. \
          Unset tags or send shorter texts"
     )
 }
 
-/// The lease ran out between save and reply: what was saved may be a former owner's.
+/// The error for a lease that expired between save and reply. The save may have come from a former owner.
 fn lost_lease(outcome: &Outcome) -> TurnError {
     let detail = if outcome.changed { "the lease expired after the save" } else { "the lease expired" };
     TurnError::MaybeApplied(detail.to_owned())
 }
 
 fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
-    let steps = |id: &str| outcome.traces.iter().find(|trace| trace.contact_id == *id);
+    let find_trace = |id: &str| outcome.traces.iter().find(|trace| trace.contact_id == *id);
     let row = |contact: &engine::customer::contact_history::Contact| ContactRow {
         contact_id: contact.id.clone(),
         at_ms: contact.reserved_at.ms(),
-        body: row_with_steps(contact, steps(&contact.id).map_or(&[], |trace| &trace.steps)).into(),
+        body: row_with_steps(contact, find_trace(&contact.id).map_or(&[], |trace| &trace.steps)).into(),
     };
     outcome.contacts.iter().map(row).collect()
 }
 
-/// The decisions of a turn as they are stored.
+/// Encodes a turn's decisions as store rows.
 pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
     const { assert!(CHAIN_SPAN_MS < CHAIN_GRACE_MS, "stores keep what a chain needs") };
     assert_eq!(outcome.decisions.len(), outcome.frames.len(), "every decision is logged");

@@ -1,19 +1,19 @@
 //! The index of customers who have unsent messages: one plain row each, which expires with the customer's newest such message.
 //!
-//! A row is written before the save that needs it, so none is missing. Readers load the customer, so a row too many is harmless.
+//! A row is written before the save that needs it, so none is missing. Readers load the customer, so an extra row is harmless.
 
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
-use crate::serving::shard::turn::{as_not_applied, not_applied, with_store_timeout};
+use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_timeout};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::UNSENT_KEPT_MS;
 use storage::Row;
 
-/// The partitions of the index. They stay below 100,000 rows when a campaign to 25 million customers is given up.
+/// The number of partitions. Each stays below 100,000 rows even if a campaign to 25 million customers fails entirely.
 pub const BUCKET_COUNT: u32 = 256;
 
-/// The name of one of them.
+/// The partition name for a bucket.
 pub fn partition(bucket: u32) -> String {
     format!("unsent/{bucket}")
 }
@@ -36,7 +36,7 @@ impl Shard {
         let write =
             self.shared.store_for(call.priority).write_rows(vec![row(&call.customer, now_ms)], now_ms);
         match with_store_timeout(call.deadline, write).await {
-            Some(written) => written.map_err(|error| as_not_applied(not_applied(error, self.id.0))),
+            Some(result) => result.map_err(|error| as_not_applied(to_turn_error(error, self.id.0))),
             None => Err(TurnError::Unavailable("indexing an unsent message took too long".to_owned())),
         }
     }

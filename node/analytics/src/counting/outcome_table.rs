@@ -4,7 +4,7 @@ use super::merger::Merger;
 use super::{TICK, UNWOKEN_EVERY, is_woken_within};
 use crate::learner::apart;
 use actors::serving::evidence::{CURRENT_TABLE, load_evidence_table, load_evidence_table_with_base};
-use actors::serving::tables::Chain;
+use actors::serving::tables::DeltaChain;
 use learning::EvidenceTable;
 use learning::schedule::table_is_due;
 use node_runtime::jobs::{Job, JobContext};
@@ -42,7 +42,7 @@ pub(super) fn start_job(core: &Arc<Core>) {
 /// Publishes the merger's counts.
 pub(super) struct Publisher {
     revision: Revision,
-    chain: Chain,
+    chain: DeltaChain,
     last: EvidenceTable,
     /// When the first impression in that table stops waiting for its response.
     next_silence: Option<Timestamp>,
@@ -57,7 +57,13 @@ impl Publisher {
             None => EvidenceTable::freeze(learning::OutcomeCounts::default()),
         };
         let next_silence = last.counts().next_silence();
-        Ok(Publisher { revision, chain: Chain::default(), last, next_silence, published_at: Instant::now() })
+        Ok(Publisher {
+            revision,
+            chain: DeltaChain::default(),
+            last,
+            next_silence,
+            published_at: Instant::now(),
+        })
     }
 
     /// Stores a table and then names it, so that a replay finds it. Returns false if another node has published one.

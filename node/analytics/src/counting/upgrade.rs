@@ -7,7 +7,7 @@ use super::merger::PLAN;
 use crate::results::counts::Activity;
 use crate::results::rows::{ACTIVITY_KEY, GroupsByDay, activity_partition, groups_partition};
 use actors::serving::evidence::{CURRENT_TABLE, sum_legacy_counts};
-use actors::serving::tables::Chain;
+use actors::serving::tables::DeltaChain;
 use learning::EvidenceTable;
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::kv::{Document, Format};
@@ -70,7 +70,7 @@ pub(super) async fn move_released(
     }
     if !delta.outcomes.is_empty() {
         let table = EvidenceTable::freeze(delta.outcomes.clone());
-        Chain::default().put(store, table.id(), table.bytes(), now).await?;
+        DeltaChain::default().put(store, table.id(), table.bytes(), now).await?;
         store.compare_and_set(CURRENT_TABLE, None, table.id()).await?;
         store.compare_and_set(HAS_RELEASED_OUTCOMES, None, "yes").await?;
     }

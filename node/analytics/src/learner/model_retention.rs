@@ -26,7 +26,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         let learned = active.as_ref().and_then(|active| active.interactions.as_ref()).map(|table| table.id());
         let mut kept = Ok(());
         for table in evidence.into_iter().chain(learned) {
-            kept = kept.and(tables::keep(&*store, table, clock()).await);
+            kept = kept.and(tables::retain(&*store, table, clock()).await);
         }
         let before = Timestamp::from_ms(expiry(&core.options, clock()).decisions_ms);
         let tables = kept.and(tables::purge(&*store, before, clock()).await)?;

@@ -1,7 +1,7 @@
 //! What learners and nodes share: the document that names the active table, and the tables themselves.
 
 use super::accumulation::Checkpoint;
-use actors::serving::tables::Chain;
+use actors::serving::tables::DeltaChain;
 use learning::InteractionTable;
 use node_runtime::store::kv::Document;
 use playbook::{Name, Timestamp};
@@ -33,5 +33,5 @@ pub async fn store_table(
     table: &InteractionTable,
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    Chain::default().put(store, table.id(), table.bytes(), now).await
+    DeltaChain::default().put(store, table.id(), table.bytes(), now).await
 }

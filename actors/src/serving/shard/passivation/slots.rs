@@ -4,17 +4,17 @@
 //! reuse; measured, they exceeded the slots themselves.
 
 use super::IdleCustomer;
-use super::kept_id::KeptId;
+use super::compact_id::CompactId;
 use std::ops::{Index, IndexMut};
 
 /// Slots per chunk: half a kilobyte.
-const PIECE: usize = 8;
+const CHUNK_SLOTS: usize = 8;
 
 /// The null index.
 const NO_SLOT: u32 = u32::MAX;
 
 pub(super) struct IdleSlot {
-    pub idle: Option<(KeptId, IdleCustomer)>,
+    pub idle: Option<(CompactId, IdleCustomer)>,
     /// The next slot in its queue.
     next: u32,
     pub uses: u8,
@@ -28,17 +28,17 @@ pub(super) enum IdleQueue {
     Main,
 }
 
-/// The ends of a queue. Those in it are linked by their slots.
+/// The head and tail of a queue, which is a linked list through the slots.
 struct QueueEnds {
     first: u32,
     last: u32,
 }
 
-/// Slots by number, from 0, and the queues they stand in.
+/// The slots, indexed from 0, and their eviction queues.
 #[derive(Default)]
 pub(super) struct IdleSlots {
     #[expect(clippy::vec_box, reason = "pieces stay where they are while their list grows")]
-    pieces: Vec<Box<[IdleSlot; PIECE]>>,
+    chunks: Vec<Box<[IdleSlot; CHUNK_SLOTS]>>,
     count: usize,
     queues: [QueueEnds; 2],
 }
@@ -50,8 +50,8 @@ impl IdleSlots {
 
     /// Adds an empty slot and returns its index.
     pub fn add(&mut self) -> u32 {
-        if self.count == self.pieces.len() * PIECE {
-            self.pieces.push(Box::default());
+        if self.count == self.chunks.len() * CHUNK_SLOTS {
+            self.chunks.push(Box::default());
         }
         self.count += 1;
         (self.count - 1) as u32
@@ -61,7 +61,7 @@ impl IdleSlots {
         self.queues[queue as usize].first == NO_SLOT
     }
 
-    /// Puts a slot that stands in no queue at the end of one.
+    /// Appends a slot to a queue. The slot must not be queued already.
     pub fn push_back(&mut self, queue: IdleQueue, ix: u32) {
         let last = std::mem::replace(&mut self.queues[queue as usize].last, ix);
         match last {
@@ -98,13 +98,13 @@ impl Index<u32> for IdleSlots {
     type Output = IdleSlot;
 
     fn index(&self, ix: u32) -> &IdleSlot {
-        &self.pieces[ix as usize / PIECE][ix as usize % PIECE]
+        &self.chunks[ix as usize / CHUNK_SLOTS][ix as usize % CHUNK_SLOTS]
     }
 }
 
 impl IndexMut<u32> for IdleSlots {
     fn index_mut(&mut self, ix: u32) -> &mut IdleSlot {
-        &mut self.pieces[ix as usize / PIECE][ix as usize % PIECE]
+        &mut self.chunks[ix as usize / CHUNK_SLOTS][ix as usize % CHUNK_SLOTS]
     }
 }
 
@@ -115,21 +115,21 @@ mod tests {
     use std::collections::VecDeque;
 
     proptest! {
-        /// Linked slots are served as a plain queue would serve them.
+        /// The intrusive queues behave like `VecDeque`.
         #[test]
         fn slot_queues_are_fifo(steps in proptest::collection::vec(any::<(bool, bool)>(), 0..200)) {
             let mut slots = IdleSlots::default();
-            let mut plain = [VecDeque::new(), VecDeque::new()];
-            for (proven, comes) in steps {
-                let queue = if proven { IdleQueue::Main } else { IdleQueue::Probation };
-                if comes {
+            let mut model = [VecDeque::new(), VecDeque::new()];
+            for (is_main, is_push) in steps {
+                let queue = if is_main { IdleQueue::Main } else { IdleQueue::Probation };
+                if is_push {
                     let ix = slots.add();
                     slots.push_back(queue, ix);
-                    plain[queue as usize].push_back(ix);
+                    model[queue as usize].push_back(ix);
                 } else {
-                    prop_assert_eq!(slots.pop_front(queue), plain[queue as usize].pop_front());
+                    prop_assert_eq!(slots.pop_front(queue), model[queue as usize].pop_front());
                 }
-                prop_assert_eq!(slots.is_queue_empty(queue), plain[queue as usize].is_empty());
+                prop_assert_eq!(slots.is_queue_empty(queue), model[queue as usize].is_empty());
             }
         }
     }

@@ -6,11 +6,11 @@ fn id(n: usize) -> CustomerId {
     CustomerId::new(&format!("customer {n}")).expect("an id")
 }
 
-fn keep(resident: &mut Resident, n: usize) {
-    resident.keep(&id(n), Snapshot::unchecked(vec![0; 1000]), 1);
+fn keep(resident: &mut CustomerCache, n: usize) {
+    resident.insert(&id(n), Snapshot::unchecked(vec![0; 1000]), 1);
 }
 
-fn scan(resident: &mut Resident, budget: u64, customers: std::ops::Range<usize>) {
+fn scan(resident: &mut CustomerCache, budget: u64, customers: std::ops::Range<usize>) {
     for n in customers {
         keep(resident, n);
         resident.free_bytes(resident.bytes.saturating_sub(budget), |_| false);
@@ -18,14 +18,14 @@ fn scan(resident: &mut Resident, budget: u64, customers: std::ops::Range<usize>)
     }
 }
 
-fn left(resident: &Resident, customers: std::ops::Range<usize>) -> usize {
+fn left(resident: &CustomerCache, customers: std::ops::Range<usize>) -> usize {
     customers.filter(|n| resident.find(&id(*n)).is_some()).count()
 }
 
 /// Not one of the hot customers is touched while the scan runs.
 #[test]
 fn a_scan_does_not_push_out_those_in_use() {
-    let mut resident = Resident::default();
+    let mut resident = CustomerCache::default();
     for n in 0..100 {
         keep(&mut resident, n);
         resident.touch(&id(n));
@@ -38,7 +38,7 @@ fn a_scan_does_not_push_out_those_in_use() {
 
 #[test]
 fn a_new_working_set_evicts_the_old_one() {
-    let mut resident = Resident::default();
+    let mut resident = CustomerCache::default();
     for n in 0..100 {
         keep(&mut resident, n);
         resident.touch(&id(n));
@@ -56,7 +56,7 @@ fn a_new_working_set_evicts_the_old_one() {
 /// A hit in the ghost queue protects an entry from immediate eviction.
 #[test]
 fn a_ghost_hit_enters_the_main_queue() {
-    let mut resident = Resident::default();
+    let mut resident = CustomerCache::default();
     for n in 0..100 {
         keep(&mut resident, n);
     }
@@ -70,19 +70,19 @@ fn a_ghost_hit_enters_the_main_queue() {
 
 #[test]
 fn bytes_are_counted_and_given_back() {
-    let mut resident = Resident::default();
+    let mut resident = CustomerCache::default();
     for n in 0..5 {
         keep(&mut resident, n);
     }
-    resident.keep(&id(0), Snapshot::unchecked(vec![0; 10]), 2);
+    resident.insert(&id(0), Snapshot::unchecked(vec![0; 10]), 2);
     assert_eq!(resident.touch(&id(0)).map(|idle| idle.revision), Some(2));
     for n in 0..5 {
-        resident.forget(&id(n));
+        resident.remove(&id(n));
     }
     assert_eq!((resident.size(), resident.probation_bytes), ((0, 0), 0));
     for n in 0..1_000 {
         keep(&mut resident, n % 7);
-        resident.forget(&id(n % 7));
+        resident.remove(&id(n % 7));
     }
     assert!(resident.slots.len() <= 5, "a forgotten customer's slot is used again");
 }
@@ -95,7 +95,7 @@ fn a_slot_is_no_larger_than_it_is_counted() {
 
 #[test]
 fn a_customer_in_service_stays() {
-    let mut resident = Resident::default();
+    let mut resident = CustomerCache::default();
     for n in 0..3 {
         keep(&mut resident, n);
     }
