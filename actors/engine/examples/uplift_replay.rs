@@ -1,7 +1,7 @@
 //! The in-process half of `benches/models/uplift`: plays customers through the engine and the learner, one a minute, without HTTP or a store.
 //!
-//! Decisions, control groups, trials and training are a node's own code. This file stands in for the learner's sample, which at this
-//! size holds every example, and trains after every 500 customers.
+//! Decisions, control groups, trials and training use production code. This file replaces the learner's sample, which at this size holds
+//! every example, and trains after every 500 customers.
 //!
 //! Takes a playbook and a table with a header of tag ids. Each tab-separated line has the worth without a contact, then whether each
 //! offer would be accepted and the worth with it, then the tags. Prints the offer's number or -1, and the arm.
@@ -26,56 +26,61 @@ use playbook::base::value::Value;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Customers between two rounds of training. Responses and outcomes mature after as many.
-const ROUND: usize = 500;
+/// Customers per training round. Responses and outcomes mature after one round.
+const CUSTOMERS_PER_ROUND: usize = 500;
 
 fn main() {
-    let read = |place| {
-        std::fs::read_to_string(std::env::args().nth(place).expect("a playbook and a table"))
+    let read_file_arg = |arg_ix| {
+        std::fs::read_to_string(std::env::args().nth(arg_ix).expect("a playbook and a table"))
             .expect("readable")
     };
-    let compiled = compile(&[("playbook.yaml".to_owned(), read(1))], &Dictionary::default());
+    let compiled = compile(&[("playbook.yaml".to_owned(), read_file_arg(1))], &Dictionary::default());
     let start = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let mut active = Active::new(Arc::new(compiled.expect("a valid playbook").playbook), start);
-    let (table, playbook) = (read(2), Arc::clone(&active.playbook));
+    let (table, playbook) = (read_file_arg(2), Arc::clone(&active.playbook));
     let mut lines = table.lines().map(|line| line.split('\t').collect::<Vec<_>>());
-    let ids = lines.next().expect("a header");
-    let (mut waiting, mut gates) =
+    let tag_ids = lines.next().expect("a header");
+    let (mut pending, mut challenger_checks) =
         (VecDeque::<(CustomerId, LoggedDecision, bool, f64)>::new(), ChallengerChecks::new(None));
     let (mut training_examples, mut trials) = (Vec::<TrainingExample>::new(), Vec::<TrialExample>::new());
     for (number, fields) in lines.enumerate() {
         let now = start.plus_ms(number as i64 * MINUTE_MS);
-        if waiting.len() == 2 * ROUND {
-            let before = active.interactions.as_deref();
+        if pending.len() == 2 * CUSTOMERS_PER_ROUND {
+            let previous_table = active.interactions.as_deref();
             let models =
                 active.interactions.as_ref().map_or_else(Vec::new, |table| lay_out(&playbook, table));
-            for (id, logged, accepted, worth) in waiting.drain(..ROUND) {
-                if let Some(told) = logged.example(&id, &active, &models, accepted).expect("readable") {
-                    gates.judge(&told.example, told.first, &told.learned);
-                    training_examples.push(told.example);
+            for (id, logged, accepted, worth) in pending.drain(..CUSTOMERS_PER_ROUND) {
+                if let Some(labelled) = logged.example(&id, &active, &models, accepted).expect("readable") {
+                    challenger_checks.judge(&labelled.example, labelled.first, &labelled.learned);
+                    training_examples.push(labelled.example);
                 }
                 let trial = logged.trial_example(&id, &playbook).expect("readable");
-                trials.extend(trial.map(|one| TrialExample { worth, has_outcome: worth != 0.0, ..one }));
+                trials.extend(trial.map(|example| TrialExample {
+                    worth,
+                    has_outcome: worth != 0.0,
+                    ..example
+                }));
             }
             let (outcomes, upper) = (training_examples.len() as u64, UpperTiers::default());
             let table = Training {
                 training_examples: &training_examples,
                 sums: None,
                 outcomes,
-                before,
+                before: previous_table,
                 playbook: &playbook,
                 now,
                 upper,
             }
-            .run(&mut gates);
-            let effects = before.and_then(|table| table.upper.effects.as_ref());
+            .run(&mut challenger_checks);
+            let effects = previous_table.and_then(|table| table.upper.effects.as_ref());
             let effects = (!trials.is_empty()).then(|| EffectModel::learn(&trials, effects, now));
-            let table = with_effects(Some(table), before, effects).expect("a table");
+            let table = with_effects(Some(table), previous_table, effects).expect("a table");
             active = active.taught(Arc::new(table));
         }
-        let (results, tags) = fields.split_at(fields.len() - ids.len());
-        let value = |text: &str| text.parse().map_or_else(|_| Value::Bool(text == "True"), Value::Number);
-        let set = ids.iter().zip(tags).map(|(id, text)| ((*id).to_owned(), value(text))).collect();
+        let (results, tags) = fields.split_at(fields.len() - tag_ids.len());
+        let parse_value =
+            |text: &str| text.parse().map_or_else(|_| Value::Bool(text == "True"), Value::Number);
+        let set = tag_ids.iter().zip(tags).map(|(id, text)| ((*id).to_owned(), parse_value(text))).collect();
         let id = CustomerId::new(&format!("c{number}")).expect("an id");
         let logged = decide(&id, set, Turn { active: &active, now, before: &[], left: &[], addresses: None });
         let offer = logged
@@ -86,7 +91,7 @@ fn main() {
         println!("{} {}", offer.map_or(-1, |offer| offer as i64), logged.decision.arm.word());
         let accepted = offer.is_some_and(|offer| results[1 + 2 * offer] == "1");
         let worth = results[offer.map_or(0, |offer| 2 + 2 * offer)].parse().expect("a worth");
-        waiting.push_back((id, logged, accepted, worth));
+        pending.push_back((id, logged, accepted, worth));
     }
 }
 

@@ -143,7 +143,7 @@ impl Region {
             return;
         }
         let (placement, local_node) = (self.shared.ownership.placement(), self.shared.ownership.node());
-        self.timers().own(|shard| placement.owned(shard, local_node));
+        self.timers().update_ownership(|shard| placement.owned(shard, local_node));
         let shards = self.timers().take_reads((self.shared.clock)().ms(), READS_PER_ROUND);
         let mut shards = shards.into_iter();
         let mut reads: FuturesUnordered<_> =
@@ -168,11 +168,11 @@ impl Region {
             Ok(rows) => {
                 let rows: Vec<Row> =
                     rows.into_iter().map(|row| Row::new(row.shard, row.at_ms, row.customer)).collect();
-                self.timers().was_read(&read, &rows);
+                self.timers().record_read(&read, &rows);
                 Ok(())
             }
             Err(error) => {
-                self.timers().was_not_read(&read, now_ms);
+                self.timers().record_read_failure(&read, now_ms);
                 Err(error)
             }
         }
@@ -196,7 +196,7 @@ impl Region {
             Err(_) => false,
         };
         let now_ms = (self.shared.clock)().ms();
-        self.timers().was_fired(row, is_done, now_ms);
+        self.timers().record_fired(row, is_done, now_ms);
         is_done
     }
 

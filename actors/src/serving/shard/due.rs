@@ -69,7 +69,7 @@ impl Shard {
     /// Cancels the retry timer of a message whose result is known. Returns the rows that are still to be removed.
     pub(super) fn cancel_timers(&self, rows: Vec<DueRow>) -> Vec<DueRow> {
         for row in &rows {
-            self.shared.timers.queue().forget(&Row::new(row.shard, row.at_ms, row.customer.clone()));
+            self.shared.timers.queue().remove(&Row::new(row.shard, row.at_ms, row.customer.clone()));
         }
         self.shared.store.defer_due_removal(self.fence(), rows)
     }

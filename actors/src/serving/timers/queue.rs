@@ -7,17 +7,17 @@ use cluster::{Epoch, ShardId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How far ahead a shard is read: 1 hour, one bucket of a store that keeps hours.
-const AHEAD_MS: i64 = 3_600_000;
-/// Rows that one read takes in.
+/// How far ahead a shard is read: 1 hour, which is one bucket in a store that partitions timers by hour.
+const LOOKAHEAD_MS: i64 = 3_600_000;
+/// Maximum new rows per read.
 const ROWS_PER_READ: usize = 512;
-/// Rows in memory at most, some 100 bytes each; of more, those due last are left to a later read.
+/// Maximum rows in memory, at about 100 bytes each. Beyond that, the rows due last are left for a later read.
 const ROWS_MAX: usize = 100_000;
 /// The initial delay of the exponential backoff after a failed timer or read.
 const RETRY_MS: i64 = 5_000;
 const RETRY_MS_MAX: i64 = 600_000;
 /// Read as soon as possible.
-const AT_ONCE: i64 = i64::MIN;
+const IMMEDIATELY: i64 = i64::MIN;
 
 /// A row of the due index, unique per customer and time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,17 +44,17 @@ pub struct ShardRead {
     pub rows_max: usize,
 }
 
-/// Rows by when they are to be tried, and the shards they are of.
+/// Timer rows ordered by their next attempt, and each shard's read schedule.
 pub struct TimerQueue {
     shards: Vec<ShardTimers>,
-    rows: BTreeMap<Row, TimerTry>,
+    rows: BTreeMap<Row, TimerAttempt>,
     waiting: BTreeSet<(i64, Row)>,
-    /// Of shards whose rows are equally old, this one is read first; it moves on, so that none is always last.
+    /// Breaks ties between shards whose rows are equally old. Rotates, so that no shard starves.
     first_shard: usize,
 }
 
 #[derive(Clone, Copy)]
-struct TimerTry {
+struct TimerAttempt {
     /// `None` while in flight.
     at_ms: Option<i64>,
     failed_count: u32,
@@ -64,9 +64,9 @@ struct TimerTry {
 struct ShardTimers {
     /// `None` if another node owns the shard.
     epoch: Option<Epoch>,
-    /// When it is read again; rows due before are here.
+    /// When to read the shard again. Rows due earlier are in memory.
     read_at_ms: i64,
-    /// After a read that failed: not before this.
+    /// The end of the backoff after a failed read.
     not_before_ms: i64,
     row_count: usize,
     read_failed_count: u32,
@@ -76,7 +76,7 @@ impl ShardTimers {
     fn new(epoch: Option<Epoch>) -> Self {
         ShardTimers {
             epoch,
-            read_at_ms: AT_ONCE,
+            read_at_ms: IMMEDIATELY,
             not_before_ms: i64::MIN,
             row_count: 0,
             read_failed_count: 0,
@@ -95,39 +95,39 @@ impl TimerQueue {
     }
 
     /// Applies ownership changes: rereads shards with a new epoch, and drops the rows of lost shards.
-    pub fn own(&mut self, owned: impl Fn(ShardId) -> Option<Epoch>) {
+    pub fn update_ownership(&mut self, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) {
         for ix in 0..self.shards.len() as u32 {
-            let epoch = owned(ShardId(ix));
+            let epoch = owned_epoch(ShardId(ix));
             if self.shards[ix as usize].epoch == epoch {
                 continue;
             }
-            let of_shard = Row::new(ix, i64::MIN, "".into())..Row::new(ix + 1, i64::MIN, "".into());
-            let rows: Vec<Row> = self.rows.range(of_shard).map(|(row, _)| row.clone()).collect();
-            rows.iter().for_each(|row| self.forget(row));
+            let shard_range = Row::new(ix, i64::MIN, "".into())..Row::new(ix + 1, i64::MIN, "".into());
+            let rows: Vec<Row> = self.rows.range(shard_range).map(|(row, _)| row.clone()).collect();
+            rows.iter().for_each(|row| self.remove(row));
             self.shards[ix as usize] = ShardTimers::new(epoch);
         }
     }
 
-    /// A row that was just stored.
+    /// Schedules a newly stored row, unless a later read will load it.
     pub fn schedule(&mut self, epoch: Epoch, row: &Row) {
         let shard = &self.shards[row.shard as usize];
-        let is_ours = shard.epoch == Some(epoch);
-        if is_ours && (row.at_ms < shard.read_at_ms || shard.read_at_ms == AT_ONCE) {
+        let is_owned = shard.epoch == Some(epoch);
+        if is_owned && (row.at_ms < shard.read_at_ms || shard.read_at_ms == IMMEDIATELY) {
             self.add(row);
         }
     }
 
     /// The shards due for a read, those with the oldest rows first. Rows added from now on are merged with the result.
     pub fn take_reads(&mut self, now_ms: i64, shards_max: usize) -> Vec<ShardRead> {
-        // As long as so many older rows are here, no other can be next.
+        // Skip shards whose unread rows are behind a full batch of older rows in memory.
         let next_ms = self.waiting.iter().nth(ROWS_PER_READ).map_or(i64::MAX, |(at_ms, _)| *at_ms);
         let count = self.shards.len();
         let is_due = |shard: &ShardTimers| {
             let may_be_read = shard.epoch.is_some() && shard.not_before_ms <= now_ms;
             may_be_read && shard.read_at_ms <= now_ms && shard.read_at_ms < next_ms
         };
-        let from_first = (0..count).map(|place| (self.first_shard + place) % count);
-        let mut due: Vec<usize> = from_first.filter(|ix| is_due(&self.shards[*ix])).collect();
+        let rotation = (0..count).map(|offset| (self.first_shard + offset) % count);
+        let mut due: Vec<usize> = rotation.filter(|ix| is_due(&self.shards[*ix])).collect();
         due.sort_by_key(|ix| self.shards[*ix].read_at_ms);
         due.truncate(shards_max);
         self.first_shard = due.last().map_or(self.first_shard, |last| (last + 1) % count);
@@ -136,13 +136,13 @@ impl TimerQueue {
 
     fn take_read(&mut self, ix: usize, now_ms: i64) -> Option<ShardRead> {
         let shard = &mut self.shards[ix];
-        let until_ms = now_ms.saturating_add(AHEAD_MS);
+        let until_ms = now_ms.saturating_add(LOOKAHEAD_MS);
         let from_ms = std::mem::replace(&mut shard.read_at_ms, until_ms);
         let rows_max = shard.row_count + ROWS_PER_READ;
         Some(ShardRead { shard: ix as u32, epoch: shard.epoch?, from_ms, until_ms, rows_max })
     }
 
-    pub fn was_read(&mut self, read: &ShardRead, rows: &[Row]) {
+    pub fn record_read(&mut self, read: &ShardRead, rows: &[Row]) {
         if self.shards[read.shard as usize].epoch != Some(read.epoch) {
             return;
         }
@@ -157,17 +157,17 @@ impl TimerQueue {
         }
     }
 
-    pub fn was_not_read(&mut self, read: &ShardRead, now_ms: i64) {
+    pub fn record_read_failure(&mut self, read: &ShardRead, now_ms: i64) {
         let shard = &mut self.shards[read.shard as usize];
         if shard.epoch == Some(read.epoch) {
-            // As old as before: the rows it has in the store keep their place among those of other shards.
+            // Restore the read time, so that the shard's rows keep their order relative to other shards.
             shard.read_at_ms = shard.read_at_ms.min(read.from_ms);
             shard.not_before_ms = now_ms.saturating_add(retry_ms(shard.read_failed_count));
             shard.read_failed_count += 1;
         }
     }
 
-    /// Takes the due rows, oldest first. They are in flight until [`TimerQueue::was_fired`].
+    /// Takes the due rows, oldest first. They are in flight until [`TimerQueue::record_fired`].
     pub fn take_due(&mut self, now_ms: i64, rows_max: usize) -> Vec<Row> {
         let mut due = Vec::new();
         while due.len() < rows_max {
@@ -176,8 +176,8 @@ impl TimerQueue {
                 break;
             }
             let Some((_, row)) = self.waiting.pop_first() else { break };
-            if let Some(tried) = self.rows.get_mut(&row) {
-                tried.at_ms = None;
+            if let Some(attempt) = self.rows.get_mut(&row) {
+                attempt.at_ms = None;
             }
             due.push(row);
         }
@@ -191,20 +191,20 @@ impl TimerQueue {
     }
 
     /// Finishes a row in flight, or schedules its retry.
-    pub fn was_fired(&mut self, row: Row, is_done: bool, now_ms: i64) {
+    pub fn record_fired(&mut self, row: Row, is_done: bool, now_ms: i64) {
         if is_done {
-            return self.forget(&row);
+            return self.remove(&row);
         }
-        let Some(tried) = self.rows.get_mut(&row) else { return };
-        let at_ms = now_ms.saturating_add(retry_ms(tried.failed_count));
-        *tried = TimerTry { at_ms: Some(at_ms), failed_count: tried.failed_count + 1 };
+        let Some(attempt) = self.rows.get_mut(&row) else { return };
+        let at_ms = now_ms.saturating_add(retry_ms(attempt.failed_count));
+        *attempt = TimerAttempt { at_ms: Some(at_ms), failed_count: attempt.failed_count + 1 };
         self.waiting.insert((at_ms, row));
     }
 
-    pub fn forget(&mut self, row: &Row) {
-        let Some(tried) = self.rows.remove(row) else { return };
+    pub fn remove(&mut self, row: &Row) {
+        let Some(attempt) = self.rows.remove(row) else { return };
         self.shards[row.shard as usize].row_count -= 1;
-        if let Some(at_ms) = tried.at_ms {
+        if let Some(at_ms) = attempt.at_ms {
             self.waiting.remove(&(at_ms, row.clone()));
         }
     }
@@ -214,22 +214,22 @@ impl TimerQueue {
             return;
         }
         if self.rows.len() >= ROWS_MAX {
-            let Some((last_ms, _)) = self.waiting.last() else { return self.read_again(row, row.at_ms) };
+            let Some((last_ms, _)) = self.waiting.last() else { return self.schedule_reread(row, row.at_ms) };
             if *last_ms <= row.at_ms {
-                return self.read_again(row, row.at_ms);
+                return self.schedule_reread(row, row.at_ms);
             }
             if let Some((at_ms, last)) = self.waiting.last().cloned() {
-                self.forget(&last);
-                self.read_again(&last, at_ms);
+                self.remove(&last);
+                self.schedule_reread(&last, at_ms);
             }
         }
         self.shards[row.shard as usize].row_count += 1;
         self.waiting.insert((row.at_ms, row.clone()));
-        self.rows.insert(row.clone(), TimerTry { at_ms: Some(row.at_ms), failed_count: 0 });
+        self.rows.insert(row.clone(), TimerAttempt { at_ms: Some(row.at_ms), failed_count: 0 });
     }
 
     /// Brings the shard's next read forward, for a row that does not fit in memory.
-    fn read_again(&mut self, row: &Row, at_ms: i64) {
+    fn schedule_reread(&mut self, row: &Row, at_ms: i64) {
         let shard = &mut self.shards[row.shard as usize];
         shard.read_at_ms = shard.read_at_ms.min(at_ms);
     }
@@ -244,13 +244,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const OURS: Epoch = Epoch(1);
+    const OWNED_EPOCH: Epoch = Epoch(1);
 
-    /// A store of one shard, and how its rows are read.
+    /// An in-memory timer index.
     #[derive(Default)]
-    struct Stored(BTreeSet<Row>);
+    struct FakeStore(BTreeSet<Row>);
 
-    impl Stored {
+    impl FakeStore {
         fn read(&self, read: &ShardRead) -> Vec<Row> {
             let due = self.0.iter().filter(|row| row.shard == read.shard && row.at_ms < read.until_ms);
             due.take(read.rows_max).cloned().collect()
@@ -261,22 +261,22 @@ mod tests {
         Row::new(shard, at_ms, format!("c{customer}").into())
     }
 
-    fn ours() -> TimerQueue {
+    fn owned_queue() -> TimerQueue {
         let mut queue = TimerQueue::new(2);
-        queue.own(|_| Some(OURS));
+        queue.update_ownership(|_| Some(OWNED_EPOCH));
         queue
     }
 
     /// Runs one round and returns the timers fired.
-    fn round(queue: &mut TimerQueue, stored: &mut Stored, now_ms: i64, timers_max: usize) -> Vec<Row> {
+    fn run_round(queue: &mut TimerQueue, store: &mut FakeStore, now_ms: i64, timers_max: usize) -> Vec<Row> {
         for read in queue.take_reads(now_ms, 9) {
-            let rows = stored.read(&read);
-            queue.was_read(&read, &rows);
+            let rows = store.read(&read);
+            queue.record_read(&read, &rows);
         }
         let due = queue.take_due(now_ms, timers_max);
         for row in &due {
-            stored.0.remove(row);
-            queue.was_fired(row.clone(), true, now_ms);
+            store.0.remove(row);
+            queue.record_fired(row.clone(), true, now_ms);
         }
         due
     }
@@ -284,20 +284,22 @@ mod tests {
     #[derive(Clone, Debug)]
     enum Step {
         Schedule(Row),
-        /// A row that another process stored, or that was stored while nobody listened.
-        Found(Row),
+        /// A row stored by a previous owner, and found after the takeover.
+        Inherit(Row),
         Wait(i64),
-        TakenOver,
+        TakeOver,
     }
 
     fn steps() -> impl Strategy<Value = Vec<Step>> {
-        let rows =
-            || (0..2_u32, -9..9_i64, 0..5_u32).prop_map(|(s, hours, c)| row(s, hours * AHEAD_MS / 2, c));
+        let rows = || {
+            (0..2_u32, -9..9_i64, 0..5_u32)
+                .prop_map(|(shard, hours, customer)| row(shard, hours * LOOKAHEAD_MS / 2, customer))
+        };
         let step = prop_oneof![
             4 => rows().prop_map(Step::Schedule),
-            1 => rows().prop_map(Step::Found),
-            2 => (-2..5_i64).prop_map(|hours| Step::Wait(hours * AHEAD_MS / 3)),
-            1 => Just(Step::TakenOver),
+            1 => rows().prop_map(Step::Inherit),
+            2 => (-2..5_i64).prop_map(|hours| Step::Wait(hours * LOOKAHEAD_MS / 3)),
+            1 => Just(Step::TakeOver),
         ];
         proptest::collection::vec(step, 1..60)
     }
@@ -305,45 +307,45 @@ mod tests {
     proptest! {
         #[test]
         fn timers_fire_when_due_and_never_early(steps in steps(), timers_max in 1..4_usize) {
-            let (mut queue, mut stored) = (ours(), Stored::default());
-            let (mut now_ms, mut epoch) = (0, OURS);
+            let (mut queue, mut store) = (owned_queue(), FakeStore::default());
+            let (mut now_ms, mut epoch) = (0, OWNED_EPOCH);
             for step in steps {
                 match step {
                     Step::Schedule(row) => {
-                        stored.0.insert(row.clone());
+                        store.0.insert(row.clone());
                         queue.schedule(epoch, &row);
                     }
-                    Step::Found(row) => {
-                        stored.0.insert(row);
+                    Step::Inherit(row) => {
+                        store.0.insert(row);
                         epoch = Epoch(epoch.0 + 1);
-                        queue.own(|_| Some(epoch));
+                        queue.update_ownership(|_| Some(epoch));
                     }
                     Step::Wait(ms) => now_ms += ms,
-                    Step::TakenOver => {
+                    Step::TakeOver => {
                         epoch = Epoch(epoch.0 + 1);
-                        queue.own(|_| Some(epoch));
+                        queue.update_ownership(|_| Some(epoch));
                     }
                 }
-                for woken in round(&mut queue, &mut stored, now_ms, timers_max) {
-                    prop_assert!(woken.at_ms <= now_ms, "{woken:?} before {now_ms}");
+                for fired in run_round(&mut queue, &mut store, now_ms, timers_max) {
+                    prop_assert!(fired.at_ms <= now_ms, "{fired:?} before {now_ms}");
                 }
             }
             for _ in 0..99 {
-                round(&mut queue, &mut stored, now_ms, timers_max);
+                run_round(&mut queue, &mut store, now_ms, timers_max);
             }
-            let overdue: Vec<_> = stored.0.iter().filter(|row| row.at_ms <= now_ms).collect();
+            let overdue: Vec<_> = store.0.iter().filter(|row| row.at_ms <= now_ms).collect();
             prop_assert!(overdue.is_empty(), "never woken: {overdue:?}");
         }
     }
 
     #[test]
     fn a_shard_with_nothing_due_is_read_once_an_hour() {
-        let mut queue = ours();
+        let mut queue = owned_queue();
         let mut reads = 0;
         for minute in 0..600 {
             for read in queue.take_reads(minute * 60_000, 9) {
                 reads += 1;
-                queue.was_read(&read, &[]);
+                queue.record_read(&read, &[]);
             }
         }
         assert_eq!(reads, 2 * 10, "two shards, ten hours");
@@ -351,38 +353,41 @@ mod tests {
 
     #[test]
     fn failed_timers_back_off_without_blocking_others() {
-        let mut queue = ours();
-        let mut stored = Stored::default();
+        let mut queue = owned_queue();
+        let mut store = FakeStore::default();
         let failing: Vec<Row> = (0..2 * ROWS_PER_READ as u32).map(|n| row(0, 1, n)).collect();
-        stored.0.extend(failing.iter().cloned());
-        stored.0.insert(row(0, 2, 99_999));
-        let (mut tried, mut woken) = (0, Vec::new());
+        store.0.extend(failing.iter().cloned());
+        store.0.insert(row(0, 2, 99_999));
+        let (mut failed_attempts, mut fired) = (0, Vec::new());
         for second in 0..600 {
             let now_ms = second * 1_000;
             for read in queue.take_reads(now_ms, 9) {
-                let rows = stored.read(&read);
-                queue.was_read(&read, &rows);
+                let rows = store.read(&read);
+                queue.record_read(&read, &rows);
             }
             for row in queue.take_due(now_ms, 9_999) {
                 let is_done = row.at_ms == 2;
-                tried += usize::from(!is_done);
+                failed_attempts += usize::from(!is_done);
                 if is_done {
-                    woken.push(row.clone());
-                    stored.0.remove(&row);
+                    fired.push(row.clone());
+                    store.0.remove(&row);
                 }
-                queue.was_fired(row, is_done, now_ms);
+                queue.record_fired(row, is_done, now_ms);
             }
         }
-        assert_eq!(woken, [row(0, 2, 99_999)]);
-        assert!((5..=8).contains(&(tried / failing.len())), "{tried} tries in ten minutes");
+        assert_eq!(fired, [row(0, 2, 99_999)]);
+        assert!(
+            (5..=8).contains(&(failed_attempts / failing.len())),
+            "{failed_attempts} tries in ten minutes"
+        );
     }
 
     #[test]
-    fn another_owners_rows_are_forgotten() {
-        let mut queue = ours();
-        queue.schedule(OURS, &row(1, 5, 1));
+    fn rows_of_lost_shards_are_dropped() {
+        let mut queue = owned_queue();
+        queue.schedule(OWNED_EPOCH, &row(1, 5, 1));
         queue.schedule(Epoch(7), &row(1, 5, 2));
-        queue.own(|shard| (shard.0 == 0).then_some(OURS));
+        queue.update_ownership(|shard| (shard.0 == 0).then_some(OWNED_EPOCH));
         assert_eq!(queue.take_due(9, 9), []);
         assert_eq!(queue.take_reads(9, 9).iter().map(|read| read.shard).collect::<Vec<_>>(), [0]);
     }
@@ -394,40 +399,40 @@ mod tests {
         const ROWS: usize = ROWS_MAX + ROWS_MAX / 4;
         let check = |at_ms: fn(u32) -> i64| {
             let mut queue = TimerQueue::new(SHARDS);
-            queue.own(|_| Some(OURS));
+            queue.update_ownership(|_| Some(OWNED_EPOCH));
             let mut stored: Vec<BTreeSet<Row>> = vec![BTreeSet::new(); SHARDS as usize];
             for n in 0..ROWS as u32 {
                 stored[(n % SHARDS) as usize].insert(row(n % SHARDS, at_ms(n), n));
             }
-            let (mut reads, mut woken) = (0, Vec::new());
-            while woken.len() < ROWS {
+            let (mut reads, mut fired) = (0, Vec::new());
+            while fired.len() < ROWS {
                 for read in queue.take_reads(0, SHARDS as usize) {
                     reads += 1;
                     let rows = stored[read.shard as usize].iter().take(read.rows_max).cloned();
-                    queue.was_read(&read, &rows.collect::<Vec<_>>());
+                    queue.record_read(&read, &rows.collect::<Vec<_>>());
                 }
                 let due = queue.take_due(0, ROWS_PER_READ);
-                assert!(!due.is_empty(), "{} woken, and then nobody", woken.len());
+                assert!(!due.is_empty(), "{} woken, and then nobody", fired.len());
                 for row in due {
                     stored[row.shard as usize].remove(&row);
-                    woken.push(row.at_ms);
-                    queue.was_fired(row, true, 0);
+                    fired.push(row.at_ms);
+                    queue.record_fired(row, true, 0);
                 }
             }
-            assert!(woken.is_sorted(), "the oldest first");
+            assert!(fired.is_sorted(), "the oldest first");
             assert!(reads <= 5 * SHARDS as usize, "{reads} reads for little more than there is room");
         };
         check(|n| i64::from(n) - 1_000_000);
         check(|_| -1);
     }
 
-    /// When there is no room for all, those due first are kept, and the others read again.
+    /// The later timers are dropped from memory and read again.
     #[test]
-    fn memory_is_bounded_and_what_is_due_first_stays() {
-        let mut queue = ours();
+    fn a_full_queue_keeps_the_earliest_timers() {
+        let mut queue = owned_queue();
         queue.take_reads(0, 9);
         for n in 0..(ROWS_MAX + 100) as u32 {
-            queue.schedule(OURS, &row(0, 1_000_000 - i64::from(n), n));
+            queue.schedule(OWNED_EPOCH, &row(0, 1_000_000 - i64::from(n), n));
         }
         assert_eq!(queue.rows.len(), ROWS_MAX);
         let first = 1_000_000 - (ROWS_MAX + 100) as i64 + 1;
