@@ -18,7 +18,7 @@ pub mod respond;
 mod repeats;
 mod stock;
 pub(crate) mod targets;
-pub mod answer_time;
+pub mod response_window;
 mod presentation;
 pub mod text_reply;
 mod overrides;
@@ -31,7 +31,7 @@ pub mod addresses;
 mod clearance;
 pub mod send_and_retry;
 mod sending_order;
-mod active_wording;
+mod message_refresh;
 pub mod dispatch_report;
 mod manual_resend;
 mod unit_reuse;
@@ -45,13 +45,13 @@ pub mod view;
 pub mod export;
 mod identity;
 pub mod entry;
-mod life;
+mod lifecycle;
 pub(crate) mod evidence;
 pub(crate) mod facts;
 mod assignment;
 mod attribution;
 pub mod results;
-mod fact_marks;
+mod fact_dimensions;
 mod trace;
 pub mod at_most_once;
 
@@ -96,7 +96,8 @@ pub enum Command {
     /// Decide the next best action.
     Decide(Box<DecisionRequest>),
     /// Preview a decision without recording it.
-    Look(Box<DecisionRequest>),
+    #[serde(rename = "Look")]
+    DryRun(Box<DecisionRequest>),
     /// Record a response to a contact or an offer.
     Respond(Response),
     /// Process a text reply to a message.
@@ -106,7 +107,7 @@ pub enum Command {
     PutConsents(Vec<ConsentRecord>),
     /// Set and unset tags.
     PatchTags(TagPatch),
-    /// The same for a row of a table.
+    /// Set and unset tags from a row of an imported table.
     ImportRow(tag_row::TagRow),
     /// Join or leave a list audience. Creates no customer.
     SetMembership(audiences::Membership),
@@ -121,7 +122,8 @@ pub enum Command {
     /// Check whether the contact with this id may be sent now.
     Clearance(String),
     /// Record a contact that another tool made.
-    NoteContact(Box<ExternalContact>),
+    #[serde(rename = "NoteContact")]
+    RecordExternalContact(Box<ExternalContact>),
     /// Record the adapter's result of a send attempt.
     Dispatched(DispatchReport),
     /// Record another system's result of an order.
@@ -142,13 +144,13 @@ pub enum Command {
     /// Run the work that is due. Sent by the node itself for the timer row with this time.
     #[serde(rename = "Wake")]
     Timer(Timestamp),
-    /// Write a fact that belongs to no customer. For the record's own [entry](JournalRecord::entry).
+    /// Write a fact that belongs to no customer. Addressed to the record's [entry](JournalRecord::entry).
     Journal(Box<JournalRecord>),
-    /// Write the fact of a request for erasure.
+    /// Emit the fact for an erasure request.
     LogErasureRequest(Box<ErasureRequestChange>),
     /// Enter a journey, for a campaign run.
     EnterJourney(Box<RunEntry>),
-    /// Record that an attempt is about to leave, under `delivery: at_most_once`. Answered by [`Reply::Dispatched`].
+    /// Record that a send attempt is about to start, under `delivery: at_most_once`. The reply is [`Reply::Dispatched`].
     ClaimAttempt(AttemptClaim),
     /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
     /// The number is the epoch of the owner that dispatched it.
@@ -158,7 +160,7 @@ pub enum Command {
 impl Command {
     /// Whether the command is safe to retry when its result is unknown: it is read-only, or idempotent through its ids, its
     /// timestamps or its place in a protocol.
-    pub fn is_repeatable(&self) -> bool {
+    pub fn is_idempotent(&self) -> bool {
         match self {
             Command::Events(_) | Command::PutConsents(_) | Command::Identity(_) => true,
             Command::Decide(request) => request.request_id.is_some(),
@@ -166,34 +168,34 @@ impl Command {
             Command::PatchTags(patch) => patch.as_of.is_some(),
             Command::ImportRow(row) => row.as_of.is_some(),
             Command::SetMembership(_) => true,
-            Command::Look(_)
+            Command::DryRun(_)
             | Command::Clearance(_)
             | Command::View
             | Command::Export
             | Command::Plans
             | Command::Timer(_) => true,
-            // By the override's own name; its second putting or removal finds it done.
+            // Keyed by offer, so a repeat changes nothing.
             Command::PutOverride(_) | Command::RemoveOverride(_) => true,
-            // Its fact may be applied twice.
+            // Applying the fact twice is harmless.
             Command::Journal(_) | Command::LogErasureRequest(_) => true,
-            // By its own id.
+            // Deduplicated by message id.
             Command::ReceiveText(_) => true,
-            // By its source and its id there.
-            Command::NoteContact(_) => true,
-            // A second one finds nobody in an older version.
+            // Deduplicated by source and external id.
+            Command::RecordExternalContact(_) => true,
+            // A retry finds no instance left in an older version.
             Command::MoveJourney(_) => true,
-            // A second one finds the entry of the first.
+            // A retry finds that the customer has already entered.
             Command::EnterJourney(_) => true,
             // A retry would find no abandoned message.
             Command::SendAgain(_) => false,
             // A second claim is refused, and a second copy would be sent.
             Command::ClaimAttempt(_) | Command::Relay(..) => false,
-            // By the order's key; of two the later time counts.
+            // Keyed by order; the later timestamp wins.
             Command::ReportOrder(_) => true,
-            // Numbered by its attempt.
+            // Deduplicated by attempt number.
             Command::Dispatched(_) => true,
             Command::CancelPlan(cancel) => cancel.at.is_some(),
-            // The receipt of a second one would say that there was nothing.
+            // A retry's receipt would report that nothing was removed.
             Command::Erase => false,
         }
     }
@@ -206,28 +208,31 @@ pub enum Reply {
     Events(Vec<EventOutcome>),
     /// To [`Command::Decide`].
     Decision(Arc<Decision>),
-    /// To [`Command::Decide`] with a request id answered before: the log holds the answer.
+    /// To [`Command::Decide`] with a duplicate request id. The decision is in the log.
     DecidedBefore {
-        /// The decision taken then.
+        /// The id of the original decision.
         decision_id: String,
     },
-    /// To [`Command::Look`]: what the log would hold, had the decision been taken.
-    Looked(Box<LoggedDecision>),
+    /// To [`Command::DryRun`]: the decision as it would have been logged.
+    #[serde(rename = "Looked")]
+    DryRun(Box<LoggedDecision>),
     /// To [`Command::Respond`].
     Response(ResponseOutcome),
     /// To [`Command::Respond`]: the decision is not in the customer's state. The caller looks it up in the log and retries with
     /// its offers. If it is not logged, it was not made for this customer.
     DecisionNotRemembered {
         /// The customer's id and those merged into it: decisions are logged under their original id.
-        taken_for: Vec<CustomerId>,
+        #[serde(rename = "taken_for")]
+        customer_ids: Vec<CustomerId>,
     },
     /// To [`Command::PutConsents`].
     Consents {
         /// Records that changed the current state or the history.
-        noted: usize,
+        #[serde(rename = "noted")]
+        recorded: usize,
         /// Opt-outs that still apply because the matching grant had no timestamp.
-        #[serde(default)]
-        outweighed: Vec<ConsentRecord>,
+        #[serde(rename = "outweighed", default)]
+        prevailing_opt_outs: Vec<ConsentRecord>,
         /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
         matched: bool,
     },
@@ -247,7 +252,7 @@ pub enum Reply {
     Clearance(Vec<Objection>),
     /// To [`Command::PutOverride`] and [`Command::RemoveOverride`].
     Overridden {
-        /// False when there was nothing to end.
+        /// False if there was no override to remove.
         applied: bool,
     },
     /// To [`Command::CancelPlan`].
@@ -257,17 +262,19 @@ pub enum Reply {
     },
     /// To [`Command::Plans`].
     Plans(Box<IssuedPlans>),
-    /// To [`Command::NoteContact`].
-    ContactNoted {
-        /// Its id with us.
+    /// To [`Command::RecordExternalContact`].
+    #[serde(rename = "ContactNoted")]
+    ContactRecorded {
+        /// The internal contact id.
         contact_id: String,
-        /// False when it was known, or is so old that it counts nowhere.
+        /// False for a duplicate, or a contact too old for any window.
         applied: bool,
     },
     /// To [`Command::Dispatched`].
     Dispatched {
         /// False if the message is no longer pending, or a later attempt has started.
-        noted: bool,
+        #[serde(rename = "noted")]
+        recorded: bool,
     },
     /// To [`Command::ReportOrder`].
     OrderReported {
@@ -297,39 +304,42 @@ pub enum Reply {
     /// The command was rejected; nothing was changed.
     Refused(CommandError),
     /// To any command: a redirect; nothing was changed.
-    Elsewhere(Elsewhere),
+    #[serde(rename = "Elsewhere")]
+    Redirect(Elsewhere),
     /// To [`Command::Identity`], and to [`Command::Erase`] of a customer with other ids.
     Identity(IdentityReply),
     /// To [`Command::Timer`].
-    Woken {
+    #[serde(rename = "Woken")]
+    TimerFired {
         /// The customer's next timer.
         next_at: Option<Timestamp>,
     },
     /// To [`Command::Decide`] of a campaign run.
     RunDecision {
         decision: Arc<Decision>,
-        /// The parts that were charged for its message, or for the one that it deferred.
+        /// The number of message parts charged for the sent or deferred message.
         parts: u32,
     },
     /// To [`Command::Relay`]: the message is queued.
     Relayed {
-        /// For how long the channel has enough to send; 0: it has room.
+        /// The estimated time until the channel's queue has room; 0 if it has room now.
         busy_ms: u64,
     },
     /// To [`Command::EnterJourney`].
     JourneyEntered {
-        /// The code of what kept the customer out; `None`: it has entered.
-        obstacle: Option<String>,
+        /// The reason code if entry was refused, or `None` if the customer entered.
+        #[serde(rename = "obstacle")]
+        refusal_code: Option<String>,
     },
 }
 
 /// Proof of an erasure that does not identify the customer.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Receipt {
-    /// Names the erasure.
+    /// Identifies the erasure.
     pub receipt_id: String,
     pub at: Timestamp,
-    /// Snapshots, contacts, decisions and entries of the ledger of plans removed.
+    /// The numbers of snapshots, contacts, decisions and plan ledger entries removed.
     pub removed: [u64; 4],
 }
 
@@ -338,7 +348,7 @@ impl Customer {
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
         let (swept_on, queue) = (*self.swept_on, self.queue_state());
         match command {
-            // An event refreshes what it reads, and leaves alone what it does not. A model may read anything.
+            // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
                 self.sweep_once_a_day(&turn.active.playbook, turn.now);
                 if self.may_know_places(&turn.active.playbook) {
@@ -367,7 +377,7 @@ impl Customer {
             && (swept_on != *self.swept_on
                 || matches!(command, Command::PatchTags(_) | Command::ImportRow(_)))
         {
-            let counts = self.assign_to_programme(turn);
+            let counts = self.assign_universal_holdouts(turn);
             outcome.facts.extend(facts::of_assignment(counts, turn.now));
         }
         // A merge only moves messages between customers.
@@ -392,22 +402,22 @@ impl Customer {
                 Outcome { reply: Reply::Events(outcomes), ..outcome }
             }
             Command::Decide(request) => self.on_decide(request, turn),
-            Command::Look(question) => self.on_preview(question, turn),
+            Command::DryRun(request) => self.on_preview(request, turn),
             Command::Respond(response) => self.on_response(response, turn),
             Command::ReceiveText(text) => self.on_text(text, turn),
             Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),
             Command::PatchTags(patch) => self.on_patch(patch, turn),
             Command::ImportRow(row) => self.on_row(row, turn),
             Command::SetMembership(membership) => self.on_membership(membership, turn),
-            Command::PutOverride(wanted) => self.on_override(wanted, turn),
+            Command::PutOverride(new_override) => self.on_override(new_override, turn),
             Command::RemoveOverride(offer) => self.on_override_removed(offer, turn),
             Command::CancelPlan(cancel) => self.on_plan_cancelled(cancel, turn),
             Command::Plans => self.on_plans(),
             Command::Clearance(contact_id) => self.on_clearance(contact_id, turn),
-            Command::NoteContact(told) => self.on_external(told, turn),
+            Command::RecordExternalContact(contact) => self.on_external(contact, turn),
             Command::Dispatched(report) => self.on_dispatched(report, turn),
             Command::ReportOrder(report) => self.on_order_reported(report, turn),
-            Command::MoveJourney(wanted) => self.on_journey_move(wanted, turn),
+            Command::MoveJourney(migration) => self.on_journey_move(migration, turn),
             Command::EnterJourney(entry) => self.on_run_entry(entry, turn),
             Command::SendAgain(contact_id) => self.resend_message(contact_id, turn),
             Command::View => {

@@ -58,21 +58,21 @@ pub async fn call<E: EntryRouter>(
     for _ in 0..HOPS_MAX {
         let response = router.run_turn(request.clone()).await?;
         match &response.reply {
-            Reply::Elsewhere(Elsewhere::AliasOf(pointer)) => {
+            Reply::Redirect(Elsewhere::AliasOf(pointer)) => {
                 request.via = Some(Via { alias: request.customer, proof: pointer.proof });
                 request.customer = pointer.customer.clone();
                 if let Some(line) = &pointer.line {
                     request.command = with_default_line(request.command, line);
                 }
             }
-            Reply::Elsewhere(Elsewhere::NotMine) => {
+            Reply::Redirect(Elsewhere::NotMine) => {
                 // A dangling alias: its customer was erased, or dropped it, while it was being added.
                 let Some(via) = request.via.take() else { break };
                 let dangling = Pointer { customer: request.customer, line: None, proof: via.proof };
                 run_step(router, &via.alias, IdentityStep::EndAlias(dangling)).await?;
                 request.customer = via.alias;
             }
-            Reply::Elsewhere(Elsewhere::Unfinished(unfinished)) => {
+            Reply::Redirect(Elsewhere::Unfinished(unfinished)) => {
                 // Boxed to keep every call's future small.
                 Box::pin(merge::settle(router, unfinished.clone())).await?;
                 (request.customer, request.via) = (customer.clone(), None);
@@ -89,8 +89,8 @@ fn with_default_line(command: Arc<Command>, line: &Name) -> Arc<Command> {
         Command::Decide(request) if request.line.is_none() => {
             Arc::new(Command::Decide(Box::new(request_with_line(request, line))))
         }
-        Command::Look(request) if request.line.is_none() => {
-            Arc::new(Command::Look(Box::new(request_with_line(request, line))))
+        Command::DryRun(request) if request.line.is_none() => {
+            Arc::new(Command::DryRun(Box::new(request_with_line(request, line))))
         }
         _ => command,
     }

@@ -153,7 +153,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
     match command {
         Command::Events(_) => turns!("events"),
         Command::Decide(_) => turns!("decide"),
-        Command::Look(_) => turns!("look"),
+        Command::DryRun(_) => turns!("look"),
         Command::Respond(_) => turns!("respond"),
         Command::PutConsents(_) => turns!("put_consents"),
         Command::PatchTags(_) | Command::ImportRow(_) => turns!("patch_tags"),
@@ -167,7 +167,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
         Command::EnterJourney(_) => turns!("enter_journey"),
         Command::SendAgain(_) => turns!("send_anew"),
         Command::ReceiveText(_) => turns!("hear_text"),
-        Command::NoteContact(_) => turns!("note_contact"),
+        Command::RecordExternalContact(_) => turns!("note_contact"),
         Command::Dispatched(_) => turns!("dispatched"),
         Command::ReportOrder(_) => turns!("report_order"),
         Command::View => turns!("view"),

@@ -101,7 +101,7 @@ fn an_acceptance_notifies_billing_in_its_turn_and_a_cancellation_queues_behind_i
     assert!(ann.customer().billing.is_empty());
     assert_eq!(ann.customer().next_due(), None);
     let again = report(&mut ann, &last, DispatchResult::Sent);
-    assert_eq!((again.reply, again.changed), (Reply::Dispatched { noted: false }, false));
+    assert_eq!((again.reply, again.changed), (Reply::Dispatched { recorded: false }, false));
 }
 
 #[test]

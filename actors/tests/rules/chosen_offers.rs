@@ -68,7 +68,7 @@ fn what_quiet_hours_hold_back_is_decided_again_among_the_same_offers() {
     assert!(ann.ask(about(&["small"])).items.is_empty(), "it is ten in the evening");
     ann.wait(11 * HOUR_MS);
     let woken = ann.apply(&Command::Timer(ann.now));
-    assert!(matches!(woken.reply, Reply::Woken { .. }));
+    assert!(matches!(woken.reply, Reply::TimerFired { .. }));
     let sent: Vec<&str> = woken.dispatches.iter().map(|message| &*message.offer).collect();
     assert_eq!(sent, ["small"]);
 }

@@ -94,11 +94,11 @@ fn a_delivered_decision_is_dispatched_in_the_same_turn_and_reported_once() {
     assert_eq!(decision.items[0].contact_id.as_deref(), Some(&*dispatch.contact_id));
     assert_eq!((&*dispatch.channel, dispatch.attempt), ("sms", 1));
     let sent = report(&mut ann, dispatch, DispatchResult::Sent);
-    assert_eq!(sent.reply, Reply::Dispatched { noted: true });
+    assert_eq!(sent.reply, Reply::Dispatched { recorded: true });
     assert_eq!(state(&ann, &dispatch.contact_id), ("sent", true));
     assert_eq!(ann.customer().next_due(), None);
     let again = report(&mut ann, dispatch, DispatchResult::Sent);
-    assert_eq!((again.reply, again.changed), (Reply::Dispatched { noted: false }, false));
+    assert_eq!((again.reply, again.changed), (Reply::Dispatched { recorded: false }, false));
 }
 
 #[test]

@@ -67,11 +67,11 @@ fn live(ann: &mut Subject, happening: &Happening) {
 }
 
 fn look(ann: &mut Subject, question: &DecisionRequest) -> LoggedDecision {
-    let outcome = ann.apply(&Command::Look(Box::new(question.clone())));
+    let outcome = ann.apply(&Command::DryRun(Box::new(question.clone())));
     assert!(!outcome.changed && outcome.contacts.is_empty() && outcome.decisions.is_empty());
     assert!(outcome.evidence.is_empty() && outcome.dispatches.is_empty() && outcome.plans.is_empty());
     match outcome.reply {
-        Reply::Looked(looked) => *looked,
+        Reply::DryRun(looked) => *looked,
         other => panic!("{other:?}"),
     }
 }
@@ -106,7 +106,7 @@ fn what_a_decision_refuses_a_look_refuses() {
         Reply::Refused(refusal) => refusal,
         other => panic!("{other:?}"),
     };
-    let looked = refused(Command::Look(Box::new(question.clone())));
+    let looked = refused(Command::DryRun(Box::new(question.clone())));
     assert_eq!(looked.code, "unknown_purpose");
     assert_eq!(looked, refused(Command::Decide(Box::new(question))));
 }

@@ -1,10 +1,10 @@
 //! A small playbook that a person can check by hand, and a customer to try it on.
 
 use compiler::compile::compile;
-use engine::command::answer_time::Presentation;
 use engine::command::event::{Event, EventOutcome};
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::respond::{Response, ResponseOutcome};
+use engine::command::response_window::Presentation;
 use engine::command::send_and_retry::MessageToSend;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};

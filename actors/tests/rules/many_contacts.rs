@@ -167,10 +167,10 @@ fn contacts_that_a_cap_counts_stay_however_many_there_are() {
             at: ann.now,
             line: None,
         };
-        ann.apply(&Command::NoteContact(Box::new(contact))).reply
+        ann.apply(&Command::RecordExternalContact(Box::new(contact))).reply
     };
     for number in 0..2 * FEW {
-        assert!(matches!(tell(&mut ann, number), Reply::ContactNoted { applied: true, .. }), "{number}");
+        assert!(matches!(tell(&mut ann, number), Reply::ContactRecorded { applied: true, .. }), "{number}");
     }
     let Reply::Refused(refusal) = tell(&mut ann, 2 * FEW) else { panic!("refused") };
     assert_eq!(refusal.code, "too_many_contacts");

@@ -29,8 +29,8 @@ fn external_contact(id: &str, at: Timestamp) -> ExternalContact {
 }
 
 fn report_contact(subject: &mut Subject, contact: ExternalContact) -> bool {
-    match subject.apply(&Command::NoteContact(Box::new(contact))).reply {
-        Reply::ContactNoted { applied, .. } => applied,
+    match subject.apply(&Command::RecordExternalContact(Box::new(contact))).reply {
+        Reply::ContactRecorded { applied, .. } => applied,
         other => panic!("{other:?}"),
     }
 }

@@ -181,7 +181,7 @@ fn an_order_is_handed_out_under_one_key_until_it_is_taken() {
     let taken = dispatched(&mut ann, &dispatch, DispatchResult::Sent);
     assert_eq!(taken.orders[0].state, OrderState::Taken);
     let again = dispatched(&mut ann, &dispatch, DispatchResult::Sent);
-    assert_eq!((again.reply, again.changed), (Reply::Dispatched { noted: false }, false));
+    assert_eq!((again.reply, again.changed), (Reply::Dispatched { recorded: false }, false));
     assert_eq!(report(&mut ann, &dispatch.contact_id, true, None).orders[0].state, OrderState::Done);
     assert_eq!(ann.customer().next_due(), None);
 }

@@ -150,8 +150,8 @@ fn a_decision_is_believed_when_it_is_remembered_or_found() {
         let outcome = customer.apply(&Command::Respond(response), turn);
         match outcome.reply {
             Reply::Refused(refusal) => refusal.code,
-            Reply::DecisionNotRemembered { taken_for } => {
-                assert_eq!(taken_for, [ann.id.clone()]);
+            Reply::DecisionNotRemembered { customer_ids } => {
+                assert_eq!(customer_ids, [ann.id.clone()]);
                 assert!(!outcome.changed, "nothing happens before somebody has looked");
                 "look"
             }

@@ -131,7 +131,7 @@ fn a_contact_of_our_own_campaign_tool_is_no_partners() {
         at: ann.now,
         line: None,
     };
-    ann.apply(&Command::NoteContact(Box::new(contact)));
+    ann.apply(&Command::RecordExternalContact(Box::new(contact)));
     let Reply::View(view) = ann.apply(&Command::View).reply else { panic!("a view") };
     let used: Vec<&str> = view.caps.iter().filter(|cap| cap.used > 0).map(|cap| &*cap.id).collect();
     assert_eq!(used, ["month4"]);

@@ -55,7 +55,7 @@ fn permits(ann: &Subject, purpose: &str, channel: &str) -> bool {
 }
 
 fn contact(id: &str, purpose: &str, channel: &str, ann: &Subject) -> Command {
-    Command::NoteContact(Box::new(ExternalContact {
+    Command::RecordExternalContact(Box::new(ExternalContact {
         source: "classic".into(),
         id: id.into(),
         campaign: "spring".into(),
@@ -201,7 +201,10 @@ fn a_contact_counts_in_every_cap_that_could_mean_it() {
     let caps = "match: \"c.channel == 'sms' && c.purpose == 'marketing'\", subject: customer, limit: 1";
     let check = |purpose: &str, channel: &str, is_full: bool| {
         let mut ann = ann_with(&[(MONTH4, caps)]);
-        assert!(matches!(ann.apply(&contact("k", purpose, channel, &ann)).reply, Reply::ContactNoted { .. }));
+        assert!(matches!(
+            ann.apply(&contact("k", purpose, channel, &ann)).reply,
+            Reply::ContactRecorded { .. }
+        ));
         let used = ann.customer().view(&ann.active.playbook, ann.now).caps[0].used;
         assert_eq!(used == 1, is_full, "{purpose} by {channel}");
         assert_eq!(ann.ask(asked("marketing", "sms")).items.is_empty(), is_full, "{purpose} by {channel}");
@@ -253,7 +256,7 @@ fn a_yes_without_a_time_undoes_no_withdrawal() {
     };
     let outweighed =
         |ann: &mut Subject, said: ConsentRecord| match ann.apply(&Command::PutConsents(vec![said])).reply {
-            Reply::Consents { outweighed, .. } => outweighed.len(),
+            Reply::Consents { prevailing_opt_outs, .. } => prevailing_opt_outs.len(),
             other => panic!("{other:?}"),
         };
     let mut ann = Subject::new(with_channels(&[]));

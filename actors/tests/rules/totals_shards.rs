@@ -252,9 +252,9 @@ async fn a_look_sees_what_is_left_of_a_total_and_takes_no_unit() {
     let world = World::new(1, 0).await;
     let mut question = request("sms", Direction::Outbound);
     question.purpose = Some("marketing".into());
-    let look = Command::Look(Box::new(question.clone()));
+    let look = Command::DryRun(Box::new(question.clone()));
     let shows = async |customer: u64, command: &Command| match world.call(customer, command.clone()).await {
-        Ok(CallResponse { reply: Reply::Looked(looked), .. }) => !looked.decision.items.is_empty(),
+        Ok(CallResponse { reply: Reply::DryRun(looked), .. }) => !looked.decision.items.is_empty(),
         Ok(CallResponse { reply: Reply::Decision(decision), .. }) => !decision.items.is_empty(),
         other => panic!("{other:?}"),
     };

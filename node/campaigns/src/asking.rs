@@ -103,7 +103,9 @@ impl Asker {
         };
         Ok(match answer.reply {
             Reply::RunDecision { decision, parts } => AskOutcome::of(&decision, Some(parts)),
-            Reply::JourneyEntered { obstacle } => obstacle.map_or(AskOutcome::Entered, AskOutcome::Nothing),
+            Reply::JourneyEntered { refusal_code } => {
+                refusal_code.map_or(AskOutcome::Entered, AskOutcome::Nothing)
+            }
             Reply::DecidedBefore { decision_id } => {
                 let mut found = None;
                 for id in std::iter::once(&answer.customer).chain(&member.ids) {

@@ -4,10 +4,10 @@ use crate::fallback::{check_remembered, decide_or_fall_back};
 use crate::looks::look;
 use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, web};
-use engine::command::answer_time::Presentation;
 use engine::command::external_contact::ExternalContact;
 use engine::command::orders::OrderReceipt;
 use engine::command::respond::{Response, ResponseOutcome};
+use engine::command::response_window::Presentation;
 use engine::command::{Command, Reply};
 use engine::customer::orders::OrderState;
 use engine::decision::Decision;
@@ -171,9 +171,9 @@ pub async fn record_response(
     check_report(core, caller, customer, about.0, about.1).await?;
     let send = |response| core.router.call(customer, Command::Respond(response), Priority::Event);
     let mut answer = send(response.clone()).await?;
-    if let Reply::DecisionNotRemembered { taken_for } = answer.reply {
+    if let Reply::DecisionNotRemembered { customer_ids } = answer.reply {
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
-        let logged = logged_decision(core, CustomerRows::of_ids(taken_for), decision_id).await?;
+        let logged = logged_decision(core, CustomerRows::of_ids(customer_ids), decision_id).await?;
         response.shown = Some(logged.decision.items.iter().map(|item| item.offer.clone()).collect());
         response.presentation = Some(Presentation::from(&logged));
         answer = send(response).await?;
@@ -245,11 +245,11 @@ pub async fn note_external(
     customer: &CustomerId,
     contact: ExternalContact,
 ) -> Result<(Origin, String, bool), Problem> {
-    let command = Command::NoteContact(Box::new(contact));
+    let command = Command::RecordExternalContact(Box::new(contact));
     let answer = core.router.call(customer, command, Priority::Event).await?;
     let origin = (&answer).into();
     match answer.reply {
-        Reply::ContactNoted { contact_id, applied } => Ok((origin, contact_id, applied)),
+        Reply::ContactRecorded { contact_id, applied } => Ok((origin, contact_id, applied)),
         other => Err(reply::problem_of(other)),
     }
 }

@@ -103,7 +103,7 @@ pub async fn look_in_turn(
     customer: &CustomerId,
     question: DecisionRequest,
 ) -> Result<(Origin, CustomerId, LoggedDecision), Problem> {
-    let command = Command::Look(Box::new(question));
+    let command = Command::DryRun(Box::new(question));
     let answer = core.router.call(customer, command, Priority::Decision).await?;
     let origin = (&answer).into();
     Ok((origin, answer.customer, looked(answer.reply)?))
@@ -111,7 +111,7 @@ pub async fn look_in_turn(
 
 fn looked(reply: Reply) -> Result<LoggedDecision, Problem> {
     match reply {
-        Reply::Looked(looked) => Ok(*looked),
+        Reply::DryRun(looked) => Ok(*looked),
         other => Err(reply::problem_of(other)),
     }
 }
@@ -147,7 +147,7 @@ async fn look_by_draft(
         };
         let active = as_if_active(draft, in_force, now);
         let turn = Turn { active: &active, now, before: snapshot.bytes(), left: &[], addresses: None };
-        let command = Command::Look(Box::new(question));
+        let command = Command::DryRun(Box::new(question));
         let mut entry = StoredEntry::open(&customer, &snapshot);
         if let StoredEntry::Customer(copy) = &mut entry {
             used.withhold(copy, &active.playbook);

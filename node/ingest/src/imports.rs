@@ -396,7 +396,7 @@ fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> 
     let (id, report) = line.split();
     let customer = customer_of(&id)?;
     match report.into_contact() {
-        Ok(contact) => Ok((customer, Command::NoteContact(Box::new(contact)))),
+        Ok(contact) => Ok((customer, Command::RecordExternalContact(Box::new(contact)))),
         Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
     }
 }
@@ -506,7 +506,7 @@ impl<F> ImportTally<F> {
 
     fn note_words(&mut self, command: &Command, words: &Vocabulary) {
         let understood = match command {
-            Command::NoteContact(contact) => UnderstoodWord::in_contact(contact, words),
+            Command::RecordExternalContact(contact) => UnderstoodWord::in_contact(contact, words),
             Command::PutConsents(records) => UnderstoodWord::in_consents(records, words),
             _ => return,
         };
@@ -525,10 +525,10 @@ impl<F> ImportTally<F> {
         let id = || Some(customer.as_str().to_string());
         self.answer.unmatched += u64::from(matches!(result, Ok(Reply::Consents { matched: false, .. })));
         match result {
-            Ok(Reply::ContactNoted { applied: true, .. }) => self.answer.applied += 1,
-            Ok(Reply::ContactNoted { applied: false, .. }) => self.answer.unchanged += 1,
+            Ok(Reply::ContactRecorded { applied: true, .. }) => self.answer.applied += 1,
+            Ok(Reply::ContactRecorded { applied: false, .. }) => self.answer.unchanged += 1,
             Ok(Reply::Tags(outcome)) if outcome.changed > 0 => self.answer.applied += 1,
-            Ok(Reply::Consents { noted, .. }) if noted > 0 => self.answer.applied += 1,
+            Ok(Reply::Consents { recorded, .. }) if recorded > 0 => self.answer.applied += 1,
             Ok(Reply::Tags(_) | Reply::Consents { .. }) => self.answer.unchanged += 1,
             Ok(Reply::Refused(refusal)) => self.list(rejected(index, id(), refusal.code, refusal.detail)),
             Ok(_) => self.list(rejected(index, id(), "internal", reply::unexpected_reply().to_string())),

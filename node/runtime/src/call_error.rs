@@ -108,7 +108,7 @@ impl CallError {
     /// nothing.
     pub fn is_safe_to_retry(&self, command: &Command) -> bool {
         let Advice { is_short, applied, .. } = self.advice();
-        is_short && (applied == Applied::No || command.is_repeatable())
+        is_short && (applied == Applied::No || command.is_idempotent())
     }
 
     /// When the caller may send the call again, in milliseconds.
@@ -214,7 +214,7 @@ mod tests {
     #[test]
     fn a_call_goes_out_again_only_if_it_was_not_applied_or_a_second_time_changes_nothing() {
         let (repeatable, unrepeatable) = (Command::View, Command::Erase);
-        assert!(repeatable.is_repeatable() && !unrepeatable.is_repeatable());
+        assert!(repeatable.is_idempotent() && !unrepeatable.is_idempotent());
         let check = |error: CallError, repeatable_again: bool, unrepeatable_again: bool| {
             let again = (error.is_safe_to_retry(&repeatable), error.is_safe_to_retry(&unrepeatable));
             assert_eq!(again, (repeatable_again, unrepeatable_again), "{error:?}");

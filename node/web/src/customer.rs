@@ -58,8 +58,8 @@ pub async fn record_consents(
     let answer = core.router.call(customer, Command::PutConsents(records), priority).await?;
     let origin = Origin::from(&answer);
     match answer.reply {
-        Reply::Consents { noted, outweighed, matched } => {
-            Ok(RecordedConsents { origin, noted, outweighed, matched })
+        Reply::Consents { recorded, prevailing_opt_outs, matched } => {
+            Ok(RecordedConsents { origin, noted: recorded, outweighed: prevailing_opt_outs, matched })
         }
         other => Err(reply::problem_of(other)),
     }

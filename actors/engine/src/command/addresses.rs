@@ -1,6 +1,6 @@
-//! Addresses in a turn: what was looked up for it, and where it sends.
+//! A turn's address lookups, and the addresses to which it sends.
 //!
-//! A turn is a plain function and can't read the store. It notes the addresses that it lacks; the shard looks them up and applies the
+//! A turn is a pure function and can't read the store. It records the addresses that it needs; the shard looks them up and applies the
 //! command again.
 
 use crate::command::outcome::{Outcome, Turn};
@@ -16,51 +16,51 @@ use std::cell::RefCell;
 /// The addresses that were looked up for a turn.
 #[derive(Debug, Default)]
 pub struct AddressLookups {
-    found: Vec<(String, AddressCheck)>,
-    wanted: RefCell<Vec<String>>,
+    results: Vec<(String, AddressCheck)>,
+    missing: RefCell<Vec<String>>,
 }
 
 impl AddressLookups {
-    /// The addresses that the turn asked for in vain. If there are any, its outcome must be discarded.
-    pub fn take_wanted(&mut self) -> Vec<String> {
-        self.wanted.take()
+    /// Takes the addresses that the turn needed but that were not looked up. If there are any, its outcome must be discarded.
+    pub fn take_missing(&mut self) -> Vec<String> {
+        self.missing.take()
     }
 
-    /// Adds the result of a lookup; `None`: it failed.
-    pub fn insert(&mut self, address: String, listing: Option<Listing>) {
-        self.found.push((address, listing.map_or(AddressCheck::Failed, AddressCheck::Found)));
+    /// Adds a lookup result. `None` means that the lookup failed.
+    pub fn insert(&mut self, address: String, status: Option<Listing>) {
+        self.results.push((address, status.map_or(AddressCheck::Failed, AddressCheck::Found)));
     }
 
     fn get(&self, address: String) -> AddressCheck {
-        if let Some((_, check)) = self.found.iter().find(|(known, _)| *known == address) {
+        if let Some((_, check)) = self.results.iter().find(|(other, _)| *other == address) {
             return check.clone();
         }
-        let mut wanted = self.wanted.borrow_mut();
-        if !wanted.contains(&address) {
-            wanted.push(address);
+        let mut missing = self.missing.borrow_mut();
+        if !missing.contains(&address) {
+            missing.push(address);
         }
         AddressCheck::Failed
     }
 }
 
 impl Turn<'_> {
-    /// Whether the turn has asked for an address that was not looked up yet.
-    pub(super) fn lacks_lookups(&self) -> bool {
-        self.addresses.is_some_and(|lookups| !lookups.wanted.borrow().is_empty())
+    /// Whether the turn needs an address that has not been looked up yet.
+    pub(super) fn has_missing_lookups(&self) -> bool {
+        self.addresses.is_some_and(|lookups| !lookups.missing.borrow().is_empty())
     }
 }
 
 /// How a turn changes the index from addresses to customers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecipientChange {
-    /// The customer is the last one sent to at this address.
+    /// The customer is now the latest recipient at this address.
     SentTo(String),
-    /// The customer no longer remembers this address, so it must not lead there.
+    /// The address was dropped from the customer's state, so the index must no longer map it to the customer.
     Forgotten(String),
 }
 
 impl Customer {
-    /// What is known of the customer's address; `None`: the channel has no `to`.
+    /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.
     pub(super) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
         turn.active.playbook.address_source(channel)?;
         Some(match (self.address(channel, &turn.active.playbook, turn.now), turn.addresses) {
@@ -74,28 +74,28 @@ impl Customer {
 
     /// A STOP from an address no longer blocks the customer who wrote it and has consented again since.
     fn apply_resubscription(&self, mut check: AddressCheck, channel: &str) -> AddressCheck {
-        if let AddressCheck::Found(listing) = &mut check
-            && listing.stopped_at.take().is_some_and(|at| self.consents.has_resubscribed(channel, at))
+        if let AddressCheck::Found(status) = &mut check
+            && status.stopped_at.take().is_some_and(|at| self.consents.has_resubscribed(channel, at))
         {
-            listing.lists.retain(|list| **list != *SUPPRESSION);
+            status.lists.retain(|list| **list != *SUPPRESSION);
         }
         check
     }
 
-    /// What keeps a contact from its address now.
+    /// The reason, if any, why the contact can't be sent to its address now.
     pub(super) fn address_objection(&self, contact: &Contact, turn: Turn<'_>) -> Option<Objection> {
         let playbook = &turn.active.playbook;
         let check = self.check_address(&contact.channel, turn)?;
-        let obstacle = check.obstacle(&contact.channel, &contact.purpose, playbook)?;
+        let exclusion = check.obstacle(&contact.channel, &contact.purpose, playbook)?;
         Some(Objection {
-            code: obstacle.code(),
-            detail: obstacle.detail(playbook),
+            code: exclusion.code(),
+            detail: exclusion.detail(playbook),
             until: None,
             on_hit: None,
         })
     }
 
-    /// Notes that a contact goes to the customer's present address, and returns that as the gateway gets it.
+    /// Records that a contact goes to the customer's current address, and returns the address in the form sent to the gateway.
     pub(super) fn use_address(
         &mut self,
         contact: &Contact,

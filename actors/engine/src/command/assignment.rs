@@ -31,50 +31,51 @@ use playbook::offer::Offer;
 use playbook::{Journey, Playbook};
 
 impl Customer {
-    /// Exposes the customer to what a decision is about. Called before the decision changes the customer.
-    pub(super) fn count_decision(
+    /// Records the exposures that a decision causes. Call this before the decision changes the customer.
+    pub(super) fn record_decision_exposures(
         &mut self,
         decision: &Decision,
-        asked: &PendingRequest<'_>,
-        moment: &Moment,
+        pending: &PendingRequest<'_>,
+        env: &Moment,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let mut counts = self.assign_to_programme(turn);
-        counts.extend(self.expose_to_experiment(decision, asked.question, turn));
+        let mut counts = self.assign_universal_holdouts(turn);
+        counts.extend(self.expose_to_experiment(decision, pending.question, turn));
         if playbook.results.outcomes.is_empty() {
             return counts;
         }
-        // A bounce or a complaint may be the treatment's doing, and the lookup is of the channel that answered.
-        let moment = &Moment { address: None, ..moment.clone() };
+        // Ignore the address check: a bounce or complaint may result from the treatment, and the check covers only the chosen channel.
+        let env = &Moment { address: None, ..env.clone() };
         let first = decision.items.first().and_then(|item| playbook.offer(&item.offer));
-        counts.extend(self.expose_to_run(asked.question, moment, turn));
-        if withholding_run(asked.question, self.id()).is_some() {
+        counts.extend(self.expose_to_run(pending.question, env, turn));
+        if withholding_run(pending.question, self.id()).is_some() {
             // It would count as treated in the offer's reports. The group is random, so leaving it out biases nothing.
             return counts;
         }
-        // A control group takes no decision when a journey sends an offer: the journey's step was the exposure.
+        // When a journey sends an offer, its step was the exposure, since no decision is made for the control group.
         let sender = first.and_then(|offer| self.journeys.offering(&offer.id));
-        let is_by_journey = asked.question.request_id.is_none()
-            && asked.question.delivery.leaves()
-            && sender.is_some_and(|way| way.asks_at.is_some());
-        // Nor when a run's deferred request, which has lost its id, is decided again.
-        let is_resumed = asked.question.run.is_some() && asked.question.request_id.is_none();
+        let is_by_journey = pending.question.request_id.is_none()
+            && pending.question.delivery.leaves()
+            && sender.is_some_and(|instance| instance.asks_at.is_some());
+        // The same holds when a run's deferred request, which no longer has an id, is decided again.
+        let is_resumed = pending.question.run.is_some() && pending.question.request_id.is_none();
         if !playbook.holdouts.is_empty() && !is_by_journey && !is_resumed {
             // An agent names the offer that the customer responded to. A control group makes no such choice, so it is no exposure.
             let is_narrowed =
-                asked.question.direction == Direction::Inbound && asked.question.about.is_some();
-            let whole = is_narrowed.then(|| DecisionRequest { about: None, ..asked.question.clone() });
-            counts.extend(self.expose_to_best(whole.as_ref().unwrap_or(asked.question), moment, turn));
+                pending.question.direction == Direction::Inbound && pending.question.about.is_some();
+            let unrestricted =
+                is_narrowed.then(|| DecisionRequest { about: None, ..pending.question.clone() });
+            counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(pending.question), env, turn));
         }
         if let Some(offer) = first {
-            let is_held_out_of = Marketing::offer(offer, playbook, turn.now).holdouts().next().is_some();
+            let has_holdout = Marketing::offer(offer, playbook, turn.now).holdouts().next().is_some();
             let group = match decision.arm == Arm::Test || decision.ghost.is_some() {
                 true => Some(TEST),
-                false => is_held_out_of.then_some(FOLLOW_UP),
+                false => has_holdout.then_some(FOLLOW_UP),
             };
-            let dealt = self.groups_of(offer, group, turn);
-            counts.extend(self.come_to(&dealt, &decision.channel, decision.at, turn));
+            let groups = self.offer_groups(offer, group, turn);
+            counts.extend(self.record_exposures(&groups, &decision.channel, decision.at, turn));
         }
         counts
     }
@@ -82,14 +83,16 @@ impl Customer {
     fn expose_to_experiment(
         &mut self,
         decision: &Decision,
-        question: &DecisionRequest,
+        request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let Some(treatment) = &decision.experiment else { return Vec::new() };
-        let experiment = turn.active.playbook.experiments.iter().find(|one| one.id == treatment.experiment);
-        let is_missed =
-            |one: &Experiment| one.is_content_test() && !self.reaches_content(one, decision, question, turn);
-        if experiment.is_some_and(is_missed) {
+        let experiment =
+            turn.active.playbook.experiments.iter().find(|experiment| experiment.id == treatment.experiment);
+        let misses_tested_content = |experiment: &Experiment| {
+            experiment.is_content_test() && !self.presents_tested_content(experiment, decision, request, turn)
+        };
+        if experiment.is_some_and(misses_tested_content) {
             return Vec::new();
         }
         self.expose_to_arm(treatment, &decision.channel, decision.items.len(), turn)
@@ -103,111 +106,112 @@ impl Customer {
         presented: usize,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
-        let experiment = turn.active.playbook.experiments.iter().find(|one| one.id == treatment.experiment);
+        let experiment =
+            turn.active.playbook.experiments.iter().find(|experiment| experiment.id == treatment.experiment);
         let (kind, id) = (ReportKind::Experiment, &turn.active.phases.report_id(&treatment.experiment));
-        let chance = experiment.and_then(|one| one.share_of(&treatment.arm)).unwrap_or(0.0);
-        let dealt = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), chance);
-        let mut counts = self.come_to(&[dealt], channel, turn.now, turn);
-        let place = self.trials.results.places_mut().find(|place| place.kind == kind && place.id == *id);
-        if let Some(place) = place.filter(|place| presented > 0 && place.count(OFFERED) == 0) {
-            counts.push(place.credit(ReportOutcome::of(&OFFERED.into())));
+        let probability =
+            experiment.and_then(|experiment| experiment.share_of(&treatment.arm)).unwrap_or(0.0);
+        let group = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), probability);
+        let mut counts = self.record_exposures(&[group], channel, turn.now, turn);
+        let membership = self
+            .trials
+            .results
+            .places_mut()
+            .find(|membership| membership.kind == kind && membership.id == *id);
+        if let Some(membership) =
+            membership.filter(|membership| presented > 0 && membership.count(OFFERED) == 0)
+        {
+            counts.push(membership.credit(ReportOutcome::of(&OFFERED.into())));
         }
         counts
     }
 
     /// Whether the decision presents an offer for which any arm has a text in this channel.
-    fn reaches_content(
+    fn presents_tested_content(
         &self,
         experiment: &Experiment,
         decision: &Decision,
-        question: &DecisionRequest,
+        request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> bool {
-        let facts = CaseFacts { basis: decision.basis, ..self.facts_at(question, turn) };
-        let voice = Voice::of(&facts);
+        let inputs = CaseFacts { basis: decision.basis, ..self.facts_at(request, turn) };
+        let localiser = Voice::of(&inputs);
         let is_tested = |offer: &Offer| {
-            experiment
-                .arms
-                .iter()
-                .any(|arm| voice.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some())
+            experiment.arms.iter().any(|arm| {
+                localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()
+            })
         };
-        decision.items.iter().any(|item| facts.playbook.offer(&item.offer).is_some_and(is_tested))
+        decision.items.iter().any(|item| inputs.playbook.offer(&item.offer).is_some_and(is_tested))
     }
 
-    /// A round of a run exposes every eligible customer that it evaluates, also those whom a cap or a refusal spares.
-    fn expose_to_run(
-        &mut self,
-        question: &DecisionRequest,
-        moment: &Moment,
-        turn: Turn<'_>,
-    ) -> Vec<FactFields> {
+    /// A run's round exposes every eligible customer that it evaluates, including those excluded by a cap or a refusal.
+    fn expose_to_run(&mut self, request: &DecisionRequest, env: &Moment, turn: Turn<'_>) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        // A request that is deferred or sent by another channel has lost its id, and was counted before.
-        let first_request = question.made_by.as_deref().filter(|_| question.request_id.is_some());
-        let Some(Origin::Campaign(of)) = first_request else { return Vec::new() };
-        let eligible = self.in_first_channel(question, playbook, &|request| {
-            Some(eligible_offers(self, playbook, request, moment)).filter(|offers| !offers.is_empty())
+        // A deferred or rerouted request no longer has an id, and has already been counted.
+        let first_request = request.made_by.as_deref().filter(|_| request.request_id.is_some());
+        let Some(Origin::Campaign(run_round)) = first_request else { return Vec::new() };
+        let eligible = self.find_in_channels(request, playbook, &|request| {
+            Some(eligible_offers(self, playbook, request, env)).filter(|offers| !offers.is_empty())
         });
         let Some((channel, offers)) = eligible else { return Vec::new() };
         let marketing: Vec<_> =
             offers.iter().map(|offer| Marketing::offer(offer, playbook, turn.now)).collect();
-        let control_buckets = question.run.as_ref().map_or(0, |terms| terms.control_buckets);
-        let group = self.group_in_run(of, control_buckets, &marketing, playbook);
-        self.come_to(&[group], &channel, turn.now, turn)
+        let control_buckets = request.run.as_ref().map_or(0, |params| params.control_buckets);
+        let group = self.group_in_run(run_round, control_buckets, &marketing, playbook);
+        self.record_exposures(&[group], &channel, turn.now, turn)
     }
 
     /// Exposes the customer to a run that enters a journey.
-    pub(super) fn count_run_entry(
+    pub(super) fn record_run_entry_exposure(
         &mut self,
         entry: &RunEntry,
         journey: &Journey,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let Some(of) = entry.run.as_ref().filter(|_| !playbook.results.outcomes.is_empty()) else {
+        let Some(run_round) = entry.run.as_ref().filter(|_| !playbook.results.outcomes.is_empty()) else {
             return Vec::new();
         };
-        let steps: Vec<_> = marketing_of(journey, playbook, turn.now).collect();
-        let group = self.group_in_run(of, entry.control_buckets, &steps, playbook);
-        self.come_to(&[group], &Name::default(), turn.now, turn)
+        let steps: Vec<_> = journey_activities(journey, playbook, turn.now).collect();
+        let group = self.group_in_run(run_round, entry.control_buckets, &steps, playbook);
+        self.record_exposures(&[group], &Name::default(), turn.now, turn)
     }
 
-    /// The run's own control group is taken from those whom no holdout covers, so it differs from the treated by this run alone.
+    /// The run's control group is drawn from customers outside all holdouts, so it differs from the treated group only by this run.
     fn group_in_run(
         &self,
-        of: &RunRound,
+        run_round: &RunRound,
         control_buckets: u16,
-        parts: &[Marketing<'_>],
+        activities: &[Marketing<'_>],
         playbook: &Playbook,
     ) -> AssignedGroup {
-        let round = if of.round > 1 { of.round } else { 0 };
-        let side = AssignedGroup { round, ..self.deal(ReportKind::Campaign, &of.run, parts, playbook) };
+        let round = if run_round.round > 1 { run_round.round } else { 0 };
+        let assignment = AssignedGroup {
+            round,
+            ..self.assign_group(ReportKind::Campaign, &run_round.run, activities, playbook)
+        };
         let share = f64::from(control_buckets) / BUCKETS as f64;
-        if *side.group != *OPTIMISED {
-            side
-        } else if is_in_run_control(&of.run, control_buckets, self.id()) {
-            AssignedGroup { group: RUN_CONTROL.into(), chance: side.chance * share, ..side }
+        if *assignment.group != *OPTIMISED {
+            assignment
+        } else if is_in_run_control(&run_round.run, control_buckets, self.id()) {
+            AssignedGroup { group: RUN_CONTROL.into(), chance: assignment.chance * share, ..assignment }
         } else {
-            AssignedGroup { chance: side.chance * (1.0 - share), ..side }
+            AssignedGroup { chance: assignment.chance * (1.0 - share), ..assignment }
         }
     }
 
     /// Exposes the customer to the offer that is best regardless of its group, where a holdout covers that offer.
-    fn expose_to_best(
-        &mut self,
-        question: &DecisionRequest,
-        moment: &Moment,
-        turn: Turn<'_>,
-    ) -> Vec<FactFields> {
+    fn expose_to_best(&mut self, request: &DecisionRequest, env: &Moment, turn: Turn<'_>) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let diverged =
-            playbook.holdouts.iter().filter(|one| self.trials.results.has_diverged(&one.id)).count();
+        let diverged_count =
+            playbook.holdouts.iter().filter(|holdout| self.trials.results.has_diverged(&holdout.id)).count();
         let mut counts = Vec::new();
-        for (history, is_needed) in
-            [(History::Whole, diverged < playbook.holdouts.len()), (History::Untreated, diverged > 0)]
-        {
-            let best = |request: &DecisionRequest| best_offer(self, history, playbook, request, moment);
-            let found = is_needed.then(|| self.in_first_channel(question, playbook, &best)).flatten();
+        for (history, is_needed) in [
+            (History::Whole, diverged_count < playbook.holdouts.len()),
+            (History::Untreated, diverged_count > 0),
+        ] {
+            let find_best = |request: &DecisionRequest| best_offer(self, history, playbook, request, env);
+            let found = is_needed.then(|| self.find_in_channels(request, playbook, &find_best)).flatten();
             let Some((channel, offer)) = found else { continue };
             let marketing = Marketing::offer(offer, playbook, turn.now);
             let is_comparable = match history {
@@ -217,52 +221,57 @@ impl Customer {
                 }
             };
             if is_comparable {
-                let dealt = self.groups_of(offer, None, turn);
-                counts.extend(self.come_to(&dealt, &channel, turn.now, turn));
+                let groups = self.offer_groups(offer, None, turn);
+                counts.extend(self.record_exposures(&groups, &channel, turn.now, turn));
             }
             if history == History::Whole {
-                counts.extend(self.diverge(marketing, &channel, turn));
+                counts.extend(self.record_divergence(marketing, &channel, turn));
             }
         }
         counts
     }
 
-    /// What `find` gives in the first channel of the request in which it gives something.
-    pub(super) fn in_first_channel<T>(
+    /// Tries the request's channels in order, and returns the first for which `find` has a result.
+    pub(super) fn find_in_channels<T>(
         &self,
-        question: &DecisionRequest,
+        request: &DecisionRequest,
         playbook: &Playbook,
         find: &dyn Fn(&DecisionRequest) -> Option<T>,
     ) -> Option<(Name, T)> {
-        self.channels_for(question, playbook).into_iter().find_map(|channel| {
-            let request = DecisionRequest { channel, ..question.clone() };
-            find(&request).map(|found| (request.channel, found))
+        self.channels_for(request, playbook).into_iter().find_map(|channel| {
+            let channel_request = DecisionRequest { channel, ..request.clone() };
+            find(&channel_request).map(|found| (channel_request.channel, found))
         })
     }
 
-    /// Whether the customer still has the same history as the control group that this is compared with: its own, else the universal one.
+    /// Whether the customer's history is still comparable to the activity's control group: its own holdout, or else the universal one.
     fn is_first_treatment(&self, marketing: Marketing<'_>) -> bool {
         let narrowest = marketing.holdouts().last();
         narrowest.is_some_and(|holdout| !self.trials.results.has_diverged(&holdout.id))
     }
 
-    /// The customer gets something, or is held out of it. That is its exposure for each partial holdout that covers it.
-    fn diverge(&mut self, marketing: Marketing<'_>, channel: &Name, turn: Turn<'_>) -> Vec<FactFields> {
+    /// Records that the customer is treated or held out, which is the exposure for each partial holdout covering the activity.
+    fn record_divergence(
+        &mut self,
+        marketing: Marketing<'_>,
+        channel: &Name,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
         let holdouts: Vec<&Holdout> = marketing.holdouts().collect();
-        let mut dealt = Vec::new();
+        let mut groups = Vec::new();
         for holdout in &holdouts {
             if !self.trials.results.has_diverged(&holdout.id) {
-                dealt.extend(self.side_of(holdout, &holdouts).filter(|_| holdout.matches.is_some()));
+                groups.extend(self.holdout_group(holdout, &holdouts).filter(|_| holdout.matches.is_some()));
                 self.trials.results.diverge(&holdout.id, self.products.iter());
             }
         }
-        self.come_to(&dealt, channel, turn.now, turn)
+        self.record_exposures(&groups, channel, turn.now, turn)
     }
 
-    /// The customer comes to a step of a journey. Its entry is its exposure to the journey.
-    pub(super) fn count_step(
+    /// Records the exposures of reaching a journey step. The first step is the exposure to the journey itself.
+    pub(super) fn record_step_exposures(
         &mut self,
-        way: &JourneyInstance,
+        instance: &JourneyInstance,
         journey: &Journey,
         action: &Action,
         turn: Turn<'_>,
@@ -271,160 +280,171 @@ impl Customer {
         if playbook.results.outcomes.is_empty() {
             return Vec::new();
         }
-        let mut counts = self.assign_to_programme(turn);
-        let mut dealt = Vec::new();
-        if way.step_count <= 1 {
-            let steps: Vec<_> = marketing_of(journey, playbook, turn.now).collect();
-            dealt.push(self.deal(ReportKind::Journey, &journey.id, &steps, playbook));
+        let mut counts = self.assign_universal_holdouts(turn);
+        let mut groups = Vec::new();
+        if instance.step_count <= 1 {
+            let steps: Vec<_> = journey_activities(journey, playbook, turn.now).collect();
+            groups.push(self.assign_group(ReportKind::Journey, &journey.id, &steps, playbook));
             let use_case = playbook.results.use_case_of_journey.get(&journey.id);
-            dealt.extend(use_case.map(|id| self.deal_for_all(ReportKind::UseCase, id, turn)));
+            groups.extend(use_case.map(|id| self.assign_aggregate_group(ReportKind::UseCase, id, turn)));
         }
         if let Some(marketing) = Marketing::of_action(journey, action, playbook, turn.now) {
             if let Action::Offer(step) = action
                 && let Some(offer) = playbook.offer(&step.offer)
                 && self.is_first_treatment(Marketing::offer(offer, playbook, turn.now))
             {
-                dealt.extend(self.groups_of(offer, None, turn));
+                groups.extend(self.offer_groups(offer, None, turn));
             }
-            counts.extend(self.diverge(marketing, &Name::default(), turn));
+            counts.extend(self.record_divergence(marketing, &Name::default(), turn));
         }
-        counts.extend(self.come_to(&dealt, &Name::default(), turn.now, turn));
+        counts.extend(self.record_exposures(&groups, &Name::default(), turn.now, turn));
         counts
     }
 
-    /// Assigns the customer to its side of each universal holdout.
-    pub(super) fn assign_to_programme(&mut self, turn: Turn<'_>) -> Vec<FactFields> {
+    /// Assigns the customer to the treated or control group of each universal holdout.
+    pub(super) fn assign_universal_holdouts(&mut self, turn: Turn<'_>) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         if playbook.results.outcomes.is_empty() {
             return Vec::new();
         }
-        let universal: Vec<&Holdout> = playbook.holdouts.iter().filter(|one| one.matches.is_none()).collect();
+        let universal: Vec<&Holdout> =
+            playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none()).collect();
         let mut counts = Vec::new();
         for holdout in &universal {
             if self.trials.results.is_assigned_for_good(&holdout.id) {
                 continue;
             }
-            let Some(dealt) = self.side_of(holdout, &universal) else { continue };
+            let Some(group) = self.holdout_group(holdout, &universal) else { continue };
             if self.trials.results.group(ReportKind::Experiment, &holdout.id).is_some() {
-                // It was treated or held out under the earlier rule.
+                // The customer was treated or held out under the earlier assignment rule.
                 self.trials.results.diverge(&holdout.id, self.products.iter());
             }
             let (segments, channel) = (self.segments(turn), Name::default());
-            counts
-                .extend(self.trials.results.assign(&dealt, coming(turn.now, &channel, &segments, playbook)));
+            counts.extend(
+                self.trials.results.assign(&group, exposure_context(turn.now, &channel, &segments, playbook)),
+            );
         }
         counts
     }
 
-    /// Two ids turn out to be one customer, who counts once from now on.
+    /// Adjusts report counts after a merge, so that the merged customer counts once.
     pub(super) fn count_merge(&mut self, other: &Customer, turn: Turn<'_>) -> Option<Fact> {
         if other.trials.results.is_empty() {
             return None;
         }
         let rules = &turn.active.playbook.results;
-        let within_ms = |what: &str| {
-            let rule = what.strip_prefix("outcome:").and_then(|id| rules.outcome(id));
+        let within_ms = |metric: &str| {
+            let rule = metric.strip_prefix("outcome:").and_then(|id| rules.outcome(id));
             rule.map_or(0, |rule| rule.within_ms)
         };
-        let mut counts = self.assign_to_programme(turn);
+        let mut counts = self.assign_universal_holdouts(turn);
         counts.extend(self.trials.results.absorb(&other.trials.results, turn.now, &within_ms));
         facts::of_assignment(counts, turn.now)
     }
 
-    pub(super) fn come_to(
+    pub(super) fn record_exposures(
         &mut self,
-        dealt: &[AssignedGroup],
+        groups: &[AssignedGroup],
         channel: &Name,
         at: Timestamp,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
-        let is_new = dealt.iter().any(|one| self.trials.results.is_new(one));
+        let is_new = groups.iter().any(|group| self.trials.results.is_new(group));
         let segments = if is_new { self.segments(turn) } else { Vec::new() };
-        let coming = coming(at, channel, &segments, &turn.active.playbook);
-        dealt.iter().flat_map(|one| self.trials.results.come(one, coming)).collect()
+        let context = exposure_context(at, channel, &segments, &turn.active.playbook);
+        groups.iter().flat_map(|group| self.trials.results.come(group, context)).collect()
     }
 
-    /// The customer's groups for an offer, its campaign and its use case: `uncompared`, or else its side of their holdouts.
-    pub(super) fn groups_of(
+    /// The customer's groups for an offer, its campaign and its use case: `fixed_group` if given, otherwise as their holdouts assign.
+    pub(super) fn offer_groups(
         &self,
         offer: &Offer,
-        uncompared: Option<&str>,
+        fixed_group: Option<&str>,
         turn: Turn<'_>,
     ) -> Vec<AssignedGroup> {
         let playbook = &*turn.active.playbook;
-        let group = |(kind, id)| match uncompared {
+        let group = |(kind, id)| match fixed_group {
             Some(group) => AssignedGroup::new(kind, id, group.into(), 0.0),
             None if kind == ReportKind::Offer => {
-                self.deal(kind, id, &[Marketing::offer(offer, playbook, turn.now)], playbook)
+                self.assign_group(kind, id, &[Marketing::offer(offer, playbook, turn.now)], playbook)
             }
-            None => self.deal_for_all(kind, id, turn),
+            None => self.assign_aggregate_group(kind, id, turn),
         };
-        reports_of(offer, playbook).map(group).collect()
+        offer_reports(offer, playbook).map(group).collect()
     }
 
-    /// The customer's side for a use case or a calendar entry: the same, whichever of its offers and journeys exposes the customer.
-    fn deal_for_all(&self, kind: ReportKind, id: &Name, turn: Turn<'_>) -> AssignedGroup {
+    /// The customer's group for a use case or calendar entry, independent of which offer or journey causes the exposure.
+    fn assign_aggregate_group(&self, kind: ReportKind, id: &Name, turn: Turn<'_>) -> AssignedGroup {
         let playbook = &*turn.active.playbook;
-        let mut parts = Vec::new();
-        // A customer who counts already keeps its group, so the catalogue is read once.
+        let mut activities = Vec::new();
+        // An already exposed customer keeps its group, so the offers are scanned only at the first exposure.
         if !playbook.holdouts.is_empty() && !self.trials.results.is_compared(kind, id) {
-            let offers =
-                playbook.offers.iter().filter(|one| reports_of(one, playbook).any(|of| of == (kind, id)));
-            parts.extend(offers.map(|offer| Marketing::offer(offer, playbook, turn.now)));
+            let offers = playbook
+                .offers
+                .iter()
+                .filter(|offer| offer_reports(offer, playbook).any(|report| report == (kind, id)));
+            activities.extend(offers.map(|offer| Marketing::offer(offer, playbook, turn.now)));
             let use_cases = &playbook.results.use_case_of_journey;
-            let is_part =
+            let is_in_use_case =
                 |journey: &Journey| kind == ReportKind::UseCase && use_cases.get(&journey.id) == Some(id);
-            let journeys = playbook.journeys.iter().filter(|journey| is_part(journey));
-            parts.extend(journeys.flat_map(|journey| marketing_of(journey, playbook, turn.now)));
+            let journeys = playbook.journeys.iter().filter(|journey| is_in_use_case(journey));
+            activities.extend(journeys.flat_map(|journey| journey_activities(journey, playbook, turn.now)));
         }
-        self.deal(kind, id, &parts, playbook)
+        self.assign_group(kind, id, &activities, playbook)
     }
 
-    /// The customer's first control group that covers any of the `parts`, or else the treated group.
-    fn deal(
+    /// The customer's first control group that covers any of the `activities`, or else the treated group.
+    fn assign_group(
         &self,
         kind: ReportKind,
         id: &Name,
-        parts: &[Marketing<'_>],
+        activities: &[Marketing<'_>],
         playbook: &Playbook,
     ) -> AssignedGroup {
-        let mut chance = 1.0;
-        for holdout in in_order(playbook).filter(|one| parts.iter().any(|part| part.is_covered_by(one))) {
+        let mut probability = 1.0;
+        for holdout in in_order(playbook)
+            .filter(|holdout| activities.iter().any(|activity| activity.is_covered_by(holdout)))
+        {
             if is_in(holdout, self.id()) {
-                return AssignedGroup::new(kind, id, Name::clone(&holdout.id), chance * share_of(holdout));
+                return AssignedGroup::new(
+                    kind,
+                    id,
+                    Name::clone(&holdout.id),
+                    probability * holdout_share(holdout),
+                );
             }
-            chance *= 1.0 - share_of(holdout);
+            probability *= 1.0 - holdout_share(holdout);
         }
-        AssignedGroup::new(kind, id, OPTIMISED.into(), chance)
+        AssignedGroup::new(kind, id, OPTIMISED.into(), probability)
     }
 
-    /// The customer's side in a holdout's own report; `None`: another of `holdouts` keeps it from being treated.
-    fn side_of(&self, holdout: &Holdout, holdouts: &[&Holdout]) -> Option<AssignedGroup> {
+    /// The customer's group in a holdout's own report. `None` if another of `holdouts` prevents treatment.
+    fn holdout_group(&self, holdout: &Holdout, holdouts: &[&Holdout]) -> Option<AssignedGroup> {
         if holdouts.iter().any(|other| other.id != holdout.id && is_in(other, self.id())) {
             return None;
         }
-        let (group, chance) = match is_in(holdout, self.id()) {
-            true => (Name::clone(&holdout.id), share_of(holdout)),
-            false => (OPTIMISED.into(), 1.0 - share_of(holdout)),
+        let (group, probability) = match is_in(holdout, self.id()) {
+            true => (Name::clone(&holdout.id), holdout_share(holdout)),
+            false => (OPTIMISED.into(), 1.0 - holdout_share(holdout)),
         };
-        Some(AssignedGroup::new(ReportKind::Experiment, &holdout.id, group, chance))
+        Some(AssignedGroup::new(ReportKind::Experiment, &holdout.id, group, probability))
     }
 }
 
 /// The reports of an offer: its own, its calendar entry's and its use case's.
-pub(super) fn reports_of<'a>(
+pub(super) fn offer_reports<'a>(
     offer: &'a Offer,
     playbook: &'a Playbook,
 ) -> impl Iterator<Item = (ReportKind, &'a Name)> {
-    let named = [
+    let reports = [
         (ReportKind::Offer, Some(&offer.id)),
         (ReportKind::Campaign, offer.campaign()),
         (ReportKind::UseCase, playbook.results.use_case_of.get(&offer.id)),
     ];
-    named.into_iter().filter_map(|(kind, id)| Some((kind, id?)))
+    reports.into_iter().filter_map(|(kind, id)| Some((kind, id?)))
 }
 
-fn marketing_of<'a>(
+fn journey_activities<'a>(
     journey: &'a Journey,
     playbook: &'a Playbook,
     now: Timestamp,
@@ -432,7 +452,7 @@ fn marketing_of<'a>(
     journey.steps.iter().filter_map(move |step| Marketing::of_action(journey, &step.action, playbook, now))
 }
 
-fn coming<'a>(
+fn exposure_context<'a>(
     at: Timestamp,
     channel: &'a Name,
     segments: &'a [Name],
@@ -447,6 +467,6 @@ fn coming<'a>(
     }
 }
 
-fn share_of(holdout: &Holdout) -> f64 {
+fn holdout_share(holdout: &Holdout) -> f64 {
     f64::from(holdout.buckets) / BUCKETS as f64
 }

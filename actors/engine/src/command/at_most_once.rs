@@ -1,8 +1,8 @@
 //! `delivery: at_most_once`, for systems that do not deduplicate.
 //!
-//! Handing a message out only queues it. The node claims the attempt in a turn of its own, right before it sends, so a node that dies
-//! leaves doubt only about the attempts in flight. An attempt in doubt is never repeated: it is listed as unsent with the code
-//! [`DOUBTFUL`], until a receipt or an operator reports what became of it.
+//! Dispatching a message only queues it. The node claims the attempt in a separate turn just before sending, so a crash leaves only the
+//! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code [`DOUBTFUL`], until a receipt or an
+//! operator reports its result.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -18,9 +18,9 @@ pub const DOUBTFUL: &str = "doubtful";
 /// Requests permission to send. Granted once per attempt.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct AttemptClaim {
-    /// The contact, or the key of an order.
+    /// The contact id, or an order's key.
     pub contact_id: String,
-    /// Which attempt, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
 }
 
@@ -28,7 +28,7 @@ pub(super) fn applies(playbook: &Playbook, channel: &str) -> bool {
     playbook.adapter(channel).is_some_and(Adapter::is_at_most_once)
 }
 
-/// Why an attempt in doubt ends its message or order.
+/// The detail text for a message or order abandoned after an attempt with an unknown result.
 pub(super) fn detail(last_error: Option<&str>) -> String {
     format!("it may have been sent, and is not repeated: {}", last_error.unwrap_or("no result was recorded"))
 }
@@ -36,10 +36,12 @@ pub(super) fn detail(last_error: Option<&str>) -> String {
 impl Customer {
     /// Grants the claim if the attempt is the latest one and nothing has ended its message or order.
     pub(super) fn on_claim(&mut self, claim: &AttemptClaim) -> Outcome {
-        let (id, granted) = (&claim.contact_id, Outcome::changed(Reply::Dispatched { noted: true }));
+        let (id, granted) = (&claim.contact_id, Outcome::changed(Reply::Dispatched { recorded: true }));
         let is_open = |order: &&mut Order| order.state == OrderState::Waiting && !order.is_doubtful;
         if self.outbox.holds_back(id) {
-            if let Some(message) = self.outbox.message_mut(id).filter(|one| one.attempts == claim.attempt) {
+            if let Some(message) =
+                self.outbox.message_mut(id).filter(|message| message.attempts == claim.attempt)
+            {
                 (message.standing, message.last_error) = (DeliveryState::InFlight, None);
                 return granted;
             }
@@ -49,10 +51,10 @@ impl Customer {
             (order.is_doubtful, order.reason) = (true, None);
             return granted;
         }
-        Outcome::unchanged(Reply::Dispatched { noted: false })
+        Outcome::unchanged(Reply::Dispatched { recorded: false })
     }
 
-    /// Fails an order that may have been carried out, and lists it.
+    /// Fails an order that may have been fulfilled, and lists it as unsent.
     pub(super) fn end_doubtful_order(&mut self, key: &str, turn: Turn<'_>, outcome: &mut Outcome) {
         let Some(order) = self.billing.orders.get_mut(key) else { return };
         let detail = detail(order.reason.as_deref());
@@ -72,9 +74,10 @@ impl Customer {
         self.outbox.give_up(unsent);
     }
 
-    /// Takes an order off the list of doubtful ones, if it is on it.
+    /// Removes and returns an order's unsent record, if its result was unknown.
     pub(super) fn take_doubtful(&mut self, id: &str) -> Option<UnsentMessage> {
-        let is_it = |one: &UnsentMessage| *one.code == *DOUBTFUL && one.contact_id.as_deref() == Some(id);
-        if self.outbox.unsent().iter().any(is_it) { self.outbox.take_unsent(id) } else { None }
+        let is_match =
+            |message: &UnsentMessage| *message.code == *DOUBTFUL && message.contact_id.as_deref() == Some(id);
+        if self.outbox.unsent().iter().any(is_match) { self.outbox.take_unsent(id) } else { None }
     }
 }

@@ -13,43 +13,45 @@ use playbook::base::value::{Name, Value};
 use playbook::offer::Offer;
 
 impl Customer {
-    /// Completes a decision's contacts, and returns the origin of the decision.
-    pub(super) fn attribute(
+    /// Sets the origin and cost of a decision's contacts, and returns the decision's origin.
+    pub(super) fn attribute_contacts(
         &self,
-        decided: &mut DecisionEffects,
+        effects: &mut DecisionEffects,
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> Origin {
         let playbook = &*turn.active.playbook;
-        let Some(first) = decided.decision.items.first() else { return request.origin() };
-        for contact in &mut decided.contacts {
-            contact.origin = Some(self.origin_of(&contact.offer, request.origin(), playbook));
+        let Some(first) = effects.decision.items.first() else { return request.origin() };
+        for contact in &mut effects.contacts {
+            contact.origin = Some(self.offer_origin(&contact.offer, request.origin(), playbook));
         }
-        if let Some(message) = decided.contacts.first_mut().filter(|one| one.direction == Direction::Outbound)
+        if let Some(message) =
+            effects.contacts.first_mut().filter(|contact| contact.direction == Direction::Outbound)
         {
             let charge = if request.delivery.leaves() {
                 self.charge_for(message, &first.content, turn)
             } else {
                 // The caller sends it, without short links.
                 let parts = parts_sent(&message.channel, &first.content, &message.offer, 0, turn.active);
-                Charge::of(parts, &message.channel, playbook)
+                Charge::new(parts, &message.channel, playbook)
             };
             let offer_cost = acceptance_cost(playbook.offer(&message.offer), None);
             message.charge = Some(Charge { offer_cost, ..charge });
             // The decision has charged an experiment's budget for one part.
-            let of_part = Vec::from_iter(decided.taken.iter().filter(|one| is_budget(&one.unit)).cloned());
+            let units_per_part =
+                Vec::from_iter(effects.taken.iter().filter(|taken| is_budget(&taken.unit)).cloned());
             for _ in 1..charge.parts {
-                message.units.extend(of_part.iter().map(|one| one.unit.clone()));
-                decided.taken.extend_from_slice(&of_part);
+                message.units.extend(units_per_part.iter().map(|taken| taken.unit.clone()));
+                effects.taken.extend_from_slice(&units_per_part);
             }
         }
-        self.origin_of(&first.offer, request.origin(), playbook)
+        self.offer_origin(&first.offer, request.origin(), playbook)
     }
 
-    /// The origin of an offer that a request has selected. A caller's request gives way to what made the offer a candidate.
-    pub(super) fn origin_of(&self, offer: &Name, of_request: Origin, playbook: &Playbook) -> Origin {
+    /// The origin of a selected offer. A journey or trigger that made the offer a candidate takes precedence over a caller's request.
+    pub(super) fn offer_origin(&self, offer: &Name, request_origin: Origin, playbook: &Playbook) -> Origin {
         let trigger = || playbook.offer(offer)?.extras.as_ref()?.trigger.as_ref();
-        match (of_request, self.journeys.offering(offer)) {
+        match (request_origin, self.journeys.offering(offer)) {
             (Origin::Request | Origin::Inbound, Some(instance)) => instance.origin(),
             (Origin::Request, None) if trigger().is_some() => Origin::Trigger,
             (origin, _) => origin,
@@ -57,10 +59,10 @@ impl Customer {
     }
 
     /// The run of a caller that drives a campaign itself, with request ids of the form `campaign:RUN[:ROUND]:CUSTOMER`.
-    pub(super) fn run_named_by(&self, request: &DecisionRequest) -> Option<Origin> {
+    pub(super) fn run_from_request_id(&self, request: &DecisionRequest) -> Option<Origin> {
         let id = request.request_id.as_deref().filter(|_| request.made_by.is_none())?;
-        let named = id.strip_prefix("campaign:")?.strip_suffix(self.id())?.strip_suffix(':')?;
-        let (run, round) = named.split_once(':').unwrap_or((named, ""));
+        let run_and_round = id.strip_prefix("campaign:")?.strip_suffix(self.id())?.strip_suffix(':')?;
+        let (run, round) = run_and_round.split_once(':').unwrap_or((run_and_round, ""));
         (!run.is_empty())
             .then(|| Origin::Campaign(RunRound { run: run.into(), round: round.parse().unwrap_or(1) }))
     }
@@ -69,7 +71,7 @@ impl Customer {
     pub(super) fn charge_for(&self, contact: &Contact, content: &Value, turn: Turn<'_>) -> Charge {
         let link_chars = link_chars(turn.active.link_prefix_chars, self.id());
         let parts = parts_sent(&contact.channel, content, &contact.offer, link_chars, turn.active);
-        Charge::of(parts, &contact.channel, &turn.active.playbook)
+        Charge::new(parts, &contact.channel, &turn.active.playbook)
     }
 }
 
@@ -82,8 +84,8 @@ pub(super) fn acceptance_cost(offer: Option<&Offer>, contact: Option<&Contact>) 
 }
 
 impl Charge {
-    /// So many parts at the channel's price.
-    pub fn of(parts: u32, channel: &str, playbook: &Playbook) -> Self {
+    /// The charge for `parts` message parts at the channel's price.
+    pub fn new(parts: u32, channel: &str, playbook: &Playbook) -> Self {
         Charge {
             parts,
             cost: f64::from(parts) * playbook.results.contact_cost(channel, Direction::Outbound),
@@ -91,8 +93,8 @@ impl Charge {
         }
     }
 
-    /// A contact's own, or one part if its text is not known.
-    pub fn of_contact(contact: &Contact, playbook: &Playbook) -> Self {
-        contact.charge.unwrap_or_else(|| Charge::of(1, &contact.channel, playbook))
+    /// The contact's recorded charge, or the charge for one part if its text is unknown.
+    pub fn from_contact(contact: &Contact, playbook: &Playbook) -> Self {
+        contact.charge.unwrap_or_else(|| Charge::new(1, &contact.channel, playbook))
     }
 }

@@ -1,7 +1,7 @@
 //! Membership of list audiences, kept in reserved tags ([`playbook::audiences`]).
 //!
-//! A member's tag is the number of the last load that named it. A customer who joins only if a load is committed has the negative
-//! number of that load.
+//! A member's tag holds the number of the last load that included the customer. The number is negative while the membership awaits that
+//! load's commit.
 
 use crate::command::Reply;
 use crate::command::event::AppliedEvent;
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 /// A change of a customer's membership.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// The list.
+    /// The id of the list audience.
     pub audience: Name,
     pub change: MembershipChange,
 }
@@ -24,11 +24,11 @@ pub struct Membership {
 /// Joining or leaving a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MembershipChange {
-    /// The load with this number names the customer.
+    /// The load with this number includes the customer.
     Add(i64),
-    /// The customer leaves, unless the load with this number or a later one has named it.
+    /// The customer leaves, unless included in this load or a later one.
     RemoveBefore(i64),
-    /// `load` names the customer, who joins when it is committed. The commit of `committed` is applied first, because its scan may
+    /// `load` includes the customer, who joins when it is committed. The commit of `committed` is applied first, because its scan may
     /// not have reached the customer yet.
     Stage { load: i64, committed: i64 },
     /// The load with this number replaces the members.
@@ -40,9 +40,9 @@ impl MembershipChange {
     pub fn apply(self, tag: Option<i64>) -> Option<i64> {
         match self {
             Self::Add(load) => tag.max(Some(load)),
-            Self::RemoveBefore(load) => tag.filter(|named| named.abs() >= load),
+            Self::RemoveBefore(load) => tag.filter(|last_load| last_load.abs() >= load),
             Self::Stage { load, committed } => match Self::Commit(committed).apply(tag) {
-                Some(named) if named > 0 => Some(named.max(load)),
+                Some(last_load) if last_load > 0 => Some(last_load.max(load)),
                 staged => Some(staged.unwrap_or(0).min(-load)),
             },
             Self::Commit(load) if tag == Some(-load) => Some(load),
@@ -52,8 +52,8 @@ impl MembershipChange {
 }
 
 impl Customer {
-    /// The number of the last load of a list that named the customer; `None`: it is no member.
-    pub fn listed_by(&self, tag: TagNumber) -> Option<i64> {
+    /// The number of the list's last load that included the customer, or `None` for a non-member.
+    pub fn membership_load(&self, tag: TagNumber) -> Option<i64> {
         self.list_load(tag).filter(|load| *load > 0)
     }
 
@@ -67,13 +67,19 @@ impl Customer {
 
     /// The ids of the lists that the customer is on.
     pub fn lists(&self, playbook: &Playbook) -> Vec<Name> {
-        let is_on = |audience: &Audience| audience.list_tag().and_then(|tag| self.listed_by(tag)).is_some();
-        playbook.audiences.iter().filter(|(_, audience)| is_on(audience)).map(|(id, _)| id.clone()).collect()
+        let is_member =
+            |audience: &Audience| audience.list_tag().and_then(|tag| self.membership_load(tag)).is_some();
+        playbook
+            .audiences
+            .iter()
+            .filter(|(_, audience)| is_member(audience))
+            .map(|(id, _)| id.clone())
+            .collect()
     }
 
     /// A list's tag as rules read it. It is never missing, so membership is unknown only where tags may not be read.
     pub(crate) fn list_tag(&self, tag: TagNumber, playbook: &Playbook) -> Option<&TagValue> {
-        let entry = self.listed_by(tag).and_then(|_| self.tags.get(tag));
+        let entry = self.membership_load(tag).and_then(|_| self.tags.get(tag));
         playbook.is_list_tag(tag).then(|| entry.map_or(&NOT_LISTED, |entry| &entry.value))
     }
 
@@ -83,7 +89,7 @@ impl Customer {
             let detail = format!("the active playbook has no list audience {}", membership.audience);
             return Outcome::refused("unknown_audience", detail);
         };
-        let (matched, before) = (!turn.before.is_empty(), self.listed_by(tag));
+        let (matched, before) = (!turn.before.is_empty(), self.membership_load(tag));
         let reply = |changed| Reply::Membership { matched, changed };
         let stored = self.list_load(tag);
         let after = membership.change.apply(stored);
@@ -97,15 +103,18 @@ impl Customer {
         } else {
             self.tags.remove(tag, Timestamp::MAX);
         }
-        let has_moved = before.is_some() != self.listed_by(tag).is_some();
-        let mut outcome = Outcome::changed(reply(has_moved));
-        if has_moved {
+        let has_changed = before.is_some() != self.membership_load(tag).is_some();
+        let mut outcome = Outcome::changed(reply(has_changed));
+        if has_changed {
             if playbook.read_tags.contains(&tag) {
                 self.changed_for_decisions();
             }
             self.stir(tag, playbook);
-            let present = self.present(playbook, turn.now);
-            self.move_on(None, &AppliedEvent { playbook, data: &Value::Null, at: turn.now, present });
+            let local_now = self.present(playbook, turn.now);
+            self.move_on(
+                None,
+                &AppliedEvent { playbook, data: &Value::Null, at: turn.now, present: local_now },
+            );
             self.advance_journeys(turn, &mut outcome);
         }
         outcome
@@ -126,7 +135,7 @@ mod tests {
         assert!(is_member(&[second, Commit(2), Commit(2)]) && !is_member(&[Add(1), Commit(2)]));
         assert!(!is_member(&[second, Commit(3)]), "an abandoned load");
         assert!(!is_member(&[second, RemoveBefore(i64::MAX), Commit(2)]), "a removal during the load");
-        // The next load overtakes the scan, and is never committed.
+        // The next load is staged before the commit scan reaches the customer, and is never committed.
         assert!(is_member(&[second, third, Commit(2)]) && !is_member(&[Add(1), third, Commit(2)]));
     }
 }

@@ -16,7 +16,7 @@ use playbook::channels::BILLING;
 
 impl Customer {
     /// Queues this turn's ledger entries for billing and starts sending them.
-    pub(super) fn instruct_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn enqueue_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if outcome.plans.is_empty() || turn.active.playbook.billing.is_none() {
             return;
         }
@@ -24,11 +24,11 @@ impl Customer {
         for entry in &outcome.plans {
             self.billing.wait(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
         }
-        self.billing_due(turn, outcome);
+        self.send_due_billing(turn, outcome);
     }
 
     /// Sends any billing instructions that are due.
-    pub(super) fn billing_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn send_due_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.billing.next_at().is_none_or(|next| next > turn.now) {
             return;
         }
@@ -36,39 +36,44 @@ impl Customer {
         let customer = self.id.clone();
         let Some(first) = self.billing.waiting.first_mut() else { return };
         match &turn.active.playbook.billing {
-            Some(adapter) => outcome.dispatches.push(first.hand_out(customer, adapter, turn.now)),
+            Some(adapter) => outcome.dispatches.push(first.start_attempt(customer, adapter, turn.now)),
             None => first.next_at = turn.now.plus_ms(NO_BILLING_RETRY_MS),
         }
     }
 
-    /// Records the result of a billing attempt; `None`: the report is about something else.
-    pub(super) fn on_instructed(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
+    /// Records the result of a billing attempt. Returns `None` if the report is not for a billing instruction.
+    pub(super) fn on_billing_dispatched(
+        &mut self,
+        report: &DispatchReport,
+        turn: Turn<'_>,
+    ) -> Option<Outcome> {
         if self.billing.is_empty() {
             return None;
         }
-        let place = self.billing.place(&report.contact_id)?;
-        let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
+        let ix = self.billing.place(&report.contact_id)?;
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
         if report.result == DispatchResult::Sent {
-            self.billing.waiting.remove(place);
-            if let Some(next) = self.billing.waiting.first_mut().filter(|_| place == 0) {
+            self.billing.waiting.remove(ix);
+            if let Some(next) = self.billing.waiting.first_mut().filter(|_| ix == 0) {
                 next.next_at = turn.now;
             }
-            self.billing_due(turn, &mut outcome);
-        } else if self.billing.waiting[place].attempts == report.attempt {
-            let retry_most_ms = turn.active.playbook.billing.as_ref().map_or(0, |it| it.retry_most_ms);
-            self.billing.waiting[place].record_failure(&report.result, turn.now.plus_ms(retry_most_ms));
+            self.send_due_billing(turn, &mut outcome);
+        } else if self.billing.waiting[ix].attempts == report.attempt {
+            let retry_max_ms =
+                turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_most_ms);
+            self.billing.waiting[ix].record_failure(&report.result, turn.now.plus_ms(retry_max_ms));
         } else {
             return Some(outcome);
         }
         outcome.changed = true;
-        outcome.reply = Reply::Dispatched { noted: true };
+        outcome.reply = Reply::Dispatched { recorded: true };
         Some(outcome)
     }
 }
 
 impl PendingInstruction {
     /// Starts an attempt, and schedules a retry in case no result arrives.
-    fn hand_out(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
+    fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         let key = self.instruction.key();
         self.attempts += 1;
         self.next_at = now.plus_ms(patience_ms(&key, self.attempts, adapter));
@@ -98,8 +103,8 @@ impl PendingInstruction {
         }
     }
 
-    fn record_failure(&mut self, result: &DispatchResult, latest: Timestamp) {
-        let why = match result {
+    fn record_failure(&mut self, result: &DispatchResult, max_backoff_at: Timestamp) {
+        let reason = match result {
             DispatchResult::Sent => return,
             DispatchResult::NotSent { why, not_before } => {
                 self.next_at = self.next_at.max(not_before.unwrap_or(self.next_at));
@@ -108,10 +113,10 @@ impl PendingInstruction {
             DispatchResult::Doubtful { why } => why.clone(),
             DispatchResult::Refused { why } => {
                 // Retries will be refused too until the cause is fixed.
-                self.next_at = self.next_at.max(latest);
+                self.next_at = self.next_at.max(max_backoff_at);
                 format!("billing refused it: {why}")
             }
         };
-        self.last_error = Some(shortened(&why));
+        self.last_error = Some(shortened(&reason));
     }
 }

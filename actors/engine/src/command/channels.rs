@@ -11,30 +11,29 @@ impl Customer {
     /// Checks that the request's result can be delivered through the outbox.
     pub(super) fn check_delivery_channel(
         &self,
-        question: &DecisionRequest,
+        request: &DecisionRequest,
         playbook: &Playbook,
     ) -> Option<CommandError> {
         let refusal = |code, detail: String| Some(CommandError { code, detail });
-        if !question.delivery.leaves() && *question.channel != *PREFERRED {
+        if !request.delivery.leaves() && *request.channel != *PREFERRED {
             return None;
         }
-        if question.direction == Direction::Inbound {
+        if request.direction == Direction::Inbound {
             return refusal(
                 "not_outbound",
                 "only outbound decisions are delivered, or have a preferred channel".into(),
             );
         }
-        if self.channels_for(question, playbook).is_empty() {
+        if self.channels_for(request, playbook).is_empty() {
             let detail =
                 "no channel can be preferred: the playbook's preferred_channel names none that is outbound";
             return refusal("no_preferred_channel", detail.into());
         }
-        if !question.delivery.leaves() {
+        if !request.delivery.leaves() {
             return None;
         }
-        if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
-            let detail =
-                format!("channel {} has no adapter; declare it with kind: webhook", question.channel);
+        if *request.channel != *PREFERRED && playbook.adapter(&request.channel).is_none() {
+            let detail = format!("channel {} has no adapter; declare it with kind: webhook", request.channel);
             return refusal("no_adapter", detail);
         }
         if self.outbox.is_full() {
@@ -46,26 +45,27 @@ impl Customer {
     /// The request as first evaluated: normalised to the playbook's vocabulary, for one channel.
     pub fn first_request(
         &self,
-        asked: &DecisionRequest,
+        original: &DecisionRequest,
         playbook: &Playbook,
     ) -> Result<DecisionRequest, CommandError> {
-        let question = playbook.vocabulary.question(asked)?.into_owned();
-        if let Some(refusal) = self.check_delivery_channel(&question, playbook) {
+        let request = playbook.vocabulary.question(original)?.into_owned();
+        if let Some(refusal) = self.check_delivery_channel(&request, playbook) {
             return Err(refusal);
         }
-        let first = self.channels_for(&question, playbook).into_iter().next();
-        Ok(DecisionRequest { channel: first.unwrap_or_else(|| Name::clone(&question.channel)), ..question })
+        let first = self.channels_for(&request, playbook).into_iter().next();
+        Ok(DecisionRequest { channel: first.unwrap_or_else(|| Name::clone(&request.channel)), ..request })
     }
 
     /// The candidate channels of a request, in order.
-    pub(super) fn channels_for(&self, question: &DecisionRequest, playbook: &Playbook) -> Vec<Name> {
-        match *question.channel == *PREFERRED {
+    pub(super) fn channels_for(&self, request: &DecisionRequest, playbook: &Playbook) -> Vec<Name> {
+        match *request.channel == *PREFERRED {
             true => {
                 let order = self.preferred_channels(playbook);
-                let leaves = |name: &Name| !question.delivery.leaves() || playbook.adapter(name).is_some();
-                order.into_iter().filter(leaves).collect()
+                let is_deliverable =
+                    |name: &Name| !request.delivery.leaves() || playbook.adapter(name).is_some();
+                order.into_iter().filter(is_deliverable).collect()
             }
-            false => vec![Name::clone(&question.channel)],
+            false => vec![Name::clone(&request.channel)],
         }
     }
 
@@ -73,14 +73,14 @@ impl Customer {
     pub(crate) fn channels_after(
         &self,
         channel: &Name,
-        question: &DecisionRequest,
+        request: &DecisionRequest,
         playbook: &Playbook,
     ) -> Vec<Name> {
-        match *question.channel == *PREFERRED {
+        match *request.channel == *PREFERRED {
             true => self
-                .channels_for(question, playbook)
+                .channels_for(request, playbook)
                 .into_iter()
-                .skip_while(|one| one != channel)
+                .skip_while(|other| other != channel)
                 .skip(1)
                 .collect(),
             false => Vec::new(),

@@ -11,10 +11,10 @@ impl Customer {
         match self.contacts.get(contact_id) {
             Some(contact) => {
                 let playbook = &turn.active.playbook;
-                let held = hold_against(contact, self, playbook, &turn.active.holds).map(objection);
+                let hold_objection = hold_against(contact, self, playbook, &turn.active.holds).map(objection);
                 let mut objections = may_send(contact, self, playbook, turn.now);
                 objections.extend(self.address_objection(contact, turn));
-                Outcome::unchanged(Reply::Clearance(held.into_iter().chain(objections).collect()))
+                Outcome::unchanged(Reply::Clearance(hold_objection.into_iter().chain(objections).collect()))
             }
             None => Outcome::refused("unknown_contact", format!("this customer has no contact {contact_id}")),
         }

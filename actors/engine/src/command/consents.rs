@@ -16,44 +16,45 @@ use playbook::base::timestamp::Timestamp;
 
 impl Customer {
     pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
-        let words = &turn.active.playbook.vocabulary;
+        let vocabulary = &turn.active.playbook.vocabulary;
         let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
-        let (mut noted, mut told) = (0, Vec::new());
+        let (mut recorded, mut new_facts) = (0, Vec::new());
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
             let record = ConsentRecord { at: opt_out_time(record.at, turn.now), ..record.clone() };
-            noted += usize::from(self.record_opt_out(words.consent(&record), turn.now, &mut told));
-            for meant in words.meanings(&record, records) {
-                self.record_opt_out(meant, turn.now, &mut told);
+            recorded +=
+                usize::from(self.record_opt_out(vocabulary.consent(&record), turn.now, &mut new_facts));
+            for interpretation in vocabulary.meanings(&record, records) {
+                self.record_opt_out(interpretation, turn.now, &mut new_facts);
             }
         }
         let mut others = records.iter().enumerate().filter(|(_, record)| !record.state.is_opt_out());
-        let granted = match others.find_map(|(place, record)| implausible(place, record, turn.now)) {
+        let result = match others.find_map(|(ix, record)| timestamp_error(ix, record, turn.now)) {
             Some(refusal) => Err(refusal),
             None => {
                 for record in records.iter().filter(|record| record.state == ConsentState::Unknown) {
-                    noted += usize::from(self.record_consent(words.consent(record), &mut told));
+                    recorded += usize::from(self.record_consent(vocabulary.consent(record), &mut new_facts));
                 }
-                self.record_grants(records, turn, &mut told)
+                self.record_grants(records, turn, &mut new_facts)
             }
         };
-        let reply = match granted {
-            Ok((granted, outweighed)) => {
-                noted += granted;
-                Reply::Consents { noted, outweighed, matched }
+        let reply = match result {
+            Ok((grant_count, prevailing_opt_outs)) => {
+                recorded += grant_count;
+                Reply::Consents { recorded, prevailing_opt_outs, matched }
             }
             Err(refusal) => Reply::Refused(refusal),
         };
-        if told.is_empty() {
+        if new_facts.is_empty() {
             return Outcome::unchanged(reply);
         }
         self.forget_places(&turn.active.playbook, turn.now);
         self.forget_unlawful(&turn.active.playbook, turn.now);
         self.changed_for_decisions();
-        Outcome { facts: told, ..Outcome::changed(reply) }
+        Outcome { facts: new_facts, ..Outcome::changed(reply) }
     }
 
-    /// Whether anything but opt-outs is known of the customer, and it is no anonymous visitor. An opt-out for an unknown id may have been
-    /// meant for somebody else.
+    /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant
+    /// for another customer.
     pub fn is_known(&self) -> bool {
         if self.is_visitor() {
             return false;
@@ -68,12 +69,19 @@ impl Customer {
     }
 
     /// Returns whether the record is new. A recent opt-out also ends grants that arrived earlier with a later timestamp.
-    fn record_opt_out(&mut self, mut record: ConsentRecord, now: Timestamp, told: &mut Vec<Fact>) -> bool {
+    fn record_opt_out(
+        &mut self,
+        mut record: ConsentRecord,
+        now: Timestamp,
+        new_facts: &mut Vec<Fact>,
+    ) -> bool {
         if now.since_ms(record.at) <= FUTURE_MAX_MS && self.consents.is_news(&record) {
-            record.at =
-                self.consents.grant_ahead_of(&record, now).map_or(record.at, |ahead| ahead.max(record.at));
+            record.at = self
+                .consents
+                .grant_ahead_of(&record, now)
+                .map_or(record.at, |grant_at| grant_at.max(record.at));
         }
-        self.record_consent(record, told)
+        self.record_consent(record, new_facts)
     }
 
     /// Records all grants or none. Returns how many were new, and the opt-outs that override a grant without a timestamp.
@@ -81,68 +89,70 @@ impl Customer {
         &mut self,
         records: &[ConsentRecord],
         turn: Turn<'_>,
-        told: &mut Vec<Fact>,
+        new_facts: &mut Vec<Fact>,
     ) -> Result<(usize, Vec<ConsentRecord>), CommandError> {
-        let words = &turn.active.playbook.vocabulary;
-        if let Some(refusal) = records.iter().enumerate().find_map(|one| unknown(one, words)) {
+        let vocabulary = &turn.active.playbook.vocabulary;
+        if let Some(refusal) =
+            records.iter().enumerate().find_map(|indexed_record| vocabulary_error(indexed_record, vocabulary))
+        {
             return Err(refusal);
         }
-        let (mut news, mut outweighed): (Vec<ConsentRecord>, Vec<ConsentRecord>) = Default::default();
+        let (mut new_grants, mut prevailing_opt_outs): (Vec<ConsentRecord>, Vec<ConsentRecord>) =
+            Default::default();
         for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
-            let mut grant = words.consent(record);
+            let mut grant = vocabulary.consent(record);
             if grant.at == ConsentRecord::undated() {
-                let no = self.consents.standing_against(&grant).cloned();
-                grant.at = no.as_ref().map_or(turn.now, |no| no.at);
-                outweighed.extend(no);
+                let opt_out = self.consents.standing_against(&grant).cloned();
+                grant.at = opt_out.as_ref().map_or(turn.now, |opt_out| opt_out.at);
+                prevailing_opt_outs.extend(opt_out);
             }
-            if self.consents.is_news(&grant) && !news.contains(&grant) {
-                news.push(grant);
+            if self.consents.is_news(&grant) && !new_grants.contains(&grant) {
+                new_grants.push(grant);
             }
         }
-        if !news.is_empty() && self.consents.history().len() + news.len() > RECORDS_MAX {
+        if !new_grants.is_empty() && self.consents.history().len() + new_grants.len() > RECORDS_MAX {
             let detail = format!(
                 "at most {RECORDS_MAX} consent records are kept for one customer; a denial or withdrawal is \
                  always recorded"
             );
             return Err(CommandError { code: "too_many_consents", detail });
         }
-        let count = news.len();
-        told.extend(news.iter().map(facts::of_consent));
-        news.into_iter().for_each(|grant| self.consents.add(grant));
-        Ok((count, outweighed))
+        let count = new_grants.len();
+        new_facts.extend(new_grants.iter().map(facts::of_consent));
+        new_grants.into_iter().for_each(|grant| self.consents.add(grant));
+        Ok((count, prevailing_opt_outs))
     }
 
     /// Returns whether the record is new.
-    fn record_consent(&mut self, record: ConsentRecord, told: &mut Vec<Fact>) -> bool {
-        let is_news = self.consents.is_news(&record);
-        if is_news {
-            told.push(facts::of_consent(&record));
+    fn record_consent(&mut self, record: ConsentRecord, new_facts: &mut Vec<Fact>) -> bool {
+        let is_new = self.consents.is_news(&record);
+        if is_new {
+            new_facts.push(facts::of_consent(&record));
             self.consents.add(record);
         }
-        is_news
+        is_new
     }
 }
 
-/// When an opt-out counts: at its own time, or now if that can't be true. A clock that runs a little ahead is believed, so that a
-/// repeated request changes nothing.
+/// The effective time of an opt-out: its timestamp, or now if that is implausible. Small clock skew is accepted, so that retries are
+/// idempotent.
 pub(super) fn opt_out_time(at: Timestamp, now: Timestamp) -> Timestamp {
     if at.ms() < CONSENT_AT_MS_MIN || at.since_ms(now) > FUTURE_MAX_MS { now } else { at }
 }
 
-/// Why a grant can't be recorded. The error includes its index.
-fn unknown((place, record): (usize, &ConsentRecord), words: &Vocabulary) -> Option<CommandError> {
-    let refusal = words.grant_error(record)?;
+/// Checks a grant against the vocabulary. The error includes the record's index.
+fn vocabulary_error((ix, record): (usize, &ConsentRecord), vocabulary: &Vocabulary) -> Option<CommandError> {
+    let refusal = vocabulary.grant_error(record)?;
     let detail = format!(
-        "[{place}]: {}. No consent of this request is granted; its opt-outs are recorded",
+        "[{ix}]: {}. No consent of this request is granted; its opt-outs are recorded",
         refusal.detail
     );
     Some(CommandError { detail, ..refusal })
 }
 
-/// A consent may be as old as the customer, but no older than that, it does not come from the future nor end before it
-/// begins. The refusal names its place in the list.
-pub(crate) fn implausible(place: usize, record: &ConsentRecord, now: Timestamp) -> Option<CommandError> {
-    let refusal = |code, detail| Some(CommandError { code, detail: format!("[{place}]: {detail}") });
+/// Rejects a consent that is implausibly old, lies in the future, or expires before it starts. The error includes the record's index.
+pub(crate) fn timestamp_error(ix: usize, record: &ConsentRecord, now: Timestamp) -> Option<CommandError> {
+    let refusal = |code, detail| Some(CommandError { code, detail: format!("[{ix}]: {detail}") });
     if record.at.ms() < CONSENT_AT_MS_MIN {
         let detail = format!("consent to {}: at {} is too far in the past", record.purpose, record.at);
         return refusal("time_too_old", detail);

@@ -48,11 +48,11 @@ impl Customer {
         if request.direction == Direction::Outbound {
             // Asked for first, so that the decision is not taken twice.
             self.check_address(&request.channel, turn);
-            if turn.lacks_lookups() {
-                return Outcome::unchanged(Reply::Woken { next_at: None });
+            if turn.has_missing_lookups() {
+                return Outcome::unchanged(Reply::TimerFired { next_at: None });
             }
         }
-        if let Some(origin) = self.run_named_by(&request) {
+        if let Some(origin) = self.run_from_request_id(&request) {
             request.to_mut().made_by = Some(Box::new(origin));
         }
         let asked = PendingRequest { question: &request, since: turn.now, give_up_at: None };
@@ -136,10 +136,10 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
-        let origin = self.attribute(&mut decided, &request, turn);
+        let origin = self.attribute_contacts(&mut decided, &request, turn);
         // Before the decision changes the customer.
         let trial = Trial::of(self, playbook, &request, &moment, &decided);
-        let counts = self.count_decision(&decided.decision, asked, &moment, turn);
+        let counts = self.record_decision_exposures(&decided.decision, asked, &moment, turn);
         *self.decision_count += 1;
         if ClusterVersion::TEST.is_active() {
             *self.test_release = true;

@@ -18,17 +18,17 @@ use playbook::contact_rules::OnQuiet;
 impl Customer {
     /// Records an attempt's result. A message with a response counts as delivered, whatever the gateway reports.
     pub(super) fn on_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Outcome {
-        if let Some(outcome) = self.on_instructed(report, turn) {
+        if let Some(outcome) = self.on_billing_dispatched(report, turn) {
             return outcome;
         }
         if let Some(outcome) = self.on_order_dispatched(report, turn) {
             return outcome;
         }
-        let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
         let id = &report.contact_id;
         if report.result == DispatchResult::Sent && self.outbox.abandoned(id).is_some() {
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
-            return Outcome { changed: true, reply: Reply::Dispatched { noted: true }, ..outcome };
+            return Outcome { changed: true, reply: Reply::Dispatched { recorded: true }, ..outcome };
         }
         let Some(message) = self.outbox.message(id) else { return outcome };
         let (attempts, standing) = (message.attempts, message.standing);
@@ -44,7 +44,7 @@ impl Customer {
         }
         self.move_up(turn.now);
         outcome.changed = true;
-        outcome.reply = Reply::Dispatched { noted: true };
+        outcome.reply = Reply::Dispatched { recorded: true };
         outcome
     }
 
@@ -176,7 +176,7 @@ impl Customer {
                     origin: self.contacts.get(failed_id)?.origin.clone(),
                 };
                 let step = self.outbox.draft(failed_id).and_then(|draft| draft.step.clone());
-                self.write_message(&message, step.as_ref(), turn).ok()
+                self.send_step_message(&message, step.as_ref(), turn).ok()
             }
         }
     }

@@ -23,7 +23,7 @@ impl Customer {
         let given_back = taken.iter().map(|one| one.unit.clone()).collect();
         Outcome {
             units: UnitMoves { taken, required, given_back, owed: Vec::new() },
-            ..Outcome::unchanged(Reply::Looked(Box::new(logged)))
+            ..Outcome::unchanged(Reply::DryRun(Box::new(logged)))
         }
     }
 }

@@ -113,7 +113,7 @@ fn apply_to_customer(
     turn: Turn<'_>,
 ) -> (Outcome, EntryAfter) {
     if let Some(elsewhere) = customer.turned_away(via) {
-        return (Outcome::unchanged(Reply::Elsewhere(elsewhere)), EntryAfter::Same);
+        return (Outcome::unchanged(Reply::Redirect(elsewhere)), EntryAfter::Same);
     }
     let outcome = match command {
         Command::Erase => customer.on_erase(&[], turn.now),
@@ -189,7 +189,7 @@ impl Alias {
         let step = match command {
             Command::Identity(step) => step,
             Command::Timer(_) if !self.is_frozen() => {
-                return (Outcome::unchanged(Reply::Woken { next_at: None }), EntryAfter::Same);
+                return (Outcome::unchanged(Reply::TimerFired { next_at: None }), EntryAfter::Same);
             }
             _ => return (self.elsewhere(id), EntryAfter::Same),
         };
@@ -257,7 +257,7 @@ impl Alias {
             }
             _ => Elsewhere::AliasOf(self.pointer()),
         };
-        Outcome::unchanged(Reply::Elsewhere(elsewhere))
+        Outcome::unchanged(Reply::Redirect(elsewhere))
     }
 
     /// The same customer again: perhaps with another line, or under a newer number.

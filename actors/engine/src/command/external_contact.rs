@@ -25,7 +25,7 @@ impl Customer {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let id = external_contact_id(&told.source, &told.id);
-        let reply = |applied| Reply::ContactNoted { contact_id: id.clone(), applied };
+        let reply = |applied| Reply::ContactRecorded { contact_id: id.clone(), applied };
         // One that no window reaches any more counts nowhere.
         let is_past = turn.now.since_ms(told.at) > contact_kept_ms(playbook);
         if let Some(known) = self.contacts.get(&id).filter(|known| !is_reported_by(known, told)) {
@@ -47,7 +47,7 @@ impl Customer {
         }
         let mut contact = external(id.clone(), told, playbook);
         contact.origin = Some(Origin::External);
-        contact.charge = Some(Charge::of(1, &contact.channel, playbook));
+        contact.charge = Some(Charge::new(1, &contact.channel, playbook));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact.record(ResponseKind::Sent, told.at);
         self.contacts.add_at_its_time(contact.clone());

@@ -67,7 +67,7 @@ impl Customer {
     /// Why the customer can't be erased yet; `None` when it can. From the first time on no id is added.
     pub(super) fn on_erase(&mut self, gone: &[u64], now: Timestamp) -> Option<Outcome> {
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
-            return Some(Outcome::unchanged(Reply::Elsewhere(unfinished)));
+            return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }
         let links = self.identity.links(&self.id);
         let left: Vec<Link> = links.filter(|link| !gone.contains(&link.pointer.proof)).collect();

@@ -58,7 +58,7 @@ impl Customer {
                 let message =
                     MessageToSend { key, channel, purpose, about, content, origin: Some(Origin::Resend) };
                 let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
-                match self.write_message(&message, step.as_ref(), turn) {
+                match self.send_step_message(&message, step.as_ref(), turn) {
                     Ok(sent) => sent,
                     Err(objection) => return Outcome::refused(objection.code, objection.detail),
                 }

@@ -234,7 +234,7 @@ impl Customer {
     /// Records the result of an attempt to send an order; `None`: the report is about something else.
     pub(super) fn on_order_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
         let known = self.orders().get(&report.contact_id)?;
-        let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
         let is_about_last = report.attempt == known.attempts || report.result == DispatchResult::Sent;
         if known.state != OrderState::Waiting || !is_about_last {
             return Some(outcome);
@@ -249,7 +249,7 @@ impl Customer {
             order.next_at = Some(turn.now);
         }
         outcome.changed = true;
-        outcome.reply = Reply::Dispatched { noted: true };
+        outcome.reply = Reply::Dispatched { recorded: true };
         if has_moved {
             outcome.orders.push(order.clone());
             self.advance_journeys_on_orders(turn, &mut outcome);

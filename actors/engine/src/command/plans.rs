@@ -64,7 +64,7 @@ impl Customer {
         *self.plans = plans;
         let mut outcome =
             Outcome { plans: vec![entry], ..Outcome::changed(Reply::PlanCancelled { applied: true }) };
-        self.instruct_billing(turn, &mut outcome);
+        self.enqueue_billing(turn, &mut outcome);
         outcome
     }
 

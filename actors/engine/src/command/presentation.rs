@@ -85,7 +85,7 @@ impl Customer {
         if known.any(|one| one.presented_by(&by.telling.channel).is_some_and(|at| at >= by.telling.at)) {
             return None;
         }
-        let time = self.time_to_answer(response, target, playbook)?;
+        let time = self.response_window(response, target, playbook)?;
         let plan = self.plans.presented_by(&by.decision_id, offer).cloned();
         let until = plan.as_ref().map_or(time.until, |plan| time.until.min(plan.accept_until));
         if turn.now >= until || self.has_answered(offer, time.from) {

@@ -1,9 +1,9 @@
 //! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
 
-use crate::command::answer_time::{EXPIRED, Presentation, REPEATED};
 use crate::command::evidence::{change, learns_in, silent_at};
 use crate::command::orders::OrderReceipt;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::response_window::{EXPIRED, Presentation, REPEATED};
 use crate::command::results::REACHED;
 use crate::command::stock::OUT_OF_STOCK;
 use crate::command::tags::plausible_time;
@@ -79,7 +79,7 @@ impl Customer {
         let flaw = match reached {
             Some(_) => None,
             None if needs_event => Some(NEEDS_EVENT),
-            None => self.answer_flaw(response, &target, at, playbook),
+            None => self.ignored_response_reason(response, &target, at, playbook),
         };
         let stock = if flaw.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
         // Its id is not recorded: a repetition must not be answered `repeated`, which would pass for a success.
@@ -180,7 +180,7 @@ impl Customer {
             self.revise_not_sent(&contact, turn.now, &mut outcome);
             outcome.contacts.push(contact);
         }
-        self.instruct_billing(turn, &mut outcome);
+        self.enqueue_billing(turn, &mut outcome);
         if hearing == ReceiptEffect::First {
             let offer = &target.subject.offer;
             let told =
@@ -212,9 +212,9 @@ impl Customer {
                     target,
                     turn.now,
                 );
-                Outcome::changed(Reply::Woken { next_at: None })
+                Outcome::changed(Reply::TimerFired { next_at: None })
             }
-            None => Outcome::unchanged(Reply::Woken { next_at: None }),
+            None => Outcome::unchanged(Reply::TimerFired { next_at: None }),
         };
         // That it was seen is no news beside the yes, unless nothing has shown it so far.
         let is_news = |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
@@ -373,7 +373,7 @@ impl Customer {
                 let taken_in =
                     self.identity.links(&self.id).filter(|link| link.merged).map(|link| link.alias);
                 let taken_for = std::iter::once(self.id.clone()).chain(taken_in).collect();
-                return Err(Box::new(Reply::DecisionNotRemembered { taken_for }));
+                return Err(Box::new(Reply::DecisionNotRemembered { customer_ids: taken_for }));
             }
             (None, Some(shown)) => match (response.offer.as_deref(), &shown[..]) {
                 (None, [only]) => only,

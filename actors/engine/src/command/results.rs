@@ -3,7 +3,7 @@
 //! They are credited to the customer's report groups in the turn's own facts, so any consumer computes exact sums. For exposure,
 //! see `command::assignment`.
 
-use crate::command::assignment::reports_of;
+use crate::command::assignment::offer_reports;
 use crate::command::attribution::acceptance_cost;
 use crate::command::event::{AppliedEvent, Event};
 use crate::command::facts;
@@ -66,7 +66,7 @@ impl Customer {
         let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
         let origin = match contact {
             Some(contact) => contact.origin.clone(),
-            None => Some(self.origin_of(id, Origin::Inbound, playbook)),
+            None => Some(self.offer_origin(id, Origin::Inbound, playbook)),
         };
         match contact {
             None => {
@@ -88,12 +88,12 @@ impl Customer {
         let about = Responded { id, offer, contact, origin: origin.as_ref(), at };
         let mut counts = Vec::new();
         if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
-            let dealt = self.groups_of(offer, Some(LISTED), turn);
-            counts = self.come_to(&dealt, channel, at, turn);
+            let dealt = self.offer_groups(offer, Some(LISTED), turn);
+            counts = self.record_exposures(&dealt, channel, at, turn);
         }
         for stage in &stages {
             let sent = message.filter(|_| **stage == *"sent");
-            let cost = sent.map_or(0.0, |message| Charge::of_contact(message, playbook).cost);
+            let cost = sent.map_or(0.0, |message| Charge::from_contact(message, playbook).cost);
             let happening = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::of(stage) };
             counts.extend(self.credit_response(about, happening, turn));
         }
@@ -143,7 +143,7 @@ impl Customer {
         };
         let use_case = journey.as_ref().and_then(|id| playbook.results.use_case_of_journey.get(id));
         let mut reports: Vec<_> =
-            about.offer.into_iter().flat_map(|offer| reports_of(offer, playbook)).collect();
+            about.offer.into_iter().flat_map(|offer| offer_reports(offer, playbook)).collect();
         reports.extend(journey.as_ref().map(|id| (ReportKind::Journey, id)));
         reports.extend(use_case.map(|id| (ReportKind::UseCase, id)));
         let window_ms = playbook.results.response_window_ms();
@@ -217,7 +217,7 @@ impl Customer {
             }
             let (what, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
             let happening = ReportOutcome { what: &what, amount, is_score, worth: worth.unwrap_or(0.0) };
-            let mut counts = self.assign_to_programme(turn);
+            let mut counts = self.assign_universal_holdouts(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
                 let results = &mut self.trials.results;

@@ -179,7 +179,7 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let id = self.message_id(&message.key);
         if self.contacts.get(&id).is_some() {
-            return Ok(Outcome::unchanged(Reply::Woken { next_at: None }));
+            return Ok(Outcome::unchanged(Reply::TimerFired { next_at: None }));
         }
         let channels = match &message.channel {
             Some(channel) => vec![Name::clone(channel)],
@@ -291,7 +291,7 @@ impl Customer {
             others,
         });
         self.contacts.add(contact.clone());
-        let mut outcome = Outcome::changed(Reply::Woken { next_at: None });
+        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
         outcome.emit(facts::of_contact(&contact, "reserved", turn.now));
         outcome.contacts.push(contact);
         outcome
@@ -304,7 +304,7 @@ impl Customer {
         }
         outcome.changed = true;
         for deferred in self.outbox.take_due_requests(turn.now) {
-            if let Some(deferred) = self.unless_stopped_by_run(deferred, turn, outcome) {
+            if let Some(deferred) = self.apply_run_state(deferred, turn, outcome) {
                 self.decide_again(deferred, turn, outcome);
             }
         }
@@ -373,7 +373,7 @@ impl Customer {
                 let detail = format!("channel {} has no adapter any more", contact.channel);
                 return self.end_message(contact_id, "no_adapter", detail, turn, outcome);
             };
-            if self.renew_words(contact_id, turn, outcome) {
+            if self.refresh_message_text(contact_id, turn, outcome) {
                 self.send_to_adapter(contact_id, adapter, turn, outcome);
             }
             return;

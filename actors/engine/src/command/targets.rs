@@ -2,11 +2,11 @@
 //! it is an acceptance like any other ([`super::respond`]).
 
 use crate::command::Reply;
-use crate::command::answer_time::Presentation;
 use crate::command::event::{AppliedEvent, Event};
 use crate::command::orders::OrderCause;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::{Response, ResponseTarget};
+use crate::command::response_window::Presentation;
 use crate::customer::Customer;
 use crate::customer::orders::OrderState;
 use crate::customer::targets::{Amount, Target, TargetState};

@@ -4,10 +4,10 @@
 
 mod opt_out;
 
-use crate::command::answer_time::REPEATED;
 use crate::command::event::{Event, EventOutcome};
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
+use crate::command::response_window::REPEATED;
 use crate::command::tags::plausible_time;
 use crate::command::{Reply, repeats};
 use crate::customer::Customer;
@@ -81,7 +81,7 @@ impl Customer {
         };
         self.recent.record_response(hash, turn.now);
         self.recent.record_contents(hash, written, turn.now);
-        let mut outcome = Outcome::changed(Reply::Woken { next_at: None });
+        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail =
             is_known.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
@@ -197,7 +197,7 @@ impl Customer {
             return;
         };
         let mut answered = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
-        match std::mem::replace(&mut answered.reply, Reply::Woken { next_at: None }) {
+        match std::mem::replace(&mut answered.reply, Reply::TimerFired { next_at: None }) {
             Reply::Response(told) => {
                 (heard.applied, heard.code, heard.detail) = (told.applied, told.code, told.detail);
             }

@@ -43,13 +43,13 @@ impl DueMoves {
 impl Customer {
     /// Runs all due work. Idempotent.
     pub(super) fn on_timer(&mut self, turn: Turn<'_>) -> Outcome {
-        let mut outcome = Outcome::unchanged(Reply::Woken { next_at: None });
+        let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
         self.orders_due(turn, &mut outcome);
         self.journeys_due(turn, &mut outcome);
         self.settle_due_requests(turn, &mut outcome);
         self.send_due_messages(turn, &mut outcome);
-        self.billing_due(turn, &mut outcome);
-        outcome.reply = Reply::Woken { next_at: self.next_due() };
+        self.send_due_billing(turn, &mut outcome);
+        outcome.reply = Reply::TimerFired { next_at: self.next_due() };
         outcome
     }
 }

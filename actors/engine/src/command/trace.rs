@@ -2,9 +2,9 @@
 //!
 //! Runs after a command, and does not affect its result.
 
-use crate::command::answer_time::EXPIRED;
 use crate::command::dispatch_report::DispatchResult;
 use crate::command::outcome::{ContactTrace, Outcome, Turn};
+use crate::command::response_window::EXPIRED;
 use crate::command::waiting::KeptBack;
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
@@ -43,7 +43,7 @@ impl Customer {
 
     fn observed_step(&self, command: &Command, turn: Turn<'_>, reply: &Reply) -> Option<ObservedStep> {
         match (command, reply) {
-            (Command::Dispatched(report), Reply::Dispatched { noted: true }) => {
+            (Command::Dispatched(report), Reply::Dispatched { recorded: true }) => {
                 // Instructions to billing are no contacts.
                 let id = &report.contact_id;
                 self.contacts.get(id)?;

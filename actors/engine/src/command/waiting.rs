@@ -2,7 +2,7 @@
 //!
 //! Reads only the stored customer. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
 
-use crate::command::campaign::RUN_HAS_ENDED;
+use crate::command::campaign::RUN_ENDED_DETAIL;
 use crate::command::orders::ORDER;
 use crate::customer::Customer;
 use crate::customer::billing::PendingInstruction;
@@ -247,7 +247,7 @@ impl PendingDispatch {
                 ..self
             },
             None if self.contact_id.is_none() && deadline.is_some_and(|one| one.at <= self.next_at) => {
-                PendingDispatch { last_error: Some(RUN_HAS_ENDED.into()), ..self }
+                PendingDispatch { last_error: Some(RUN_ENDED_DETAIL.into()), ..self }
             }
             None => self,
         }

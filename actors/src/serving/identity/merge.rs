@@ -150,7 +150,7 @@ async fn freeze<E: EntryRouter>(router: &E, merge: &MergeRef) -> IdentityChange<
         match response.reply {
             Reply::Identity(IdentityReply::Frozen(frozen_state)) => return Ok(Ok(frozen_state)),
             Reply::Refused(refusal) => return Ok(Err(refusal)),
-            Reply::Elsewhere(Elsewhere::Unfinished(other)) => settle(router, other).await?,
+            Reply::Redirect(Elsewhere::Unfinished(other)) => settle(router, other).await?,
             _ => return Ok(Err(interrupted())),
         }
     }
@@ -168,7 +168,7 @@ async fn absorb_and_seal<E: EntryRouter>(
         Reply::Identity(IdentityReply::Done) => return seal(router, merge).await.map(Ok),
         Reply::Refused(refusal) => refusal,
         // The merge was aborted. The survivor may have been merged or erased since, which an open merge would have prevented.
-        Reply::Identity(IdentityReply::NotListed) | Reply::Elsewhere(_) => interrupted(),
+        Reply::Identity(IdentityReply::NotListed) | Reply::Redirect(_) => interrupted(),
         _ => return Err(unexpected_reply().into()),
     };
     abort(router, merge).await?;
@@ -185,7 +185,7 @@ async fn abort<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<(), E::Er
     let response = run_step(router, &merge.into, IdentityStep::CallOff { proof: merge.proof }).await?;
     match response.reply {
         // A survivor that was since merged or erased had no unfinished merge at that time.
-        Reply::Identity(IdentityReply::Done) | Reply::Elsewhere(_) => {
+        Reply::Identity(IdentityReply::Done) | Reply::Redirect(_) => {
             run_step(router, &merge.from, IdentityStep::Thaw { proof: merge.proof }).await?;
         }
         Reply::Identity(IdentityReply::Merge(_, Some(UnfinishedStage::Absorbed))) => {

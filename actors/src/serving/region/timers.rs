@@ -191,7 +191,7 @@ impl Region {
         };
         let is_due = |next_at: Option<Timestamp>| next_at.is_some_and(|at| at.ms() == row.at_ms);
         let is_done = match result {
-            Ok(CallResponse { reply: Reply::Woken { next_at }, .. }) => !is_due(next_at),
+            Ok(CallResponse { reply: Reply::TimerFired { next_at }, .. }) => !is_due(next_at),
             Ok(_) => false,
             Err(_) => false,
         };

@@ -36,7 +36,7 @@ impl Shard {
             {
                 continue;
             }
-            let missing = addresses.lookups.take_wanted();
+            let missing = addresses.lookups.take_missing();
             if !missing.is_empty() {
                 Box::pin(self.look_up_addresses(missing, &mut addresses, call)).await;
                 continue;

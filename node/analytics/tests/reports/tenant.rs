@@ -1,11 +1,11 @@
 //! A tenant without a node: customers, a clock, and a store with their facts.
 
 use compiler::compile::compile;
-use engine::command::answer_time::Presentation;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::event::Event;
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::respond::Response;
+use engine::command::response_window::Presentation;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;

@@ -306,7 +306,7 @@ impl QueueWorker {
         let OutboundMessage { customer, contact_id, attempt, .. } = &queued.message;
         let claim = Command::ClaimAttempt(AttemptClaim { contact_id: contact_id.clone(), attempt: *attempt });
         match self.context.router.call(customer, claim, Priority::Event).await {
-            Ok(answer) if answer.reply == (Reply::Dispatched { noted: true }) => return true,
+            Ok(answer) if answer.reply == (Reply::Dispatched { recorded: true }) => return true,
             Ok(_) => metrics::count_message("superseded"),
             Err(error) => {
                 metrics::count_message("not_sent");

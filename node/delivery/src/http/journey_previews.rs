@@ -172,7 +172,7 @@ impl DryRun {
         self.apply(self.journey.entry.on.as_ref().map_or_else(|| entry.clone(), |kind| self.event(kind)))?;
         if self.answer.steps.is_empty() {
             self.answer.obstacle = match self.try_on_copy(&entry) {
-                Reply::JourneyEntered { obstacle: Some(code) } => Some(code),
+                Reply::JourneyEntered { refusal_code: Some(code) } => Some(code),
                 _ => Some("entry_condition".to_owned()),
             };
         }
@@ -229,7 +229,9 @@ impl DryRun {
                 DecisionRequest::plain(inbound.map_or("app", |channel| &**channel), Direction::Inbound)
             }
         };
-        let Reply::Looked(logged) = self.try_on_copy(&Command::Look(Box::new(question))) else { return None };
+        let Reply::DryRun(logged) = self.try_on_copy(&Command::DryRun(Box::new(question))) else {
+            return None;
+        };
         let Some(item) = logged.decision.items.iter().find(|item| item.offer == step.offer) else {
             let explained =
                 logged.explain(self.customer.customer_id(), &playbook, &self.active.priors).ok()?;

@@ -123,7 +123,7 @@ impl Router {
         let mut single_calls = Vec::new();
         for (call, answer) in join_all(asking).await.into_iter().flatten() {
             match answer {
-                None | Some(Ok(CallResponse { reply: Reply::Elsewhere(_), .. })) => single_calls.push(call),
+                None | Some(Ok(CallResponse { reply: Reply::Redirect(_), .. })) => single_calls.push(call),
                 Some(Err(error)) if error.is_safe_to_retry(&call.command) => single_calls.push(call),
                 answer => answers[call.ix] = answer,
             }

@@ -228,7 +228,7 @@ impl Customer {
     /// Why the customer can't be taken in now.
     pub(crate) fn not_to_freeze(&self, merge: &MergeRef) -> Option<Outcome> {
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
-            return Some(Outcome::unchanged(Reply::Elsewhere(unfinished)));
+            return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }
         if self.identity.erasing {
             return Some(Outcome::refused(

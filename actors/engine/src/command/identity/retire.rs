@@ -37,7 +37,7 @@ impl Customer {
             return said(IdentityReply::NotListed);
         };
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
-            return Outcome::unchanged(Reply::Elsewhere(unfinished));
+            return Outcome::unchanged(Reply::Redirect(unfinished));
         }
         let leads_on = links.iter().filter(|other| other.pointer.customer == *id);
         let leads_on: Vec<&str> = leads_on.map(|other| other.alias.as_str()).collect();

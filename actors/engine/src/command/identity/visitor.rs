@@ -58,7 +58,7 @@ impl Customer {
         // Only a sealed merge can be dropped.
         let mut unsealed = self.identity.merges.iter().filter(|merge| merge.stage == MergeStage::Absorbed);
         if let Some(unfinished) = unsealed.find_map(|merge| merge.elsewhere(&self.id)) {
-            return Outcome::unchanged(Reply::Elsewhere(unfinished));
+            return Outcome::unchanged(Reply::Redirect(unfinished));
         }
         let aliases = self.identity.aliases.iter().filter(|listed| listed.anonymous);
         let merges = self.identity.merges.iter();
@@ -115,7 +115,7 @@ fn names_a_person(command: &Command) -> bool {
         Command::ImportRow(row) => row.columns.source != SEGMENT_SOURCE,
         Command::PutConsents(records) => !records.iter().all(is_from_segment),
         Command::Decide(request) => request.direction == Direction::Inbound,
-        Command::ReceiveText(_) | Command::PutOverride(_) | Command::NoteContact(_) => true,
+        Command::ReceiveText(_) | Command::PutOverride(_) | Command::RecordExternalContact(_) => true,
         Command::Identity(step) => {
             matches!(**step, IdentityStep::NoteAlias { .. } | IdentityStep::OpenMerge { .. })
         }

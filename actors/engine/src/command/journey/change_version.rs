@@ -31,7 +31,7 @@ impl Customer {
             }
             targets.insert(from, place);
         }
-        let mut outcome = Outcome::unchanged(Reply::Woken { next_at: None });
+        let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
         let mut moved = 0;
         let mut place = 0;
         for _ in 0..self.journeys.under_way().count() {

@@ -43,7 +43,7 @@ impl Customer {
     /// The run takes the place of the entry's event. The entry's `when` and `reentry` apply as ever.
     pub(crate) fn on_run_entry(&mut self, entry: &RunEntry, turn: Turn<'_>) -> Outcome {
         let reply = |obstacle: Option<&str>| {
-            Outcome::unchanged(Reply::JourneyEntered { obstacle: obstacle.map(str::to_owned) })
+            Outcome::unchanged(Reply::JourneyEntered { refusal_code: obstacle.map(str::to_owned) })
         };
         let Some(journey) = turn.active.playbook.journeys.get(&entry.journey) else {
             return Outcome::refused(
@@ -65,7 +65,9 @@ impl Customer {
         }
         let mut outcome = reply(obstacle);
         // Whatever the obstacle: an earlier round can only have entered treated customers.
-        if let Some(exposure) = facts::of_assignment(self.count_run_entry(entry, journey, turn), turn.now) {
+        if let Some(exposure) =
+            facts::of_assignment(self.record_run_entry_exposure(entry, journey, turn), turn.now)
+        {
             outcome.emit(exposure);
         }
         if let Ok(key) = checked {

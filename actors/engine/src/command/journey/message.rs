@@ -109,7 +109,7 @@ impl Customer {
             origin: Some(instance.origin()),
         };
         let mut queued = self
-            .write_message(&message, Some(&writer), turn)
+            .send_step_message(&message, Some(&writer), turn)
             .map_err(|objection| (objection.code, objection.detail))?;
         if let Some(treatment) = treatment {
             let counts = self.expose_to_arm(&treatment, &channel, 1, turn);

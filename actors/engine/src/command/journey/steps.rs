@@ -294,7 +294,7 @@ impl Customer {
                 return self.end_journey(instance, "end".into(), turn, outcome);
             };
             instance.come_to(&step.id, turn.now);
-            let counts = self.count_step(&instance, journey, &step.action, turn);
+            let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
             outcome.emit(facts::of_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
             next = self.arrive(&mut instance, journey, &step.action, turn, outcome);
         }

@@ -76,7 +76,7 @@ fn proves_sent(body: &FactFields) -> bool {
 /// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
 fn with_money(body: FactFields, contact: Option<&Contact>, active: &Active) -> FactFields {
     let playbook = &*active.playbook;
-    let sent = contact.filter(|_| proves_sent(&body)).map(|contact| Charge::of_contact(contact, playbook));
+    let sent = contact.filter(|_| proves_sent(&body)).map(|contact| Charge::from_contact(contact, playbook));
     let of_message = sent.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
     let body = body
         .with_some("parts", sent.map(|charge| f64::from(charge.parts)))

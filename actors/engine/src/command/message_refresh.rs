@@ -14,25 +14,30 @@ use playbook::base::value::Name;
 
 impl Customer {
     /// Sends a journey step's message, and keeps its template inputs while it is queued.
-    pub(super) fn write_message(
+    pub(super) fn send_step_message(
         &mut self,
         message: &MessageToSend,
         step: Option<&WritingStep>,
         turn: Turn<'_>,
     ) -> Result<Outcome, Objection> {
-        let sent = self.send_message(message, turn)?;
+        let outcome = self.send_message(message, turn)?;
         if let Some(step) = step {
-            for contact in &sent.contacts {
+            for contact in &outcome.contacts {
                 let (contact_id, playbook) = (contact.id.clone(), Name::clone(&turn.active.playbook.id));
                 let (step, unit_limits) = (Some(step.clone()), unit_limits(contact, &turn.active.playbook));
                 self.outbox.keep_draft(MessageDraft { contact_id, playbook, step, unit_limits });
             }
         }
-        Ok(sent)
+        Ok(outcome)
     }
 
     /// Refreshes a message's text. Returns whether it should still be sent.
-    pub(super) fn renew_words(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) -> bool {
+    pub(super) fn refresh_message_text(
+        &mut self,
+        contact_id: &str,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> bool {
         let is_unsent = self.outbox.message(contact_id).is_some_and(|message| !message.is_doubtful());
         let draft = self.outbox.draft(contact_id).filter(|_| is_unsent).cloned();
         let (Some(draft), Some(contact)) = (draft, self.contacts.get(contact_id)) else { return true };
@@ -59,8 +64,8 @@ impl Customer {
                 true
             }
             Err(Unwritten::Forgotten) => true,
-            Err(untold) => {
-                self.end_message(contact_id, untold.code(), untold.detail(), turn, outcome);
+            Err(error) => {
+                self.end_message(contact_id, error.code(), error.detail(), turn, outcome);
                 false
             }
         }

@@ -19,8 +19,8 @@ pub const EXPIRED: Word = "expired";
 pub const REPEATED: Word = "repeated";
 
 impl Customer {
-    /// Why an answer does not count; `None`: it does, or it is a receipt.
-    pub(super) fn answer_flaw(
+    /// The reason why a response does not count. `None` if it counts or is a delivery receipt.
+    pub(super) fn ignored_response_reason(
         &self,
         response: &Response,
         target: &ResponseTarget,
@@ -30,66 +30,74 @@ impl Customer {
         if !matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected) {
             return None;
         }
-        let time = self.time_to_answer(response, target, playbook)?;
-        let said = (response.kind, response.by);
+        let window = self.response_window(response, target, playbook)?;
+        let kind_and_source = (response.kind, response.by);
         // One acceptance covers all earlier presentations of the offer.
-        let is_taken = || self.refusals.received_after(time.from, said, &target.subject.offer);
-        if response.kind == ResponseKind::Accepted && is_taken() {
+        let is_already_accepted =
+            || self.refusals.received_after(window.from, kind_and_source, &target.subject.offer);
+        if response.kind == ResponseKind::Accepted && is_already_accepted() {
             return Some(REPEATED);
         }
-        (at >= time.until).then_some(EXPIRED)
+        (at >= window.until).then_some(EXPIRED)
     }
 
-    /// `None`: it was no offer, or nobody knows when it was shown.
-    pub(super) fn time_to_answer(
+    /// The offer's response window. `None` if the contact was not an offer, or the presentation time is unknown.
+    pub(super) fn response_window(
         &self,
         response: &Response,
         target: &ResponseTarget,
         playbook: &Playbook,
-    ) -> Option<AnswerTime> {
+    ) -> Option<ResponseWindow> {
         let offer = &target.subject.offer;
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-        let (time, is_written, decision_id) = match contact {
+        let (window, is_configured, decision_id) = match contact {
             Some(contact) if contact.decision_id.is_empty() => return None,
             Some(contact) => {
-                let time = AnswerTime { from: contact.reserved_at, until: contact.answer_until() };
-                (time, contact.answer_within_ms.is_some(), Some(&contact.decision_id))
+                let window = ResponseWindow { from: contact.reserved_at, until: contact.answer_until() };
+                (window, contact.answer_within_ms.is_some(), Some(&contact.decision_id))
             }
             None => {
                 let presentation = self.presentation(response)?;
-                let written_ms =
+                let configured_ms =
                     playbook.offer(offer).and_then(|offer| offer.answer_within_ms(&presentation.channel));
-                let until =
-                    presentation.at.plus_ms(written_ms.unwrap_or(presentation.direction.answer_within_ms()));
+                let until = presentation
+                    .at
+                    .plus_ms(configured_ms.unwrap_or(presentation.direction.answer_within_ms()));
                 let until = presentation.ends_at.map_or(until, |ends_at| ends_at.min(until));
                 (
-                    AnswerTime { from: presentation.at, until },
-                    written_ms.is_some(),
+                    ResponseWindow { from: presentation.at, until },
+                    configured_ms.is_some(),
                     response.decision_id.as_ref(),
                 )
             }
         };
-        // Where the playbook gives the offer no time, its price plan may.
-        let of_plan = decision_id.and_then(|id| self.plans.accept_until(id, offer)).filter(|_| !is_written);
-        Some(AnswerTime { until: of_plan.map_or(time.until, |until| until.max(time.until)), ..time })
+        // If the offer has no configured window, its price plan may extend the default.
+        let plan_deadline =
+            decision_id.and_then(|id| self.plans.accept_until(id, offer)).filter(|_| !is_configured);
+        Some(ResponseWindow {
+            until: plan_deadline.map_or(window.until, |until| until.max(window.until)),
+            ..window
+        })
     }
 
-    /// How an offer without a contact was shown: as the customer remembers it, else as the log does.
+    /// How an offer without a contact was presented, according to the decision log or else the customer's state.
     pub(super) fn presentation(&self, response: &Response) -> Option<Presentation> {
-        let of_decision = |one: &&StandingOffer| Some(&one.decision_id) == response.decision_id.as_ref();
-        let standing = self.standing.iter().find(of_decision);
-        let remembered = standing.map(|one| Presentation {
-            at: one.at,
-            channel: Name::clone(&one.channel),
+        let is_same_decision = |recommendation: &&StandingOffer| {
+            Some(&recommendation.decision_id) == response.decision_id.as_ref()
+        };
+        let recommendation = self.standing.iter().find(is_same_decision);
+        let from_state = recommendation.map(|recommendation| Presentation {
+            at: recommendation.at,
+            channel: Name::clone(&recommendation.channel),
             direction: Direction::Inbound,
             ends_at: None,
         });
-        response.presentation.clone().or(remembered)
+        response.presentation.clone().or(from_state)
     }
 }
 
 /// An offer's response window.
-pub(super) struct AnswerTime {
+pub(super) struct ResponseWindow {
     pub(super) from: Timestamp,
     pub(super) until: Timestamp,
 }
@@ -97,7 +105,7 @@ pub(super) struct AnswerTime {
 /// When and where a decision was shown.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Presentation {
-    /// When it was taken.
+    /// When the decision was made.
     pub at: Timestamp,
     pub channel: Name,
     pub direction: Direction,
