@@ -15,7 +15,7 @@ use cluster::placement::policy::Policy;
 use cluster::{Ask, Epoch, Handle, Lease, Refusal, ShardId, View};
 use compiler::compile::compile;
 use engine::command::event::Event;
-use engine::command::export::{Export, KeptState};
+use engine::command::export::{Export, ExportPayload};
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use learning::active::{Active, ActivePlaybook};
@@ -247,7 +247,7 @@ fn seen(export: &Export, contact: Option<String>, arm: Option<String>) -> Seen {
 
 /// The events applied to a customer, in order and in stored form.
 fn applied_events(export: &Export) -> Vec<Op> {
-    let KeptState::Here(state) = &export.state else { return Vec::new() };
+    let ExportPayload::Local(state) = &export.state else { return Vec::new() };
     let recent = serde_json::to_value(&state.recent).expect("it is written for exports");
     let hash = |pair: &serde_json::Value| {
         u64::from_str_radix(pair[1].as_str().expect("a hash"), 16).expect("in hexadecimal")

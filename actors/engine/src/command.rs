@@ -370,15 +370,15 @@ impl Customer {
         if may_send && outcome.changed && !Section::is_untouched(&self.outbox) {
             self.send_due_messages(turn, &mut outcome);
         }
-        outcome.facts.extend(outcome.plans.iter().map(facts::of_plan));
-        outcome.facts.extend(outcome.orders.iter().map(facts::of_order));
+        outcome.facts.extend(outcome.plans.iter().map(facts::from_plan));
+        outcome.facts.extend(outcome.orders.iter().map(facts::from_order));
         // Not in every turn: most events need not decode the results.
         if outcome.changed
             && (swept_on != *self.swept_on
                 || matches!(command, Command::PatchTags(_) | Command::ImportRow(_)))
         {
             let counts = self.assign_universal_holdouts(turn);
-            outcome.facts.extend(facts::of_assignment(counts, turn.now));
+            outcome.facts.extend(facts::from_assignment(counts, turn.now));
         }
         // A merge only moves messages between customers.
         if !matches!(command, Command::Identity(step) if !matches!(**step, IdentityStep::RetireAlias { .. }))
@@ -386,8 +386,8 @@ impl Customer {
             self.count_waiting(&queue, turn.now, &mut outcome);
         }
         self.complete_journal(turn, &mut outcome);
-        self.mark_facts(turn, &mut outcome);
-        self.record_trial(turn, &outcome);
+        self.add_fact_dimensions(turn, &mut outcome);
+        self.record_experiment_outcomes(turn, &outcome);
         self.trace_messages(command, turn, &mut outcome);
         outcome
     }
@@ -402,7 +402,7 @@ impl Customer {
                 Outcome { reply: Reply::Events(outcomes), ..outcome }
             }
             Command::Decide(request) => self.on_decide(request, turn),
-            Command::DryRun(request) => self.on_preview(request, turn),
+            Command::DryRun(request) => self.on_dry_run(request, turn),
             Command::Respond(response) => self.on_response(response, turn),
             Command::ReceiveText(text) => self.on_text(text, turn),
             Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),

@@ -151,9 +151,9 @@ fn only_a_text_that_may_have_left_is_paid_for() {
     };
     for is_early in [false, true] {
         check(DispatchResult::Sent, is_early, true);
-        check(DispatchResult::Doubtful { why: "timeout".into() }, is_early, true);
-        check(DispatchResult::NotSent { why: "down".into(), not_before: None }, is_early, false);
-        check(DispatchResult::Refused { why: "barred".into() }, is_early, false);
+        check(DispatchResult::Doubtful { reason: "timeout".into() }, is_early, true);
+        check(DispatchResult::NotSent { reason: "down".into(), not_before: None }, is_early, false);
+        check(DispatchResult::Refused { reason: "barred".into() }, is_early, false);
     }
     let (mut ann, decision) = texted(PLAYBOOK);
     ann.receipt(&contact(&decision), ResponseKind::Failed);

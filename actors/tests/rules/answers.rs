@@ -307,7 +307,7 @@ fn what_was_sent_stands_as_long_as_it_can_be_answered() {
 
 #[test]
 fn a_message_can_be_answered_from_the_moment_it_is_handed_over() {
-    let doubtful = || DispatchResult::Doubtful { why: "500".into() };
+    let doubtful = || DispatchResult::Doubtful { reason: "500".into() };
     for heard in [None, Some(doubtful())] {
         let mut refusing = ann();
         let message = handed(&mut refusing, "sms");
@@ -322,8 +322,8 @@ fn a_message_can_be_answered_from_the_moment_it_is_handed_over() {
 
 #[test]
 fn what_was_answered_has_arrived_whatever_its_gateway_says() {
-    let refused = || DispatchResult::Refused { why: "no such device".into() };
-    let doubtful = || DispatchResult::Doubtful { why: "500".into() };
+    let refused = || DispatchResult::Refused { reason: "no such device".into() };
+    let doubtful = || DispatchResult::Doubtful { reason: "500".into() };
     for result in [DispatchResult::Sent, refused(), doubtful()] {
         let mut ann = ann();
         let message = handed(&mut ann, "preferred");
@@ -345,7 +345,7 @@ fn what_certainly_never_left_is_not_answered() {
     let older = sent(&mut ann, "sms");
     ann.tag("age", Value::Int(12));
     let newer = handed(&mut ann, "sms");
-    report(&mut ann, &newer, DispatchResult::NotSent { why: "nobody listens".into(), not_before: None });
+    report(&mut ann, &newer, DispatchResult::NotSent { reason: "nobody listens".into(), not_before: None });
     let yes = writes(&mut ann, "t1", "yes");
     assert_eq!((yes.applied, yes.contact_id), (true, Some(older.contact_id)));
 }

@@ -258,11 +258,11 @@ impl World<'_> {
         let why = || "so".to_owned();
         let result = match how % 6 {
             _ if self.ann.now >= message.begin_by => {
-                Some(DispatchResult::NotSent { why: why(), not_before: None })
+                Some(DispatchResult::NotSent { reason: why(), not_before: None })
             }
-            0 if !has_it => Some(DispatchResult::NotSent { why: why(), not_before: None }),
-            1 if !has_it => Some(DispatchResult::Refused { why: why() }),
-            2 => Some(DispatchResult::Doubtful { why: why() }),
+            0 if !has_it => Some(DispatchResult::NotSent { reason: why(), not_before: None }),
+            1 if !has_it => Some(DispatchResult::Refused { reason: why() }),
+            2 => Some(DispatchResult::Doubtful { reason: why() }),
             3 => None,
             _ => Some(DispatchResult::Sent),
         };

@@ -111,7 +111,7 @@ fn rejected_billing_instructions_are_retried() {
     let mut dispatch = only(&accepted).clone();
     for attempt in 1..=40 {
         assert_eq!(dispatch.attempt, attempt);
-        let refused = DispatchResult::Refused { why: "the gateway answered 422".into() };
+        let refused = DispatchResult::Refused { reason: "the gateway answered 422".into() };
         assert!(report(&mut ann, &dispatch, refused).changed);
         let state = ann.customer().billing.state();
         assert_eq!((state.waiting, state.attempts), (1, attempt));
@@ -230,7 +230,7 @@ proptest! {
                 }
                 (Step::Fails, Some(newest)) => {
                     let why = "connection refused".into();
-                    report(&mut ann, &newest, DispatchResult::NotSent { why, not_before: None })
+                    report(&mut ann, &newest, DispatchResult::NotSent { reason: why, not_before: None })
                 }
                 (Step::ArrivesAgain(place), Some(_)) => {
                     heard.record(&handed[place % handed.len()].clone());

@@ -34,7 +34,7 @@ fn ann() -> Subject {
 /// The gateway is down: the message waits.
 fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
     let [message] = &outcome.dispatches[..] else { panic!("{outcome:?}") };
-    let result = DispatchResult::NotSent { why: "connection refused".into(), not_before: None };
+    let result = DispatchResult::NotSent { reason: "connection refused".into(), not_before: None };
     let (contact_id, attempt) = (message.contact_id.clone(), message.attempt);
     ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }));
     message.clone()

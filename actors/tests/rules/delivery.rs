@@ -64,7 +64,7 @@ fn report(subject: &mut Subject, dispatch: &OutboundMessage, result: DispatchRes
 }
 
 fn not_sent() -> DispatchResult {
-    DispatchResult::NotSent { why: "connection refused".into(), not_before: None }
+    DispatchResult::NotSent { reason: "connection refused".into(), not_before: None }
 }
 
 /// Advances to the customer's next timer and fires it.
@@ -146,8 +146,8 @@ fn what_was_certainly_not_sent_gives_its_slot_back_and_what_may_have_been_does_n
     };
     check(Some(not_sent()), "consent", false);
     check(None, "consent", true);
-    check(Some(DispatchResult::Doubtful { why: "reset".into() }), "consent", true);
-    check(Some(DispatchResult::Refused { why: "no such number".into() }), "failed", false);
+    check(Some(DispatchResult::Doubtful { reason: "reset".into() }), "consent", true);
+    check(Some(DispatchResult::Refused { reason: "no such number".into() }), "failed", false);
 }
 
 #[test]
@@ -189,7 +189,11 @@ fn a_gateway_says_when_to_come_again() {
     let mut ann = ann();
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     let not_before = ann.now.plus_ms(HOUR_MS);
-    report(&mut ann, &dispatch, DispatchResult::NotSent { why: "busy".into(), not_before: Some(not_before) });
+    report(
+        &mut ann,
+        &dispatch,
+        DispatchResult::NotSent { reason: "busy".into(), not_before: Some(not_before) },
+    );
     assert_eq!(ann.customer().next_due(), Some(not_before));
 }
 
@@ -257,7 +261,7 @@ fn quiet_hours_that_come_before_it_left_give_the_slot_back_and_ask_again() {
     ann.now = at("2026-11-10T19:59:00Z");
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     let not_before = Some(ann.now.plus_ms(HOUR_MS));
-    report(&mut ann, &dispatch, DispatchResult::NotSent { why: "busy".into(), not_before });
+    report(&mut ann, &dispatch, DispatchResult::NotSent { reason: "busy".into(), not_before });
     assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert_eq!(state(&ann, &dispatch.contact_id), ("cancelled", false));
     let morning = fire_timer(&mut ann);
@@ -336,7 +340,7 @@ fn the_preferred_channel_is_the_customers_own_choice_then_the_playbooks_order() 
 
 #[test]
 fn what_fails_in_the_preferred_channel_goes_by_the_next_that_may_and_counts_once() {
-    let refused = || DispatchResult::Refused { why: "no such device".into() };
+    let refused = || DispatchResult::Refused { reason: "no such device".into() };
     let check = |channel: &str, withdrawn: &[&str], expected: &[&str]| {
         let mut ann = ann();
         let mut left = deliver(&mut ann, channel);
@@ -360,7 +364,7 @@ fn what_fails_in_the_preferred_channel_goes_by_the_next_that_may_and_counts_once
 
     let mut ann = ann();
     let first = sent_out(&deliver(&mut ann, "preferred")).clone();
-    report(&mut ann, &first, DispatchResult::Doubtful { why: "reset".into() });
+    report(&mut ann, &first, DispatchResult::Doubtful { reason: "reset".into() });
     while ann.customer().next_due().is_some() {
         let again = fire_timer(&mut ann);
         assert!(again.dispatches.iter().all(|one| one.channel == first.channel), "it may have been sent");
@@ -379,10 +383,10 @@ fn a_message_that_its_channel_refuses_goes_by_the_next() {
         origin: None,
     };
     let push = sent_out(&ann.send(&message).expect("sent")).clone();
-    let failed = report(&mut ann, &push, DispatchResult::Refused { why: "no such device".into() });
+    let failed = report(&mut ann, &push, DispatchResult::Refused { reason: "no such device".into() });
     let sms = sent_out(&failed).clone();
     assert_eq!((&*push.channel, &*sms.channel, &sms.content), ("push", "sms", &push.content));
-    let failed = report(&mut ann, &sms, DispatchResult::Refused { why: "no such number".into() });
+    let failed = report(&mut ann, &sms, DispatchResult::Refused { reason: "no such number".into() });
     assert!(failed.dispatches.is_empty());
     assert_eq!(unsent(&ann), [("failed".to_owned(), false)]);
 }
@@ -526,7 +530,7 @@ fn an_offer_step_counts_as_withheld_once_and_only_until_it_sends() {
 fn a_receipt_ends_the_wait_of_a_message_whose_response_was_lost() {
     let mut ann = ann();
     let message = sent_out(&deliver(&mut ann, "sms")).clone();
-    report(&mut ann, &message, DispatchResult::Doubtful { why: "502".into() });
+    report(&mut ann, &message, DispatchResult::Doubtful { reason: "502".into() });
     let waiting = |ann: &Subject| ann.customer().pending_dispatches(&ann.active.playbook, ann.now).len();
     assert_eq!(waiting(&ann), 1);
     ann.receipt(&message.contact_id, ResponseKind::Delivered);

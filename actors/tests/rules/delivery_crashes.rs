@@ -125,7 +125,7 @@ impl World {
         let known = self.taken.contains_key(&dispatch.contact_id);
         let result = match (draw / 8) % 6 {
             _ if self.ann.now >= dispatch.begin_by => {
-                Some(DispatchResult::NotSent { why: why(), not_before: None })
+                Some(DispatchResult::NotSent { reason: why(), not_before: None })
             }
             0 | 1 => {
                 self.take(&dispatch);
@@ -137,15 +137,15 @@ impl World {
             }
             3 => {
                 self.take(&dispatch);
-                Some(DispatchResult::Doubtful { why: why() })
+                Some(DispatchResult::Doubtful { reason: why() })
             }
             4 => Some(DispatchResult::NotSent {
-                why: why(),
+                reason: why(),
                 not_before: Some(self.ann.now.plus_ms(MINUTE_MS)),
             }),
             // A gateway that has it says so.
             _ if known => Some(DispatchResult::Sent),
-            _ => Some(DispatchResult::Refused { why: why() }),
+            _ => Some(DispatchResult::Refused { reason: why() }),
         };
         let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, self.ann.now);
         self.reports.extend(result.map(|result| DispatchReport { contact_id, attempt, result, at }));
@@ -222,7 +222,7 @@ fn a_gateway_that_lies_is_seen() {
     world.step(0, 0);
     let dispatch = world.on_the_way.remove(0);
     world.take(&dispatch);
-    let result = DispatchResult::Refused { why: "no".into() };
+    let result = DispatchResult::Refused { reason: "no".into() };
     let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, world.ann.now);
     world.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
     world.come_to_rest();

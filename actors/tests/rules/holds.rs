@@ -48,7 +48,7 @@ fn deliver(subject: &mut Subject) -> OutboundMessage {
 /// The node's last look stopped the attempt.
 fn stopped(subject: &mut Subject, message: &OutboundMessage) {
     let (contact_id, attempt, at) = (message.contact_id.clone(), message.attempt, subject.now);
-    let result = DispatchResult::NotSent { why: "held".into(), not_before: None };
+    let result = DispatchResult::NotSent { reason: "held".into(), not_before: None };
     subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
 }
 
@@ -226,7 +226,7 @@ fn an_abandoned_message_is_not_resent_during_a_hold() {
     let mut ann = ann();
     let message = deliver(&mut ann);
     let (contact_id, attempt, at) = (message.contact_id.clone(), message.attempt, ann.now);
-    let result = DispatchResult::Refused { why: "no such number".into() };
+    let result = DispatchResult::Refused { reason: "no such number".into() };
     ann.apply(&Command::Dispatched(DispatchReport { contact_id: contact_id.clone(), attempt, result, at }));
     hold(&mut ann, &[(HoldScope::Channel, "sms")]);
     let refused = ann.apply(&Command::SendAgain(contact_id.clone()));

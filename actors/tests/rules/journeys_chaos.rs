@@ -136,9 +136,9 @@ impl World {
         let why = || "a test".to_owned();
         let result = match how {
             0 | 1 => DispatchResult::Sent,
-            2 => DispatchResult::Doubtful { why: why() },
-            3 => DispatchResult::NotSent { why: why(), not_before: None },
-            _ => DispatchResult::Refused { why: why() },
+            2 => DispatchResult::Doubtful { reason: why() },
+            3 => DispatchResult::NotSent { reason: why(), not_before: None },
+            _ => DispatchResult::Refused { reason: why() },
         };
         if how < 3 {
             let said =

@@ -189,7 +189,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     };
     ann.active.holds = Arc::new(Holds::of(vec![hold]));
     let result =
-        engine::command::dispatch_report::DispatchResult::NotSent { why: "held".into(), not_before: None };
+        engine::command::dispatch_report::DispatchResult::NotSent { reason: "held".into(), not_before: None };
     let (contact_id, attempt, at) = (sent.contact_id.clone(), sent.attempt, ann.now);
     let report = engine::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));

@@ -167,8 +167,8 @@ fn an_order_is_handed_out_under_one_key_until_it_is_taken() {
     let mut ann = ann();
     let mut dispatch = only(&accept(&mut ann)).clone();
     let results = [
-        DispatchResult::NotSent { why: "nobody listens".into(), not_before: None },
-        DispatchResult::Doubtful { why: "no answer in time".into() },
+        DispatchResult::NotSent { reason: "nobody listens".into(), not_before: None },
+        DispatchResult::Doubtful { reason: "no answer in time".into() },
     ];
     for (attempt, result) in (2..).zip(results) {
         assert!(dispatched(&mut ann, &dispatch, result).changed);
@@ -190,7 +190,7 @@ fn an_order_is_handed_out_under_one_key_until_it_is_taken() {
 fn what_is_refused_or_never_taken_or_never_reported_has_failed_for_all_to_see() {
     let mut ann = ann();
     let refused = only(&accept(&mut ann)).clone();
-    dispatched(&mut ann, &refused, DispatchResult::Refused { why: "the gateway answered 422".into() });
+    dispatched(&mut ann, &refused, DispatchResult::Refused { reason: "the gateway answered 422".into() });
     let order = last(&ann);
     assert_eq!(
         (order.state, order.reason.as_deref()),

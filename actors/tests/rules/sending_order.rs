@@ -42,7 +42,7 @@ fn report(ann: &mut Subject, sent: &OutboundMessage, result: DispatchResult) -> 
 }
 
 fn not_sent() -> DispatchResult {
-    DispatchResult::NotSent { why: "503".into(), not_before: None }
+    DispatchResult::NotSent { reason: "503".into(), not_before: None }
 }
 
 fn text(sent: &OutboundMessage) -> String {
@@ -91,7 +91,7 @@ fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is(
     };
     check(&[]);
     check(&[not_sent()]);
-    check(&[not_sent(), not_sent(), DispatchResult::Doubtful { why: "time-out".into() }]);
+    check(&[not_sent(), not_sent(), DispatchResult::Doubtful { reason: "time-out".into() }]);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn the_next_one_leaves_as_soon_as_the_first_has_ended() {
         assert_eq!(next.dispatches.iter().map(text).collect::<Vec<_>>(), ["second"]);
     };
     check(DispatchResult::Sent);
-    check(DispatchResult::Refused { why: "no such number".into() });
+    check(DispatchResult::Refused { reason: "no such number".into() });
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn one_message_that_its_gateway_chokes_on_does_not_silence_the_channel() {
     send_text(&mut ann, "next", "service");
     let begun = ann.now;
     while let Some(sent) = left.dispatches.first().filter(|sent| text(sent) == "odd").cloned() {
-        left = report(&mut ann, &sent, DispatchResult::Doubtful { why: "500".into() });
+        left = report(&mut ann, &sent, DispatchResult::Doubtful { reason: "500".into() });
         if left.dispatches.is_empty() {
             let due = ann.customer().next_due().expect("tried again");
             ann.now = due;

@@ -20,7 +20,7 @@ fn pending(ann: &Subject) -> Vec<PendingDispatch> {
 }
 
 fn not_sent(why: &str) -> DispatchResult {
-    DispatchResult::NotSent { why: why.into(), not_before: None }
+    DispatchResult::NotSent { reason: why.into(), not_before: None }
 }
 
 #[test]
@@ -48,12 +48,12 @@ fn a_message_waits_for_what_became_of_its_last_attempt() {
     };
     check(None, Some(WaitReason::InFlight));
     check(Some(not_sent("connection refused")), Some(WaitReason::Retry));
-    check(Some(DispatchResult::Doubtful { why: "reset".into() }), Some(WaitReason::Retry));
+    check(Some(DispatchResult::Doubtful { reason: "reset".into() }), Some(WaitReason::Retry));
     check(Some(not_sent(KeptBack::GatewayFails.sentence())), Some(WaitReason::GatewayDown));
     check(Some(not_sent(KeptBack::QueueFull.sentence())), Some(WaitReason::QueueFull));
     check(Some(not_sent(KeptBack::NoFreePlace.sentence())), Some(WaitReason::QueueFull));
     check(Some(DispatchResult::Sent), None);
-    check(Some(DispatchResult::Refused { why: "no such number".into() }), None);
+    check(Some(DispatchResult::Refused { reason: "no such number".into() }), None);
 }
 
 #[test]

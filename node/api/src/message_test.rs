@@ -181,8 +181,8 @@ impl MessageTest {
 pub fn describe_result(result: DispatchResult) -> (&'static str, Option<String>) {
     match result {
         DispatchResult::Sent => ("sent", None),
-        DispatchResult::NotSent { why, .. } => ("not_sent", Some(why)),
-        DispatchResult::Doubtful { why } => ("doubtful", Some(why)),
-        DispatchResult::Refused { why } => ("refused", Some(why)),
+        DispatchResult::NotSent { reason, .. } => ("not_sent", Some(reason)),
+        DispatchResult::Doubtful { reason } => ("doubtful", Some(reason)),
+        DispatchResult::Refused { reason } => ("refused", Some(reason)),
     }
 }

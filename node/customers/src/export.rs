@@ -7,7 +7,7 @@ use crate::history::contact_answer;
 use crate::identity::ids_of;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
-use engine::command::export::KeptState;
+use engine::command::export::ExportPayload;
 use engine::command::{Command, Reply};
 use engine::decision::log::LoggedDecision;
 use futures_util::stream;
@@ -183,10 +183,10 @@ fn join_rows(has_rows: bool, rows: &[String]) -> String {
 }
 
 /// What is kept beyond what the view shows, as JSON.
-fn kept_state(state: &KeptState) -> serde_json::Result<serde_json::Value> {
+fn kept_state(state: &ExportPayload) -> serde_json::Result<serde_json::Value> {
     match state {
-        KeptState::Here(state) => serde_json::to_value(state),
-        KeptState::Written(text) => serde_json::from_str(text),
+        ExportPayload::Local(state) => serde_json::to_value(state),
+        ExportPayload::Serialized(text) => serde_json::from_str(text),
     }
 }
 

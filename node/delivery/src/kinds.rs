@@ -167,17 +167,17 @@ impl From<DispatchResult> for Attempt {
 impl Attempt {
     /// Certainly not sent; it is retried.
     pub fn not_sent(why: impl Into<String>) -> Self {
-        DispatchResult::NotSent { why: why.into(), not_before: None }.into()
+        DispatchResult::NotSent { reason: why.into(), not_before: None }.into()
     }
 
     /// Perhaps sent.
     pub fn doubtful(why: impl Into<String>) -> Self {
-        DispatchResult::Doubtful { why: why.into() }.into()
+        DispatchResult::Doubtful { reason: why.into() }.into()
     }
 
     /// This message will never be accepted, but another one to the same address may be.
     pub fn refused(why: impl Into<String>) -> Self {
-        DispatchResult::Refused { why: why.into() }.into()
+        DispatchResult::Refused { reason: why.into() }.into()
     }
 
     /// No message to this address will be accepted.

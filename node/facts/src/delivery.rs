@@ -111,8 +111,8 @@ impl FeedAttempt<'_> {
                 let send = |fact: FactLine| async move {
                     let attempt = self.attempt(JSON, &fact.position, &fact.json, secret);
                     match transport.post(url, self.timeout(), &attempt).await.0 {
-                        DispatchResult::Refused { why } => {
-                            warn!(feed = %self.feed.id, why, "a notification was refused and is skipped");
+                        DispatchResult::Refused { reason } => {
+                            warn!(feed = %self.feed.id, why = reason, "a notification was refused and is skipped");
                             DispatchResult::Sent
                         }
                         result => result,
@@ -175,9 +175,9 @@ fn all_of(result: DispatchResult, facts: &mut [FactLine]) -> Delivery {
             facts.iter_mut().for_each(|fact| fact.is_taken = true);
             Delivery::Taken
         }
-        DispatchResult::NotSent { why, not_before } => Delivery::Later { why, not_before },
-        DispatchResult::Doubtful { why } => Delivery::Later { why, not_before: None },
-        DispatchResult::Refused { why } => Delivery::Refused { why, count: facts.len() },
+        DispatchResult::NotSent { reason, not_before } => Delivery::Later { why: reason, not_before },
+        DispatchResult::Doubtful { reason } => Delivery::Later { why: reason, not_before: None },
+        DispatchResult::Refused { reason } => Delivery::Refused { why: reason, count: facts.len() },
     }
 }
 
@@ -244,12 +244,12 @@ mod tests {
                 ready(DispatchResult::Sent)
             }
         };
-        let doubtful = DispatchResult::Doubtful { why: "broke off".into() };
+        let doubtful = DispatchResult::Doubtful { reason: "broke off".into() };
         let later = Delivery::Later { why: "broke off".into(), not_before: None };
         assert_eq!(each_by_customer(&mut facts, &send(Some("2"), doubtful)).await, later);
         let taken: Vec<bool> = facts.iter().map(|fact| fact.is_taken).collect();
         assert_eq!(taken, [true, true, false, true, false, true]);
-        let refused = DispatchResult::Refused { why: "too large".into() };
+        let refused = DispatchResult::Refused { reason: "too large".into() };
         let told = Delivery::Refused { why: "too large".into(), count: 1 };
         assert_eq!(each_by_customer(&mut facts, &send(Some("4"), refused)).await, told);
         assert_eq!(each_by_customer(&mut facts, &send(None, DispatchResult::Sent)).await, Delivery::Taken);

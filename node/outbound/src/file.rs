@@ -24,9 +24,9 @@ pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
         Ok((folder, file)) => match write_line(&file, body).and_then(|()| sync_folder(&folder)) {
             Ok(()) => DispatchResult::Sent,
             // Some of it may be there.
-            Err(error) => DispatchResult::Doubtful { why: why(error) },
+            Err(error) => DispatchResult::Doubtful { reason: why(error) },
         },
-        Err(error) => DispatchResult::NotSent { why: why(error), not_before: None },
+        Err(error) => DispatchResult::NotSent { reason: why(error), not_before: None },
     }
 }
 
@@ -46,7 +46,7 @@ pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
     };
     match append() {
         Ok(()) => DispatchResult::Sent,
-        Err(error) => DispatchResult::Doubtful { why: format!("{}: {error}", path.display()) },
+        Err(error) => DispatchResult::Doubtful { reason: format!("{}: {error}", path.display()) },
     }
 }
 
@@ -54,7 +54,7 @@ pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
 pub fn test(path: &Path, _: &[u8]) -> DispatchResult {
     match open(path) {
         Ok(_) => DispatchResult::Sent,
-        Err(error) => DispatchResult::NotSent { why: error.to_string(), not_before: None },
+        Err(error) => DispatchResult::NotSent { reason: error.to_string(), not_before: None },
     }
 }
 
@@ -230,8 +230,8 @@ mod tests {
     fn without_a_file_nothing_was_sent() {
         let dir = tempfile::tempdir().expect("a directory");
         match append_line(&dir.path().join("missing/pilot.ndjson"), b"1") {
-            DispatchResult::NotSent { why, .. } => {
-                assert!(why.contains("pilot.ndjson: No such file"), "{why}");
+            DispatchResult::NotSent { reason, .. } => {
+                assert!(reason.contains("pilot.ndjson: No such file"), "{reason}");
             }
             other => panic!("{other:?}"),
         }

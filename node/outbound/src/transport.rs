@@ -86,10 +86,10 @@ impl Transport {
         // A playbook of an earlier release may name one of the node's own files.
         let written = spawn_blocking(move || match settings.options.allowlist.usable_path(&path) {
             Ok(path) => write(&path, &bytes),
-            Err(why) => DispatchResult::NotSent { why, not_before: None },
+            Err(why) => DispatchResult::NotSent { reason: why, not_before: None },
         });
         let written = written.await;
-        written.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
+        written.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
     }
 
     /// Sends a request once, and reads up to 64 KiB of the response.
@@ -145,6 +145,6 @@ impl Transport {
             let attempt = DeliveryAttempt { content_type, key, epoch, attempt, is_test, now, body, secret };
             kafka.send(&Topic { brokers: &brokers, name: &name, timeout }, &customer, &attempt)
         });
-        published.await.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
+        published.await.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
     }
 }

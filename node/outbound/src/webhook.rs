@@ -40,11 +40,11 @@ pub fn result_of_status(status: u16, headers: &HeaderMap, now: Timestamp) -> Dis
     match status {
         200..=299 => DispatchResult::Sent,
         300..=399 | 401 | 403 | 404 | 405 | 407 | 408 | 425 | 429 | 503 => {
-            DispatchResult::NotSent { why, not_before: retry_after(headers, now) }
+            DispatchResult::NotSent { reason: why, not_before: retry_after(headers, now) }
         }
         // 409: one with this key is under way.
-        409 | 500..=599 => DispatchResult::Doubtful { why },
-        _ => DispatchResult::Refused { why },
+        409 | 500..=599 => DispatchResult::Doubtful { reason: why },
+        _ => DispatchResult::Refused { reason: why },
     }
 }
 
@@ -56,8 +56,8 @@ pub fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
 
 /// What an error says of the message: without a connection nothing of it has left.
 pub fn result_of_error(error: &HttpError) -> DispatchResult {
-    let not_sent = |why| DispatchResult::NotSent { why, not_before: None };
-    let doubtful = |why| DispatchResult::Doubtful { why };
+    let not_sent = |why| DispatchResult::NotSent { reason: why, not_before: None };
+    let doubtful = |why| DispatchResult::Doubtful { reason: why };
     match error {
         HttpError::InvalidRequest(_) => not_sent(error.to_string()),
         HttpError::NoConnection(cause) => not_sent(format!("no connection to the gateway: {cause}")),
@@ -135,8 +135,8 @@ mod tests {
                 secret: None,
             };
             let (outcome, why) = match send(&client(), url, timeout, &post).await.0 {
-                DispatchResult::NotSent { why, .. } => ("not sent", why),
-                DispatchResult::Doubtful { why } => ("doubtful", why),
+                DispatchResult::NotSent { reason, .. } => ("not sent", reason),
+                DispatchResult::Doubtful { reason } => ("doubtful", reason),
                 other => panic!("{url}: {other:?}"),
             };
             assert_eq!(outcome, expected, "{url}: {why}");

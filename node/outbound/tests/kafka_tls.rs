@@ -41,7 +41,7 @@ fn a_record_leaves_by_tls_only_to_a_trusted_broker_and_with_the_right_password()
     ] {
         let result = send(authority, password, 16);
         assert!(
-            matches!(&result, DispatchResult::NotSent { why, .. } if why.contains(expected)),
+            matches!(&result, DispatchResult::NotSent { reason, .. } if reason.contains(expected)),
             "{authority} {password:?}: {result:?}"
         );
     }

@@ -9,7 +9,7 @@ use actors::serving::options::{Clock, RegionOptions};
 use actors::serving::region::Region;
 use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::event::{Event, EventOutcome};
-use engine::command::export::KeptState;
+use engine::command::export::ExportPayload;
 use engine::command::{Command, Reply};
 use learning::active::ActivePlaybook;
 use node_api::customer::CustomerAnswer;
@@ -94,7 +94,7 @@ async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
 async fn export(region: &Region, customer: &str) -> Json {
     let (reply, revision) = call(region, customer, Command::Export).await;
     let Reply::Export(export) = reply else { panic!("{reply:?}") };
-    let KeptState::Here(state) = &export.state else { panic!("it is kept here") };
+    let ExportPayload::Local(state) = &export.state else { panic!("it is kept here") };
     json!({"view": CustomerAnswer::of(&export.view, revision), "state": state})
 }
 

@@ -339,7 +339,7 @@ impl Customer {
         };
         let mut counts = self.assign_universal_holdouts(turn);
         counts.extend(self.trials.results.absorb(&other.trials.results, turn.now, &within_ms));
-        facts::of_assignment(counts, turn.now)
+        facts::from_assignment(counts, turn.now)
     }
 
     pub(super) fn record_exposures(

@@ -1,7 +1,7 @@
 //! Sends ledger entries to billing in order, retrying each until it is acknowledged.
 
 use crate::command::Reply;
-use crate::command::dispatch_report::{DispatchReport, DispatchResult, shortened};
+use crate::command::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::OutboundMessage;
 use crate::customer::Customer;
@@ -106,17 +106,17 @@ impl PendingInstruction {
     fn record_failure(&mut self, result: &DispatchResult, max_backoff_at: Timestamp) {
         let reason = match result {
             DispatchResult::Sent => return,
-            DispatchResult::NotSent { why, not_before } => {
+            DispatchResult::NotSent { reason, not_before } => {
                 self.next_at = self.next_at.max(not_before.unwrap_or(self.next_at));
-                why.clone()
+                reason.clone()
             }
-            DispatchResult::Doubtful { why } => why.clone(),
-            DispatchResult::Refused { why } => {
+            DispatchResult::Doubtful { reason } => reason.clone(),
+            DispatchResult::Refused { reason } => {
                 // Retries will be refused too until the cause is fixed.
                 self.next_at = self.next_at.max(max_backoff_at);
-                format!("billing refused it: {why}")
+                format!("billing refused it: {reason}")
             }
         };
-        self.last_error = Some(shortened(&reason));
+        self.last_error = Some(truncate_error(&reason));
     }
 }

@@ -45,8 +45,8 @@ impl Customer {
     pub fn forecast(&self, request: &DecisionRequest, active: &Active, now: Timestamp) -> Forecast {
         let decide = |request: &DecisionRequest, now| {
             let turn = Turn { active, now, before: &[], left: &[], addresses: None };
-            let mut env = self.moment(turn);
-            (self.decide_in_turn(request, turn, &mut env).1, env)
+            let mut env = self.decision_env(turn);
+            (self.decide_across_channels(request, turn, &mut env).1, env)
         };
         let mut request = request.clone();
         let (mut effects, mut env) = decide(&request, now);

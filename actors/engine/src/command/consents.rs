@@ -118,7 +118,7 @@ impl Customer {
             return Err(CommandError { code: "too_many_consents", detail });
         }
         let count = new_grants.len();
-        new_facts.extend(new_grants.iter().map(facts::of_consent));
+        new_facts.extend(new_grants.iter().map(facts::from_consent));
         new_grants.into_iter().for_each(|grant| self.consents.add(grant));
         Ok((count, prevailing_opt_outs))
     }
@@ -127,7 +127,7 @@ impl Customer {
     fn record_consent(&mut self, record: ConsentRecord, new_facts: &mut Vec<Fact>) -> bool {
         let is_new = self.consents.is_news(&record);
         if is_new {
-            new_facts.push(facts::of_consent(&record));
+            new_facts.push(facts::from_consent(&record));
             self.consents.add(record);
         }
         is_new

@@ -17,53 +17,57 @@ use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::contact_rules::{CalendarUnit, CapWindow};
 
 impl Customer {
-    /// Whether a decision may take contacts, however many it shows.
-    pub(crate) fn has_contact_room(&self, active: &Active) -> bool {
+    /// Whether there is capacity for the most contacts that one decision can create.
+    pub(crate) fn has_contact_capacity(&self, active: &Active) -> bool {
         self.contacts.len() + ITEMS_MAX <= active.contacts_max
     }
 
     /// Evicts unneeded contacts when at capacity.
     pub(crate) fn free_contact_capacity(&mut self, turn: Turn<'_>) {
-        if self.has_contact_room(turn.active) {
+        if self.has_contact_capacity(turn.active) {
             return;
         }
         let playbook = &*turn.active.playbook;
-        let need =
-            ContactNeed { playbook, standing: &self.standing, journeys: &self.journeys, now: turn.now };
-        if !self.contacts.entries().all(|one| need.is_there(&one)) {
-            self.contacts.retain(|one| need.is_there(one));
+        let retention = ContactRetention {
+            playbook,
+            recommendations: &self.standing,
+            journeys: &self.journeys,
+            now: turn.now,
+        };
+        if !self.contacts.entries().all(|contact| retention.is_needed(&contact)) {
+            self.contacts.retain(|contact| retention.is_needed(contact));
         }
     }
 }
 
-/// What contacts may be needed for.
-struct ContactNeed<'a> {
+/// The state that determines which contacts are still needed.
+struct ContactRetention<'a> {
     playbook: &'a Playbook,
-    standing: &'a [StandingOffer],
+    recommendations: &'a [StandingOffer],
     journeys: &'a Journeys,
     now: Timestamp,
 }
 
-impl ContactNeed<'_> {
-    fn is_there(&self, one: &ContactEntry<'_>) -> bool {
-        let age_ms = self.now.since_ms(one.progress.span().1);
-        let offer = &one.about.offer;
+impl ContactRetention<'_> {
+    fn is_needed(&self, contact: &ContactEntry<'_>) -> bool {
+        let age_ms = self.now.since_ms(contact.progress.span().1);
+        let offer = &contact.about.offer;
         let off_limits = self.playbook.off_limits.as_ref();
-        age_ms <= one.about.answer_within_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
-            || one.progress.accepted()
+        age_ms <= contact.about.answer_within_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
+            || contact.progress.accepted()
             || off_limits.is_some_and(|rule| age_ms <= kept_for_ms(rule.for_ms.max(rule.engaged_for_ms)))
-            || self.standing.iter().any(|standing| standing.offer == *offer)
+            || self.recommendations.iter().any(|recommendation| recommendation.offer == *offer)
             || self.journeys.offers(offer)
             || self.playbook.caps.iter().any(|cap| {
                 !is_total(cap)
-                    && age_ms <= kept_for_ms(longest_ms(cap.window))
-                    && counts(cap, one, &self.playbook.vocabulary)
+                    && age_ms <= kept_for_ms(max_window_ms(cap.window))
+                    && counts(cap, contact, &self.playbook.vocabulary)
             })
     }
 }
 
-/// The longest time from one end of a window to the other.
-fn longest_ms(window: CapWindow) -> i64 {
+/// The maximum length of a cap's window.
+fn max_window_ms(window: CapWindow) -> i64 {
     let days = match window {
         CapWindow::Rolling { length_ms } => return length_ms,
         CapWindow::Calendar(CalendarUnit::Day) => 1,

@@ -24,12 +24,12 @@ use std::sync::Arc;
 
 impl Customer {
     pub(crate) fn on_decide(&mut self, request: &DecisionRequest, turn: Turn<'_>) -> Outcome {
-        let named =
+        let dedupe_key =
             request.request_id.as_deref().map(|id| (id, IdHash::request(id), repeats::question(request)));
-        if let Some((id, hash, asked)) = named
+        if let Some((id, hash, fingerprint)) = dedupe_key
             && let Some(decision_id) = self.recent.answer(hash)
         {
-            if self.recent.used_for(hash, asked) == UsedFor::Other {
+            if self.recent.used_for(hash, fingerprint) == UsedFor::Other {
                 return repeats::id_taken("request_id", id);
             }
             let decision_id = decision_id.to_owned();
@@ -37,16 +37,16 @@ impl Customer {
         }
         let mut request = match turn.active.playbook.vocabulary.question(request) {
             Ok(request) => request,
-            Err(unknown) => {
+            Err(vocabulary_error) => {
                 let refusal = self.check_delivery_channel(request, &turn.active.playbook);
-                return Outcome::unchanged(Reply::Refused(refusal.unwrap_or(unknown)));
+                return Outcome::unchanged(Reply::Refused(refusal.unwrap_or(vocabulary_error)));
             }
         };
         if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         if request.direction == Direction::Outbound {
-            // Asked for first, so that the decision is not taken twice.
+            // Request the address lookup first, to avoid computing the decision twice.
             self.check_address(&request.channel, turn);
             if turn.has_missing_lookups() {
                 return Outcome::unchanged(Reply::TimerFired { next_at: None });
@@ -55,36 +55,42 @@ impl Customer {
         if let Some(origin) = self.run_from_request_id(&request) {
             request.to_mut().made_by = Some(Box::new(origin));
         }
-        let asked = PendingRequest { question: &request, since: turn.now, give_up_at: None };
-        let outcome = self.decide_and_reserve(&asked, turn.before, turn);
-        if let Some((_, hash, asked)) = named {
-            self.recent.record_contents(hash, asked, turn.now);
+        let pending = PendingRequest { question: &request, since: turn.now, give_up_at: None };
+        let outcome = self.decide_and_reserve(&pending, turn.before, turn);
+        if let Some((_, hash, fingerprint)) = dedupe_key {
+            self.recent.record_contents(hash, fingerprint, turn.now);
         }
         outcome
     }
 
-    /// Decides, takes the slots, and puts into the outbox what is to be delivered. `before` is the customer as it is now.
+    /// Decides, reserves cap slots, and queues any message in the outbox. `before` is the customer's current encoded state.
     pub(crate) fn decide_and_reserve(
         &mut self,
-        asked: &PendingRequest<'_>,
+        pending: &PendingRequest<'_>,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
         self.free_contact_capacity(turn);
-        let mut moment = self.moment(turn);
-        let (request, decided) = self.decide_in_turn(asked.question, turn, &mut moment);
-        self.record_decision(asked, request, decided, moment, before, turn)
+        let mut env = self.decision_env(turn);
+        let (request, effects) = self.decide_across_channels(pending.question, turn, &mut env);
+        self.record_decision(pending, request, effects, env, before, turn)
     }
 
-    /// The moment of the customer's next decision.
-    pub(crate) fn moment(&self, turn: Turn<'_>) -> Moment {
-        let is_full = !self.has_contact_room(turn.active);
-        let no_room = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
+    /// The environment of the customer's next decision.
+    pub(crate) fn decision_env(&self, turn: Turn<'_>) -> Moment {
+        let is_full = !self.has_contact_capacity(turn.active);
+        let no_capacity = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
         Moment {
             now: turn.now,
             decision_id: self.next_decision_id(turn.now),
             learning_since: turn.active.learning_since,
-            left: turn.left.iter().cloned().chain(no_room).chain(experiment_states(turn.active)).collect(),
+            left: turn
+                .left
+                .iter()
+                .cloned()
+                .chain(no_capacity)
+                .chain(experiment_states(turn.active))
+                .collect(),
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),
             address: None,
@@ -95,30 +101,30 @@ impl Customer {
     /// Records a decision's cap slots, top recommendation and outbound messages.
     pub(crate) fn record_decision(
         &mut self,
-        asked: &PendingRequest<'_>,
+        pending: &PendingRequest<'_>,
         request: DecisionRequest,
-        decided: DecisionEffects,
-        moment: Moment,
+        effects: DecisionEffects,
+        env: Moment,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
-        let Some(terms) = &asked.question.run else {
-            return self.record_effects(asked, request, decided, moment, before, turn);
+        let Some(params) = &pending.question.run else {
+            return self.record_effects(pending, request, effects, env, before, turn);
         };
-        let (terms, units) = match self.charge_run(asked.question, terms, &decided, turn) {
+        let (params, units) = match self.charge_run(pending.question, params, &effects, turn) {
             Ok(charged) => charged,
-            Err(refusal) if terms.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
+            Err(refusal) if params.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
                 let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
-                self.give_up_request(asked.question, refusal.code, &refusal.detail, turn, &mut outcome);
+                self.give_up_request(pending.question, refusal.code, &refusal.detail, turn, &mut outcome);
                 return outcome;
             }
         };
-        let (parts, run) = (terms.parts_paid, Some(Box::new(terms)));
-        let question = DecisionRequest { run: run.clone(), ..asked.question.clone() };
-        let asked = PendingRequest { question: &question, ..*asked };
+        let (parts, run) = (params.parts_paid, Some(Box::new(params)));
+        let charged_request = DecisionRequest { run: run.clone(), ..pending.question.clone() };
+        let pending = PendingRequest { question: &charged_request, ..*pending };
         let mut outcome =
-            self.record_effects(&asked, DecisionRequest { run, ..request }, decided, moment, before, turn);
+            self.record_effects(&pending, DecisionRequest { run, ..request }, effects, env, before, turn);
         outcome.units.taken.extend(units);
         if let Reply::Decision(decision) = &outcome.reply {
             outcome.reply = Reply::RunDecision { decision: Arc::clone(decision), parts };
@@ -128,80 +134,82 @@ impl Customer {
 
     fn record_effects(
         &mut self,
-        asked: &PendingRequest<'_>,
+        pending: &PendingRequest<'_>,
         request: DecisionRequest,
-        mut decided: DecisionEffects,
-        moment: Moment,
+        mut effects: DecisionEffects,
+        env: Moment,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
-        let origin = self.attribute_contacts(&mut decided, &request, turn);
-        // Before the decision changes the customer.
-        let trial = Trial::of(self, playbook, &request, &moment, &decided);
-        let counts = self.record_decision_exposures(&decided.decision, asked, &moment, turn);
+        let origin = self.attribute_contacts(&mut effects, &request, turn);
+        // Must run before the decision changes the customer.
+        let trial = Trial::of(self, playbook, &request, &env, &effects);
+        let counts = self.record_decision_exposures(&effects.decision, pending, &env, turn);
         *self.decision_count += 1;
         if ClusterVersion::TEST.is_active() {
             *self.test_release = true;
         }
-        for contact in &decided.contacts {
+        for contact in &effects.contacts {
             self.contacts.add(contact.clone());
         }
-        if let Some(standing) = decided.standing {
-            self.stand(standing);
+        if let Some(recommendation) = effects.standing {
+            self.stand(recommendation);
         }
-        self.present_plans(&decided.decision);
-        self.set_targets(&decided.decision, &request, turn);
+        self.present_plans(&effects.decision);
+        self.set_targets(&effects.decision, &request, turn);
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
-            self.recent.answered(hash, &moment.decision_id, turn.now);
+            self.recent.answered(hash, &env.decision_id, turn.now);
         }
-        let decision = Arc::new(decided.decision);
-        let found = decided.found.map(ContactHistory::of_findings);
-        // What may be shown later is no evidence of having been shown.
-        let shows = request.delivery != Delivery::Later;
-        let evidence = if shows { self.exposed(&decision, playbook) } else { None };
+        let decision = Arc::new(effects.decision);
+        let contact_summary = effects.found.map(ContactHistory::of_findings);
+        // A decision for later display is not an impression yet.
+        let is_shown = request.delivery != Delivery::Later;
+        let evidence = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
         let reserved =
-            decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
-        let mut told = facts::of_decision(&decision, &request);
-        told.body = facts::with_origin(told.body, Some(&origin));
-        told.body = told.body.with_some("state", self.repeats_offer(asked, &decision).then_some("repeated"));
+            effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
+        let mut decision_fact = facts::from_decision(&decision, &request);
+        decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
+        decision_fact.body = decision_fact
+            .body
+            .with_some("state", self.repeats_offer(pending, &decision).then_some("repeated"));
         let window_ms = playbook.objective.window_ms().unwrap_or(0);
         let trial =
             trial.filter(|trial| self.trials.results.open_trials.begin(&trial.offer, turn.now, window_ms));
         if let Some(trial) = &trial {
             let group = if trial.is_treated { "treated" } else { "untreated" };
-            told.body = told.body.with("trial", group).with("trial_offer", &trial.offer);
+            decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
         }
-        let told = std::iter::once(told.counting(counts)).chain(reserved).collect();
+        let new_facts = std::iter::once(decision_fact.counting(counts)).chain(reserved).collect();
         let required =
             decision.items.iter().flat_map(|item| self.stock_of(&item.offer, &request, turn)).collect();
         let logged = LoggedDecision {
             decision: Arc::clone(&decision),
             request,
-            snapshot: read_by_decision(before, found.as_ref()),
+            snapshot: read_by_decision(before, contact_summary.as_ref()),
             learning_since: turn.active.learning_since,
-            evidence: moment.priors.evidence().cloned(),
-            left: moment.left,
+            evidence: env.priors.evidence().cloned(),
+            left: env.left,
             time_zones: Some(zones_in_use().into()),
-            interactions: moment.priors.learned_name().cloned(),
-            fallback: moment.priors.fallback_text(),
-            address: moment.address,
+            interactions: env.priors.learned_name().cloned(),
+            fallback: env.priors.fallback_text(),
+            address: env.address,
             trial,
-            revision: moment.revision.0,
+            revision: env.revision.0,
             inputs_expired: false,
         };
         let mut outcome = Outcome {
-            facts: told,
-            contacts: decided.contacts,
+            facts: new_facts,
+            contacts: effects.contacts,
             decisions: vec![logged],
             evidence: evidence.into_iter().collect(),
-            units: UnitMoves { taken: decided.taken, required, ..UnitMoves::default() },
+            units: UnitMoves { taken: effects.taken, required, ..UnitMoves::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
-        if asked.question.delivery.leaves() {
-            self.put_into_outbox(asked, &decision, decided.rest, turn, &mut outcome);
+        if pending.question.delivery.leaves() {
+            self.put_into_outbox(pending, &decision, effects.rest, turn, &mut outcome);
         } else if let Some(contact) =
-            outcome.contacts.first().filter(|one| one.direction == Direction::Outbound).cloned()
+            outcome.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
         {
             // The caller sends it.
             self.use_address(&contact, turn, &mut outcome);
@@ -210,52 +218,59 @@ impl Customer {
     }
 
     /// Whether a queued message was cancelled to be decided again, and has the same offer as before.
-    fn repeats_offer(&self, asked: &PendingRequest<'_>, decision: &Decision) -> bool {
-        let Some(first) = decision.items.first().filter(|_| asked.give_up_at.is_some()) else { return false };
+    fn repeats_offer(&self, pending: &PendingRequest<'_>, decision: &Decision) -> bool {
+        let Some(first) = decision.items.first().filter(|_| pending.give_up_at.is_some()) else {
+            return false;
+        };
         let mut same_offer = self.contacts.about(|contact| contact.offer == first.offer);
-        same_offer.any(|one| one.progress.reserved_at == asked.since && !one.progress.holds_slot())
+        same_offer
+            .any(|contact| contact.progress.reserved_at == pending.since && !contact.progress.holds_slot())
     }
 
     /// Tries channels in order, where the request or quiet hours allow a fallback. Returns the effective request, which the log
-    /// replays with the address left in `moment`.
-    pub(crate) fn decide_in_turn(
+    /// replays with the address left in `env`.
+    pub(crate) fn decide_across_channels(
         &self,
-        question: &DecisionRequest,
+        original: &DecisionRequest,
         turn: Turn<'_>,
-        moment: &mut Moment,
+        env: &mut Moment,
     ) -> (DecisionRequest, DecisionEffects) {
         let playbook = &*turn.active.playbook;
-        let mut channels = self.channels_for(question, playbook).into_iter();
-        let mut empty = Vec::new();
-        let mut may_switch = *question.channel != *PREFERRED;
-        let contact_key = question.contact_key.map(|key| self.unused_contact_key(key));
+        let mut channels = self.channels_for(original, playbook).into_iter();
+        let mut empty_results = Vec::new();
+        let mut may_switch = *original.channel != *PREFERRED;
+        let contact_key = original.contact_key.map(|key| self.unused_contact_key(key));
         while let Some(channel) = channels.next() {
-            let request = DecisionRequest { channel, contact_key, ..question.clone() };
+            let request = DecisionRequest { channel, contact_key, ..original.clone() };
             let is_outbound = request.direction == Direction::Outbound;
-            moment.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
-            let decided = decide(self, playbook, &request, moment);
-            let switches = decided.rest.is_some_and(|rest| rest.on_hit == OnQuiet::SwitchChannel);
-            if may_switch && switches {
+            env.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
+            let effects = decide(self, playbook, &request, env);
+            let should_switch =
+                effects.rest.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
+            if may_switch && should_switch {
                 channels = self.channels_instead_of(&request.channel, playbook).into_iter();
                 may_switch = false;
             }
-            let waits = decided.decision.withheld.iter().any(|one| &*one.code == best_hour::CODE);
-            if waits || central::silence_of(&decided.decision).is_some() || !decided.decision.items.is_empty()
+            let awaits_best_hour =
+                effects.decision.withheld.iter().any(|withheld| &*withheld.code == best_hour::CODE);
+            if awaits_best_hour
+                || central::silence_of(&effects.decision).is_some()
+                || !effects.decision.items.is_empty()
             {
-                return (request, decided);
+                return (request, effects);
             }
-            empty.push((request, decided, moment.address.take()));
+            empty_results.push((request, effects, env.address.take()));
         }
-        // The first channel answers, but one that waits for a blocklist comes before it, and one that can't reach the customer last.
+        // Return the first channel's result, but prefer one that awaits a blocklist, and rank unreachable channels last.
         let rank = |decision: &Decision| {
             let is_unreachable =
-                decision.withheld.iter().any(|one| [NO_ADDRESS, BLOCKLISTED].contains(&&*one.code));
+                decision.withheld.iter().any(|withheld| [NO_ADDRESS, BLOCKLISTED].contains(&&*withheld.code));
             (QuietHold::for_blocklist(decision).is_none(), is_unreachable)
         };
-        let first = empty.into_iter().min_by_key(|(_, decided, _)| rank(&decided.decision));
-        let (request, decided, address) = first.expect("a question names a channel");
-        moment.address = address;
-        (request, decided)
+        let first = empty_results.into_iter().min_by_key(|(_, effects, _)| rank(&effects.decision));
+        let (request, effects, address) = first.expect("a question names a channel");
+        env.address = address;
+        (request, effects)
     }
 
     /// A request that is decided again, after its contact was cancelled or failed, takes the next key of a fixed sequence.

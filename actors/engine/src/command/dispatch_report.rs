@@ -31,14 +31,14 @@ impl Customer {
             return Outcome { changed: true, reply: Reply::Dispatched { recorded: true }, ..outcome };
         }
         let Some(message) = self.outbox.message(id) else { return outcome };
-        let (attempts, standing) = (message.attempts, message.standing);
+        let (attempts, state) = (message.attempts, message.standing);
         if report.result == DispatchResult::Sent {
             self.outbox.take(id);
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
         } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
             self.outbox.take(id);
         } else if report.attempt == attempts {
-            self.record_failure(report, standing, turn, &mut outcome);
+            self.record_failure(report, state, turn, &mut outcome);
         } else {
             return outcome;
         }
@@ -51,33 +51,35 @@ impl Customer {
     fn record_failure(
         &mut self,
         report: &DispatchReport,
-        standing: DeliveryState,
+        state: DeliveryState,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
         let Some(message) = self.outbox.message_mut(&report.contact_id) else { return };
-        let certain = if standing == DeliveryState::InFlight { DeliveryState::NotSent } else { standing };
+        let not_sent_state = if state == DeliveryState::InFlight { DeliveryState::NotSent } else { state };
         match &report.result {
             DispatchResult::Sent => {}
-            DispatchResult::NotSent { why, not_before } => {
-                message.standing = certain;
-                message.last_error = Some(shortened(why));
+            DispatchResult::NotSent { reason, not_before } => {
+                message.standing = not_sent_state;
+                message.last_error = Some(truncate_error(reason));
                 let give_up_at = message.give_up_at;
                 message.next_at = message.next_at.max(not_before.unwrap_or(message.next_at)).min(give_up_at);
             }
-            DispatchResult::Doubtful { why } => {
+            DispatchResult::Doubtful { reason } => {
                 message.standing = DeliveryState::Doubtful;
-                message.last_error = Some(shortened(why));
+                message.last_error = Some(truncate_error(reason));
                 self.record_maybe_presented(&report.contact_id, report.at, turn);
                 let contact = self.contacts.get(&report.contact_id);
-                if contact.is_some_and(|one| at_most_once::applies(&turn.active.playbook, &one.channel)) {
-                    let detail = at_most_once::detail(Some(&*shortened(why)));
+                if contact
+                    .is_some_and(|contact| at_most_once::applies(&turn.active.playbook, &contact.channel))
+                {
+                    let detail = at_most_once::detail(Some(&*truncate_error(reason)));
                     self.end_message(&report.contact_id, DOUBTFUL, detail, turn, outcome);
                 }
             }
-            DispatchResult::Refused { why } => {
-                message.standing = certain;
-                let detail = format!("the gateway refused it: {}", shortened(why));
+            DispatchResult::Refused { reason } => {
+                message.standing = not_sent_state;
+                let detail = format!("the gateway refused it: {}", truncate_error(reason));
                 self.end_message(&report.contact_id, "failed", detail, turn, outcome);
             }
         }
@@ -94,8 +96,10 @@ impl Customer {
     ) {
         let Some(message) = self.outbox.take(contact_id) else { return };
         self.move_up(turn.now);
-        let Some(contact) = self.contacts.get(contact_id).filter(|one| one.sent_at.is_none()) else { return };
-        let others = match code {
+        let Some(contact) = self.contacts.get(contact_id).filter(|contact| contact.sent_at.is_none()) else {
+            return;
+        };
+        let fallback_channels = match code {
             "failed" | "expired" | "no_adapter" | NO_ADDRESS | BLOCKLISTED if !message.is_doubtful() => {
                 message.others.clone()
             }
@@ -111,7 +115,7 @@ impl Customer {
             self.record_contact_status(contact_id, kind, turn.now, turn, outcome);
         }
         let is_replaced = self.reusing_units_of(contact_id, turn, outcome, |customer, turn, outcome| {
-            customer.send_instead(&unsent, &others, turn, outcome)
+            customer.send_on_fallback_channel(&unsent, &fallback_channels, turn, outcome)
         });
         if !is_replaced {
             self.record_not_sent(unsent, outcome);
@@ -120,18 +124,18 @@ impl Customer {
 
     /// Resends a failed message as a new contact, on the first of these channels that passes consent, caps and quiet hours.
     /// Returns whether one did.
-    fn send_instead(
+    fn send_on_fallback_channel(
         &mut self,
         failed: &UnsentMessage,
-        others: &[Name],
+        fallback_channels: &[Name],
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) -> bool {
-        for (place, channel) in others.iter().enumerate() {
-            let Some(sent) = self.send_by(channel, failed, turn) else { continue };
+        for (ix, channel) in fallback_channels.iter().enumerate() {
+            let Some(sent) = self.resend_on_channel(channel, failed, turn) else { continue };
             for contact in &sent.contacts {
                 if let Some(message) = self.outbox.message_mut(&contact.id) {
-                    message.others = others[place + 1..].to_vec();
+                    message.others = fallback_channels[ix + 1..].to_vec();
                 }
             }
             outcome.absorb(sent);
@@ -140,30 +144,37 @@ impl Customer {
         false
     }
 
-    /// `None`: it may not go by this channel; nothing was changed. What a journey offers is never replaced by another offer.
-    fn send_by(&mut self, channel: &Name, failed: &UnsentMessage, turn: Turn<'_>) -> Option<Outcome> {
+    /// Resends on one channel. Returns `None`, changing nothing, if that is not allowed. A journey's offer is never replaced by another.
+    fn resend_on_channel(
+        &mut self,
+        channel: &Name,
+        failed: &UnsentMessage,
+        turn: Turn<'_>,
+    ) -> Option<Outcome> {
         let playbook = &turn.active.playbook;
         match failed.letter.as_deref()? {
-            OutboundContent::Answer(question) => {
+            OutboundContent::Answer(original) => {
                 let channel = Name::clone(channel);
-                let question = DecisionRequest { request_id: None, channel, ..question.clone() };
-                if self.check_delivery_channel(&question, playbook).is_some() {
+                let rerouted = DecisionRequest { request_id: None, channel, ..original.clone() };
+                if self.check_delivery_channel(&rerouted, playbook).is_some() {
                     return None;
                 }
-                let mut moment = self.moment(turn);
-                let (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
-                let waits = decided.rest.as_ref().is_some_and(|rest| rest.on_hit == OnQuiet::Defer);
-                if request.channel != question.channel || (decided.decision.items.is_empty() && !waits) {
+                let mut env = self.decision_env(turn);
+                let (request, effects) = self.decide_across_channels(&rerouted, turn, &mut env);
+                let is_deferred =
+                    effects.rest.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+                if request.channel != rerouted.channel || (effects.decision.items.is_empty() && !is_deferred)
+                {
                     return None;
                 }
                 let failed_offer = Name::clone(&self.contacts.get(failed.contact_id.as_deref()?)?.offer);
-                let is_same = decided.decision.items.first().is_some_and(|first| first.offer == failed_offer);
+                let is_same = effects.decision.items.first().is_some_and(|first| first.offer == failed_offer);
                 if self.journeys.offers(&failed_offer) && !is_same {
                     return None;
                 }
                 let before = self.encode();
-                let asked = PendingRequest { question: &question, since: turn.now, give_up_at: None };
-                Some(self.record_decision(&asked, request, decided, moment, &before, turn))
+                let pending = PendingRequest { question: &rerouted, since: turn.now, give_up_at: None };
+                Some(self.record_decision(&pending, request, effects, env, &before, turn))
             }
             OutboundContent::Message { content, purpose, about } => {
                 let failed_id = failed.contact_id.as_deref()?;
@@ -182,38 +193,45 @@ impl Customer {
     }
 }
 
-pub(crate) fn shortened(why: &str) -> Name {
-    let mut end = why.len().min(SEND_ERROR_BYTES_MAX);
-    while !why.is_char_boundary(end) {
+pub(crate) fn truncate_error(reason: &str) -> Name {
+    let mut end = reason.len().min(SEND_ERROR_BYTES_MAX);
+    while !reason.is_char_boundary(end) {
         end -= 1;
     }
-    why[..end].into()
+    reason[..end].into()
 }
 
-/// What became of one attempt to send a contact.
+/// The result of one attempt to send a contact.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct DispatchReport {
     pub contact_id: String,
-    /// Which attempt, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
     pub result: DispatchResult,
     pub at: Timestamp,
 }
 
-/// What an adapter says of an attempt.
+/// The outcome of a send attempt, as reported by the adapter.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum DispatchResult {
-    /// The gateway has taken it.
+    /// The gateway accepted the message.
     Sent,
-    /// It was certainly not taken; another attempt may succeed.
+    /// The message was definitely not sent; a retry may succeed.
     NotSent {
-        /// Why, at most [`playbook::base::limits::SEND_ERROR_BYTES_MAX`] bytes are kept.
-        why: String,
-        /// Not to be tried again before this moment.
+        /// Truncated to [`playbook::base::limits::SEND_ERROR_BYTES_MAX`] bytes when stored.
+        #[serde(rename = "why")]
+        reason: String,
+        /// The earliest time for a retry.
         not_before: Option<Timestamp>,
     },
     /// The result is unknown. It is retried under the same key, unless the channel delivers at most once.
-    Doubtful { why: String },
-    /// It was certainly not taken, and never will be.
-    Refused { why: String },
+    Doubtful {
+        #[serde(rename = "why")]
+        reason: String,
+    },
+    /// The gateway rejected the message permanently.
+    Refused {
+        #[serde(rename = "why")]
+        reason: String,
+    },
 }

@@ -14,15 +14,15 @@ pub const DRY_RUN_ID_PREFIX: &str = "look-";
 
 impl Customer {
     /// Checks global caps as a decision does, so that exhausted offers are hidden. The units are released at once.
-    pub(super) fn on_preview(&self, question: &DecisionRequest, turn: Turn<'_>) -> Outcome {
+    pub(super) fn on_dry_run(&self, request: &DecisionRequest, turn: Turn<'_>) -> Outcome {
         // A request id would return an earlier decision.
-        let question = DecisionRequest { request_id: None, ..question.clone() };
-        let mut decided = self.clone().on_decide(&question, turn);
-        let Some(logged) = decided.decisions.pop() else { return Outcome::unchanged(decided.reply) };
-        let UnitMoves { taken, required, .. } = decided.units;
-        let given_back = taken.iter().map(|one| one.unit.clone()).collect();
+        let request = DecisionRequest { request_id: None, ..request.clone() };
+        let mut outcome = self.clone().on_decide(&request, turn);
+        let Some(logged) = outcome.decisions.pop() else { return Outcome::unchanged(outcome.reply) };
+        let UnitMoves { taken, required, .. } = outcome.units;
+        let released = taken.iter().map(|taken| taken.unit.clone()).collect();
         Outcome {
-            units: UnitMoves { taken, required, given_back, owed: Vec::new() },
+            units: UnitMoves { taken, required, given_back: released, owed: Vec::new() },
             ..Outcome::unchanged(Reply::DryRun(Box::new(logged)))
         }
     }

@@ -19,30 +19,29 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum StoredEntry {
-    /// A customer; one never seen when there was nothing.
+    /// A customer, which is empty if nothing was stored.
     Customer(Box<Customer>),
     /// Another id of a customer.
     Alias(Alias),
 }
 
-/// What a turn leaves under the id.
+/// How a turn changes the stored entry.
 #[derive(Debug)]
-pub enum EntryAfter {
-    /// What was there.
-    Same,
-    Kept(Snapshot),
-    /// Nothing: snapshot and rows are to be removed.
-    Nothing,
+pub enum EntryUpdate {
+    Unchanged,
+    Save(Snapshot),
+    /// Remove the snapshot and all rows.
+    Delete,
 }
 
 impl StoredEntry {
     /// Decodes the stored entry.
-    pub fn open(id: &CustomerId, kept: &Snapshot) -> StoredEntry {
-        match kept.bytes().first() {
+    pub fn open(id: &CustomerId, snapshot: &Snapshot) -> StoredEntry {
+        match snapshot.bytes().first() {
             Some(&ALIAS_VERSION) => StoredEntry::Alias(
-                Alias::decode(kept.bytes()).expect("a snapshot is checked before it is one"),
+                Alias::decode(snapshot.bytes()).expect("a snapshot is checked before it is one"),
             ),
-            _ => StoredEntry::Customer(Box::new(kept.open(id))),
+            _ => StoredEntry::Customer(Box::new(snapshot.open(id))),
         }
     }
 
@@ -53,46 +52,45 @@ impl StoredEntry {
         command: &Command,
         via: Option<&Via>,
         turn: Turn<'_>,
-    ) -> (Outcome, EntryAfter) {
+    ) -> (Outcome, EntryUpdate) {
         if let Command::Journal(record) = command {
             return record.write(self, turn);
         }
         match self {
             StoredEntry::Customer(mut customer) => {
-                let agenda = customer.agenda();
-                let (mut outcome, after) = apply_to_customer(&mut customer, command, via, turn);
-                outcome.has_new_unsent = agenda.lacks_unsent_of(&customer);
-                outcome.due = match &after {
-                    EntryAfter::Nothing => DueMoves::between(agenda.next_at(), None),
-                    EntryAfter::Kept(_) if !customer.waits_as_before() => {
-                        DueMoves::between(agenda.next_at(), customer.next_due())
+                let scheduled = customer.agenda();
+                let (mut outcome, update) = apply_to_customer(&mut customer, command, via, turn);
+                outcome.has_new_unsent = scheduled.lacks_unsent_of(&customer);
+                outcome.due = match &update {
+                    EntryUpdate::Delete => DueMoves::between(scheduled.next_at(), None),
+                    EntryUpdate::Save(_) if !customer.waits_as_before() => {
+                        DueMoves::between(scheduled.next_at(), customer.next_due())
                     }
-                    EntryAfter::Kept(_) | EntryAfter::Same => DueMoves::default(),
+                    EntryUpdate::Save(_) | EntryUpdate::Unchanged => DueMoves::default(),
                 };
-                if let Command::Timer(row) = command {
-                    let next_at = if outcome.changed { customer.next_due() } else { agenda.next_at() };
-                    outcome.due = outcome.due.fired_by(*row, next_at);
+                if let Command::Timer(fired_at) = command {
+                    let next_at = if outcome.changed { customer.next_due() } else { scheduled.next_at() };
+                    outcome.due = outcome.due.fired_by(*fired_at, next_at);
                 }
-                (outcome, after)
+                (outcome, update)
             }
             StoredEntry::Alias(alias) => {
                 let before = alias.next_due(id);
-                let (mut outcome, after) = alias.apply(id, command);
-                let next_at = match &after {
-                    EntryAfter::Same => before,
-                    EntryAfter::Kept(kept) => {
-                        let entry = StoredEntry::open(id, kept);
-                        outcome.has_new_unsent =
-                            matches!(&entry, StoredEntry::Customer(own) if !own.outbox.unsent().is_empty());
+                let (mut outcome, update) = alias.apply(id, command);
+                let next_at = match &update {
+                    EntryUpdate::Unchanged => before,
+                    EntryUpdate::Save(snapshot) => {
+                        let entry = StoredEntry::open(id, snapshot);
+                        outcome.has_new_unsent = matches!(&entry, StoredEntry::Customer(customer) if !customer.outbox.unsent().is_empty());
                         entry.next_due(id)
                     }
-                    EntryAfter::Nothing => None,
+                    EntryUpdate::Delete => None,
                 };
                 outcome.due = DueMoves::between(before, next_at);
-                if let Command::Timer(row) = command {
-                    outcome.due = outcome.due.fired_by(*row, next_at);
+                if let Command::Timer(fired_at) = command {
+                    outcome.due = outcome.due.fired_by(*fired_at, next_at);
                 }
-                (outcome, after)
+                (outcome, update)
             }
         }
     }
@@ -111,9 +109,9 @@ fn apply_to_customer(
     command: &Command,
     via: Option<&Via>,
     turn: Turn<'_>,
-) -> (Outcome, EntryAfter) {
-    if let Some(elsewhere) = customer.turned_away(via) {
-        return (Outcome::unchanged(Reply::Redirect(elsewhere)), EntryAfter::Same);
+) -> (Outcome, EntryUpdate) {
+    if let Some(redirect) = customer.redirect_for(via) {
+        return (Outcome::unchanged(Reply::Redirect(redirect)), EntryUpdate::Unchanged);
     }
     let outcome = match command {
         Command::Erase => customer.on_erase(&[], turn.now),
@@ -136,21 +134,21 @@ fn apply_to_customer(
         }),
     };
     match outcome {
-        None => (Outcome::unchanged(Reply::Identity(IdentityReply::Done)), EntryAfter::Nothing),
+        None => (Outcome::unchanged(Reply::Identity(IdentityReply::Done)), EntryUpdate::Delete),
         Some(mut outcome) if outcome.changed => {
             if matches!(command, Command::Identity(_)) {
-                // A merge or its undoing replaces state wholesale.
+                // A merge or unmerge replaces the whole state.
                 customer.end_log_chain();
             }
             outcome.frames = customer.log_decisions(&outcome.decisions);
-            let kept = customer.snapshot();
-            (outcome, EntryAfter::Kept(kept))
+            let snapshot = customer.snapshot();
+            (outcome, EntryUpdate::Save(snapshot))
         }
-        Some(outcome) => (outcome, EntryAfter::Same),
+        Some(outcome) => (outcome, EntryUpdate::Unchanged),
     }
 }
 
-fn become_alias(pointer: &Pointer, turn: Turn<'_>) -> (Outcome, EntryAfter) {
+fn become_alias(pointer: &Pointer, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
     let alias = Alias {
         customer: pointer.customer.clone(),
         line: pointer.line.clone(),
@@ -158,93 +156,101 @@ fn become_alias(pointer: &Pointer, turn: Turn<'_>) -> (Outcome, EntryAfter) {
         since: turn.now,
         merged: None,
     };
-    let kept = alias.encode();
-    (Outcome::changed(Reply::Identity(IdentityReply::Done)), EntryAfter::Kept(kept))
+    let snapshot = alias.encode();
+    (Outcome::changed(Reply::Identity(IdentityReply::Done)), EntryUpdate::Save(snapshot))
 }
 
-/// The customer takes no more turns, until the merge is done or called off.
-fn freeze(customer: &Customer, merge: &MergeRef, turn: Turn<'_>) -> (Outcome, EntryAfter) {
+/// Freezes the customer, which runs no more turns until the merge completes or is aborted.
+fn freeze(customer: &Customer, merge: &MergeRef, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
     if turn.before.is_empty() {
         let detail = "the customer to be merged is unknown; to add an id, PUT an alias";
-        return (Outcome::refused("unknown_customer", detail), EntryAfter::Same);
+        return (Outcome::refused("unknown_customer", detail), EntryUpdate::Unchanged);
     }
     if let Some(outcome) = customer.not_to_freeze(merge) {
-        return (outcome, EntryAfter::Same);
+        return (outcome, EntryUpdate::Unchanged);
     }
-    let kept = customer.encode();
-    let frozen = IdentityReply::Frozen(Arc::from(kept.as_slice()));
+    let snapshot = customer.encode();
+    let frozen = IdentityReply::Frozen(Arc::from(snapshot.as_slice()));
     let alias = Alias {
         customer: merge.into.clone(),
         line: None,
         proof: merge.proof,
         since: turn.now,
-        merged: Some(Merged { merge_id: merge.merge_id.clone(), joined: false, kept: ByteBuf::from(kept) }),
+        merged: Some(Merged {
+            merge_id: merge.merge_id.clone(),
+            joined: false,
+            kept: ByteBuf::from(snapshot),
+        }),
     };
-    (Outcome::changed(Reply::Identity(frozen)), EntryAfter::Kept(alias.encode()))
+    (Outcome::changed(Reply::Identity(frozen)), EntryUpdate::Save(alias.encode()))
 }
 
 impl Alias {
-    fn apply(mut self, id: &CustomerId, command: &Command) -> (Outcome, EntryAfter) {
+    fn apply(mut self, id: &CustomerId, command: &Command) -> (Outcome, EntryUpdate) {
         let done = || Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         let step = match command {
             Command::Identity(step) => step,
             Command::Timer(_) if !self.is_frozen() => {
-                return (Outcome::unchanged(Reply::TimerFired { next_at: None }), EntryAfter::Same);
+                return (Outcome::unchanged(Reply::TimerFired { next_at: None }), EntryUpdate::Unchanged);
             }
-            _ => return (self.elsewhere(id), EntryAfter::Same),
+            _ => return (self.redirect(id), EntryUpdate::Unchanged),
         };
-        let its = |proof: &u64| *proof == self.proof;
+        let is_own_link = |link_number: &u64| *link_number == self.proof;
         match (&**step, &mut self.merged) {
             (IdentityStep::BecomeAlias(pointer), None) => self.renew(pointer),
             (IdentityStep::BecomeAlias(_), Some(_)) => {
                 let detail = "this id was merged into a customer; undo that merge first";
-                (Outcome::refused("alias_taken", detail), EntryAfter::Same)
+                (Outcome::refused("alias_taken", detail), EntryUpdate::Unchanged)
             }
-            // A newer link than the one to be ended stays.
-            (IdentityStep::EndAlias(ended), _) => {
-                let is_it = self.customer == ended.customer && self.proof <= ended.proof;
-                (done(), if is_it { EntryAfter::Nothing } else { EntryAfter::Same })
+            // Keep the link if it is newer than the one being removed.
+            (IdentityStep::EndAlias(removed), _) => {
+                let is_match = self.customer == removed.customer && self.proof <= removed.proof;
+                (done(), if is_match { EntryUpdate::Delete } else { EntryUpdate::Unchanged })
             }
-            (IdentityStep::Freeze(merge), Some(merged)) if its(&merge.proof) => {
-                let kept = IdentityReply::Frozen(Arc::from(merged.kept.as_slice()));
-                (Outcome::unchanged(Reply::Identity(kept)), EntryAfter::Same)
+            (IdentityStep::Freeze(merge), Some(merged)) if is_own_link(&merge.proof) => {
+                let reply = IdentityReply::Frozen(Arc::from(merged.kept.as_slice()));
+                (Outcome::unchanged(Reply::Identity(reply)), EntryUpdate::Unchanged)
             }
-            (IdentityStep::Join { proof }, Some(merged)) if its(proof) && !merged.joined => {
+            (IdentityStep::Join { proof }, Some(merged)) if is_own_link(proof) && !merged.joined => {
                 merged.joined = true;
-                (Outcome { changed: true, ..done() }, EntryAfter::Kept(self.encode()))
+                (Outcome { changed: true, ..done() }, EntryUpdate::Save(self.encode()))
             }
-            (IdentityStep::Thaw { proof }, Some(merged)) if its(proof) && !merged.joined => {
+            (IdentityStep::Thaw { proof }, Some(merged)) if is_own_link(proof) && !merged.joined => {
                 match Snapshot::check(merged.kept.as_slice().into()) {
-                    Ok(kept) => (Outcome { changed: true, ..done() }, EntryAfter::Kept(kept)),
-                    Err(_) => {
-                        (Outcome::refused("corrupt", "the stored state can't be read"), EntryAfter::Same)
-                    }
+                    Ok(snapshot) => (Outcome { changed: true, ..done() }, EntryUpdate::Save(snapshot)),
+                    Err(_) => (
+                        Outcome::refused("corrupt", "the stored state can't be read"),
+                        EntryUpdate::Unchanged,
+                    ),
                 }
             }
-            (IdentityStep::Restore { proof, released }, Some(merged)) if its(proof) && merged.joined => {
+            (IdentityStep::Restore { proof, released }, Some(merged))
+                if is_own_link(proof) && merged.joined =>
+            {
                 let restored = Customer::decode(id, &merged.kept).and_then(|mut customer| {
                     customer.restored(*proof, released)?;
                     customer.end_log_chain();
                     Ok(customer.snapshot())
                 });
                 match restored {
-                    Ok(kept) => (Outcome { changed: true, ..done() }, EntryAfter::Kept(kept)),
-                    Err(_) => {
-                        (Outcome::refused("corrupt", "the stored state can't be read"), EntryAfter::Same)
-                    }
+                    Ok(snapshot) => (Outcome { changed: true, ..done() }, EntryUpdate::Save(snapshot)),
+                    Err(_) => (
+                        Outcome::refused("corrupt", "the stored state can't be read"),
+                        EntryUpdate::Unchanged,
+                    ),
                 }
             }
-            // Steps of an earlier try.
+            // Stale steps from an earlier attempt.
             (IdentityStep::Join { .. } | IdentityStep::Thaw { .. } | IdentityStep::Restore { .. }, _) => {
-                (done(), EntryAfter::Same)
+                (done(), EntryUpdate::Unchanged)
             }
-            _ => (self.elsewhere(id), EntryAfter::Same),
+            _ => (self.redirect(id), EntryUpdate::Unchanged),
         }
     }
 
     /// Redirects the caller.
-    fn elsewhere(&self, id: &CustomerId) -> Outcome {
-        let elsewhere = match &self.merged {
+    fn redirect(&self, id: &CustomerId) -> Outcome {
+        let redirect = match &self.merged {
             Some(Merged { merge_id, joined: false, kept }) => {
                 let merge = MergeRef {
                     merge_id: merge_id.clone(),
@@ -257,24 +263,24 @@ impl Alias {
             }
             _ => Elsewhere::AliasOf(self.pointer()),
         };
-        Outcome::unchanged(Reply::Redirect(elsewhere))
+        Outcome::unchanged(Reply::Redirect(redirect))
     }
 
-    /// The same customer again: perhaps with another line, or under a newer number.
-    fn renew(mut self, pointer: &Pointer) -> (Outcome, EntryAfter) {
+    /// Updates an alias of the same customer with another line or a newer link number.
+    fn renew(mut self, pointer: &Pointer) -> (Outcome, EntryUpdate) {
         if self.customer != pointer.customer {
             let refused = Outcome::refused(
                 "alias_taken",
                 "this id is an alias of another customer; remove it there first, or merge the two customers",
             );
-            return (refused, EntryAfter::Same);
+            return (refused, EntryUpdate::Unchanged);
         }
         let done = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         if self.proof > pointer.proof || self.pointer() == *pointer {
-            return (done, EntryAfter::Same);
+            return (done, EntryUpdate::Unchanged);
         }
         (self.line, self.proof) = (pointer.line.clone(), pointer.proof);
-        let kept = self.encode();
-        (Outcome { changed: true, ..done }, EntryAfter::Kept(kept))
+        let snapshot = self.encode();
+        (Outcome { changed: true, ..done }, EntryUpdate::Save(snapshot))
     }
 }

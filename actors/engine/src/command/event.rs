@@ -22,10 +22,10 @@ use playbook::{
     TagValue, Update, affinity,
 };
 
-/// The field of an event's data in which an inventory says what the customer's other products of the same offering mean: `still_owned`,
-/// that one of them keeps it from being disowned, and `as_of`, the millisecond of the latest change among them all.
+/// The event data field in which an inventory summarises the customer's other products of the same offering: `still_owned`, whether any of
+/// them is still owned, and `as_of`, the time in milliseconds of the latest change to any of them.
 pub const INVENTORY: &str = "_inventory";
-/// A product's name, bytes.
+/// The maximum length of a product name.
 const PRODUCT_BYTES_MAX: usize = 256;
 /// Larger amounts could overflow a sum.
 const AMOUNT_MAX: f64 = 1e200;
@@ -40,45 +40,48 @@ impl Customer {
         }
         let at = event.at.unwrap_or(turn.now);
         let checked = plausible_time("time", at, turn.now).and_then(|()| checked_type(playbook, event));
-        let (source, kind) = match checked {
+        let (source, event_type) = match checked {
             Ok(declared) => declared,
             Err(refusal) => return EventOutcome::Rejected(refusal),
         };
-        let present = self.present(playbook, turn.now);
-        self.refresh_for(kind, playbook, &present);
-        let heard = AppliedEvent { playbook, data: &event.data, at, present };
-        if let Err(refusal) = self.check_values(kind, &heard) {
+        let local_now = self.present(playbook, turn.now);
+        self.refresh_for(event_type, playbook, &local_now);
+        let applied_event = AppliedEvent { playbook, data: &event.data, at, local_now };
+        if let Err(refusal) = self.check_values(event_type, &applied_event) {
             return EventOutcome::Rejected(refusal);
         }
-        for update in &kind.updates {
-            self.on_update(update, &heard, source);
+        for update in &event_type.updates {
+            self.on_update(update, &applied_event, source);
         }
-        self.move_on(Some(&event.kind), &heard);
+        self.move_on(Some(&event.kind), &applied_event);
         self.recent.record_event(hash, turn.now);
-        self.count_event(event, &heard, turn, outcome);
-        self.count_for_targets(event, &heard, turn);
-        self.advance_journeys_on_event(&event.kind, &heard, turn, outcome);
+        self.count_event(event, &applied_event, turn, outcome);
+        self.count_for_targets(event, &applied_event, turn);
+        self.advance_journeys_on_event(&event.kind, &applied_event, turn, outcome);
         EventOutcome::Accepted
     }
 
-    /// A tag may be set from the event's data, and a product owned: a value that does not fit is found before anything
-    /// is written.
-    fn check_values(&self, kind: &EventType, heard: &AppliedEvent<'_>) -> Result<(), CommandError> {
-        let facts = heard.facts(self);
-        let runs =
-            |update: &&Update| update.when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
-        for update in kind.updates.iter().filter(runs) {
+    /// Validates the tag values and product names taken from the event's data, before anything is written.
+    fn check_values(&self, event_type: &EventType, event: &AppliedEvent<'_>) -> Result<(), CommandError> {
+        let inputs = event.rule_inputs(self);
+        let applies =
+            |update: &&Update| update.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        for update in event_type.updates.iter().filter(applies) {
             let (formula, expected) = match &update.change {
                 EventChange::Set(number, formula) => {
-                    let Some(tag) = heard.playbook.tags.get(number) else { continue };
-                    let Some(Scalar::Text(text)) = formula.scalar(&facts) else { continue };
-                    let fits = tag_value(&heard.playbook.dictionary, tag, &Value::Text(text.to_owned()));
-                    (formula, fits.err().map(|expected| format!("tag {} takes {expected}", tag.id)))
+                    let Some(tag) = event.playbook.tags.get(number) else { continue };
+                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
+                    let parsed = tag_value(&event.playbook.dictionary, tag, &Value::Text(text.to_owned()));
+                    (formula, parsed.err().map(|expected| format!("tag {} takes {expected}", tag.id)))
                 }
                 EventChange::Own(formula) => {
-                    let Some(Scalar::Text(text)) = formula.scalar(&facts) else { continue };
-                    let long = text.len() > PRODUCT_BYTES_MAX;
-                    (formula, long.then(|| format!("a product's name has at most {PRODUCT_BYTES_MAX} bytes")))
+                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
+                    let is_too_long = text.len() > PRODUCT_BYTES_MAX;
+                    (
+                        formula,
+                        is_too_long
+                            .then(|| format!("a product's name has at most {PRODUCT_BYTES_MAX} bytes")),
+                    )
                 }
                 _ => continue,
             };
@@ -90,45 +93,45 @@ impl Customer {
         Ok(())
     }
 
-    /// A formula over something missing changes nothing, and what may not be kept is not noted.
-    fn on_update(&mut self, update: &Update, heard: &AppliedEvent<'_>, source: &Name) {
-        if update.change.noted().is_some_and(|tag| !self.may_note(tag, heard.playbook, heard.present.now)) {
+    /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
+    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
+        if update.change.noted().is_some_and(|tag| !self.may_note(tag, event.playbook, event.local_now.now)) {
             return;
         }
-        let holds = |rule: &playbook::Rule| rule.holds(&heard.facts(self)) == Some(true);
+        let holds = |rule: &playbook::Rule| rule.holds(&event.rule_inputs(self)) == Some(true);
         if !update.when.as_ref().is_none_or(holds) {
             return;
         }
-        let number_of = |formula: &Formula| formula.value(&heard.facts(self));
-        let hash_of = |formula: &Formula| formula.scalar(&heard.facts(self)).map(value_hash);
+        let eval_number = |formula: &Formula| formula.value(&event.rule_inputs(self));
+        let eval_hash = |formula: &Formula| formula.scalar(&event.rule_inputs(self)).map(value_hash);
         match &update.change {
             EventChange::Set(tag, formula) => {
-                if let Some(value) = self.value_for(*tag, formula, heard) {
-                    self.set(*tag, value, heard, source);
+                if let Some(value) = self.value_for(*tag, formula, event) {
+                    self.set_from_event(*tag, value, event, source);
                 }
             }
-            EventChange::Fold(tag, folding, formula) => {
-                if let Some(amount) = number_of(formula) {
-                    self.fold(*tag, *folding, amount, heard, source);
+            EventChange::Fold(tag, op, formula) => {
+                if let Some(amount) = eval_number(formula) {
+                    self.fold_into_tag(*tag, *op, amount, event, source);
                 }
             }
             EventChange::Amount(tag, formula) => {
-                if let Some(amount) = number_of(formula).filter(plausible) {
-                    self.record(*tag, TagInput::Amount(amount), heard);
+                if let Some(amount) = eval_number(formula).filter(is_plausible) {
+                    self.record_tag_input(*tag, TagInput::Amount(amount), event);
                 }
             }
             EventChange::Thing(tag, formula) => {
-                if let Some(hash) = hash_of(formula) {
-                    self.record(*tag, TagInput::Thing(hash), heard);
+                if let Some(hash) = eval_hash(formula) {
+                    self.record_tag_input(*tag, TagInput::Thing(hash), event);
                 }
             }
             EventChange::Towards { tag, amount, percent_of } => {
-                if let Some(amount) = number_of(amount).filter(plausible) {
-                    let measure = match percent_of {
-                        Some(full) => LevelMeasure::PercentOf(number_of(full)),
+                if let Some(amount) = eval_number(amount).filter(is_plausible) {
+                    let unit = match percent_of {
+                        Some(full) => LevelMeasure::PercentOf(eval_number(full)),
                         None => LevelMeasure::Amount,
                     };
-                    self.record(*tag, TagInput::Towards(amount, measure), heard);
+                    self.record_tag_input(*tag, TagInput::Towards(amount, unit), event);
                 }
             }
             EventChange::Counted { tag, key } | EventChange::Cause { tag, key } => {
@@ -136,34 +139,34 @@ impl Customer {
                     EventChange::Cause { .. } => NearSide::Cause,
                     _ => NearSide::Counted,
                 };
-                if let Some(key) = key.as_ref().map_or(Some(0), hash_of) {
-                    self.record(*tag, TagInput::Near(side, key), heard);
+                if let Some(key) = key.as_ref().map_or(Some(0), eval_hash) {
+                    self.record_tag_input(*tag, TagInput::Near(side, key), event);
                 }
             }
             EventChange::Seen { tag, lat, lon } => {
-                if let (Some(lat), Some(lon)) = (number_of(lat), number_of(lon)) {
-                    self.record_location(*tag, lat, lon, heard);
+                if let (Some(lat), Some(lon)) = (eval_number(lat), eval_number(lon)) {
+                    self.record_location(*tag, lat, lon, event);
                 }
             }
             EventChange::Unset(tag) => {
-                if let Some(tag) = heard.playbook.tags.get(tag)
-                    && self.unset(tag, heard.at, &heard.present) == TagWrite::Changed
+                if let Some(tag) = event.playbook.tags.get(tag)
+                    && self.unset(tag, event.at, &event.local_now) == TagWrite::Changed
                 {
-                    self.note_change(tag.number, heard.playbook);
+                    self.note_change(tag.number, event.playbook);
                 }
             }
             EventChange::Own(formula) | EventChange::Disown(formula) => {
-                let product = match formula.scalar(&heard.facts(self)) {
+                let product = match formula.scalar(&event.rule_inputs(self)) {
                     Some(Scalar::Text(text)) => Name::from(text),
                     _ => return,
                 };
-                let inventory = |field: &str| heard.data.at(INVENTORY)?.at(field);
+                let inventory = |field: &str| event.data.at(INVENTORY)?.at(field);
                 let owned = matches!(update.change, EventChange::Own(_));
                 let at = match inventory("as_of") {
                     Some(Value::Int(ms)) => {
-                        Timestamp::from_ms(*ms).min(heard.present.now.plus_ms(FUTURE_MAX_MS)).max(heard.at)
+                        Timestamp::from_ms(*ms).min(event.local_now.now.plus_ms(FUTURE_MAX_MS)).max(event.at)
                     }
-                    _ => heard.at,
+                    _ => event.at,
                 };
                 if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
                     self.record_product(product, owned, at);
@@ -173,21 +176,21 @@ impl Customer {
     }
 
     /// Records the geofences that contain the customer. Needs consent to `location` and valid coordinates.
-    fn record_location(&mut self, number: TagNumber, lat: f64, lon: f64, heard: &AppliedEvent<'_>) {
-        let Some(tag) = heard.playbook.tags.get(&number) else { return };
+    fn record_location(&mut self, number: TagNumber, lat: f64, lon: f64, event: &AppliedEvent<'_>) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
         let Some(Derived::Dwell { group, .. }) = &tag.derived else { return };
         if lat.abs() > 90.0
             || lon.abs() > 180.0
-            || !self.consents.permits_location(&heard.playbook.default_bases, heard.present.now)
+            || !self.consents.permits_location(&event.playbook.default_bases, event.local_now.now)
         {
             return;
         }
-        let mut sighting = Sighting::default();
-        for around in heard.playbook.fences.around(lat, lon, group.as_deref()).iter().take(FENCES_MAX) {
-            let side = if around.inside { &mut sighting.inside } else { &mut sighting.near };
-            side.push(Name::clone(&around.fence.id));
+        let mut sample = Sighting::default();
+        for nearby in event.playbook.fences.around(lat, lon, group.as_deref()).iter().take(FENCES_MAX) {
+            let side = if nearby.inside { &mut sample.inside } else { &mut sample.near };
+            side.push(Name::clone(&nearby.fence.id));
         }
-        self.record(number, TagInput::Seen(sighting), heard);
+        self.record_tag_input(number, TagInput::Seen(sample), event);
     }
 
     /// The latest timestamp wins, regardless of arrival order.
@@ -202,10 +205,10 @@ impl Customer {
         }
     }
 
-    fn value_for(&self, tag: TagNumber, formula: &Formula, heard: &AppliedEvent<'_>) -> Option<TagValue> {
-        let tag = heard.playbook.tags.get(&tag)?;
-        let facts = heard.facts(self);
-        let value = match (formula.scalar(&facts)?, tag.kind) {
+    fn value_for(&self, tag: TagNumber, formula: &Formula, event: &AppliedEvent<'_>) -> Option<TagValue> {
+        let tag = event.playbook.tags.get(&tag)?;
+        let inputs = event.rule_inputs(self);
+        let value = match (formula.scalar(&inputs)?, tag.kind) {
             (Scalar::Time(at), TagKind::Time) => return Some(TagValue::Time(at)),
             (Scalar::Number(number), TagKind::Int) => return Some(TagValue::Int(number.round() as i64)),
             (Scalar::Bool(bool), _) => Value::Bool(bool),
@@ -214,45 +217,51 @@ impl Customer {
             (Scalar::Text(text) | Scalar::Word(text), _) => Value::Text(text.to_owned()),
             (Scalar::Time(at), _) => Value::Text(at.to_string()),
         };
-        tag_value(&heard.playbook.dictionary, tag, &value).ok()
+        tag_value(&event.playbook.dictionary, tag, &value).ok()
     }
 
-    fn set(&mut self, number: TagNumber, value: TagValue, heard: &AppliedEvent<'_>, source: &Name) {
-        let Some(tag) = heard.playbook.tags.get(&number) else { return };
-        let written = self.write_tag(tag, value, heard.at, source, &heard.present);
-        if written != TagWrite::Kept && tag.derived.is_none() {
-            self.tags.set_apart(number);
-        }
-        if written == TagWrite::Changed {
-            self.note_change(number, heard.playbook);
-        }
-    }
-
-    /// Counts an amount on to a number tag. Where nothing else changes the tag, the order of events does not matter.
-    fn fold(
+    fn set_from_event(
         &mut self,
         number: TagNumber,
-        folding: Folding,
-        amount: f64,
-        heard: &AppliedEvent<'_>,
+        value: TagValue,
+        event: &AppliedEvent<'_>,
         source: &Name,
     ) {
-        let Some(tag) = heard.playbook.tags.get(&number) else { return };
-        let step = match folding {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        let write = self.write_tag(tag, value, event.at, source, &event.local_now);
+        if write != TagWrite::Kept && tag.derived.is_none() {
+            self.tags.set_apart(number);
+        }
+        if write == TagWrite::Changed {
+            self.note_change(number, event.playbook);
+        }
+    }
+
+    /// Folds an amount into a numeric tag. The order of events does not matter unless something else changes the tag.
+    fn fold_into_tag(
+        &mut self,
+        number: TagNumber,
+        op: Folding,
+        amount: f64,
+        event: &AppliedEvent<'_>,
+        source: &Name,
+    ) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        let step = match op {
             Folding::Add => LedgerStep::Add(amount),
             Folding::Max => LedgerStep::Max(amount),
             Folding::Min => LedgerStep::Min(amount),
             Folding::Take => LedgerStep::Take(amount),
         };
         if tag.derived == Some(Derived::Ledger) {
-            self.record(number, TagInput::Entry(step), heard);
+            self.record_tag_input(number, TagInput::Entry(step), event);
             return;
         }
-        if self.derivations.marks.outdate(number, heard.at) {
+        if self.derivations.marks.outdate(number, event.at) {
             return;
         }
         let entry = self.tags.get(number);
-        let as_of = entry.map_or(heard.at, |entry| entry.as_of.max(heard.at));
+        let as_of = entry.map_or(event.at, |entry| entry.as_of.max(event.at));
         let Some(folded) = step.after(entry.and_then(|entry| affinity::number(&entry.value))) else { return };
         let value = match tag.kind {
             TagKind::Int => TagValue::Int(folded.round() as i64),
@@ -262,15 +271,15 @@ impl Customer {
         self.tags.put(number, value, as_of, source);
         self.tags.set_apart(number);
         if changed {
-            self.note_change(number, heard.playbook);
+            self.note_change(number, event.playbook);
         }
     }
 
     /// Adds the event's value to a derived tag and computes the tag again.
-    fn record(&mut self, number: TagNumber, said: TagInput, heard: &AppliedEvent<'_>) {
-        let Some(tag) = heard.playbook.tags.get(&number) else { return };
-        if self.update_derived_tag(tag, said, heard.at, &heard.present) {
-            self.note_change(number, heard.playbook);
+    fn record_tag_input(&mut self, number: TagNumber, input: TagInput, event: &AppliedEvent<'_>) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        if self.update_derived_tag(tag, input, event.at, &event.local_now) {
+            self.note_change(number, event.playbook);
         }
     }
 
@@ -278,39 +287,39 @@ impl Customer {
     pub(super) fn update_derived_tag(
         &mut self,
         tag: &Tag,
-        said: TagInput,
+        input: TagInput,
         at: Timestamp,
-        present: &LocalNow,
+        local_now: &LocalNow,
     ) -> bool {
         let Some(derived) = &tag.derived else { return false };
-        let there = self.tags.get(tag.number);
-        let known = there.and_then(|entry| Some((affinity::number(&entry.value)?, entry.as_of)));
-        self.derivations.record(tag.number, derived, said, at, || known, present)
-            && self.refresh_derived(tag, present)
+        let existing = self.tags.get(tag.number);
+        let current = existing.and_then(|entry| Some((affinity::number(&entry.value)?, entry.as_of)));
+        self.derivations.record(tag.number, derived, input, at, || current, local_now)
+            && self.refresh_derived(tag, local_now)
     }
 }
 
-fn plausible(amount: &f64) -> bool {
+fn is_plausible(amount: &f64) -> bool {
     amount.abs() <= AMOUNT_MAX
 }
 
-/// The declared type with its name, if the event's data fits it.
+/// Looks up the event's declared type and its name, and validates the event's data against it.
 fn checked_type<'a>(
     playbook: &'a Playbook,
     event: &Event,
 ) -> Result<(&'a Name, &'a EventType), CommandError> {
-    let Some((name, kind)) = playbook.events.get_key_value(event.kind.as_str()) else {
+    let Some((name, event_type)) = playbook.events.get_key_value(event.kind.as_str()) else {
         return Err(CommandError::new(
             "unknown_event_type",
             format!("event type {} is not declared in the active playbook", event.kind),
         ));
     };
-    for (field, declared) in &kind.data {
-        let fits = match event.data.at(field) {
+    for (field, declared) in &event_type.data {
+        let is_valid = match event.data.at(field) {
             None | Some(Value::Null) => declared.optional,
-            Some(value) => fits(declared.kind, value),
+            Some(value) => matches_type(declared.kind, value),
         };
-        if !fits {
+        if !is_valid {
             let found = event.data.at(field).map_or("nothing", Value::kind);
             return Err(CommandError::new(
                 "bad_event_data",
@@ -318,10 +327,10 @@ fn checked_type<'a>(
             ));
         }
     }
-    Ok((name, kind))
+    Ok((name, event_type))
 }
 
-fn fits(kind: TagKind, value: &Value) -> bool {
+fn matches_type(kind: TagKind, value: &Value) -> bool {
     match (kind, value) {
         (TagKind::Int | TagKind::Number, Value::Int(_)) | (TagKind::Bool, Value::Bool(_)) => true,
         (TagKind::Number, Value::Number(number)) => number.is_finite(),
@@ -336,32 +345,32 @@ pub(crate) struct AppliedEvent<'a> {
     pub(super) playbook: &'a Playbook,
     pub(super) data: &'a Value,
     pub(super) at: Timestamp,
-    pub(super) present: LocalNow,
+    pub(super) local_now: LocalNow,
 }
 
 impl AppliedEvent<'_> {
-    pub(super) fn facts<'a>(&'a self, customer: &'a Customer) -> EventFacts<'a> {
-        EventFacts { heard: self, customer }
+    pub(super) fn rule_inputs<'a>(&'a self, customer: &'a Customer) -> EventInputs<'a> {
+        EventInputs { event: self, customer }
     }
 }
 
-/// What the rules of an update may read: the event, and the customer as left by the updates before.
-pub(super) struct EventFacts<'a> {
-    heard: &'a AppliedEvent<'a>,
+/// The inputs of an update's rules: the event, and the customer after the preceding updates.
+pub(super) struct EventInputs<'a> {
+    event: &'a AppliedEvent<'a>,
     customer: &'a Customer,
 }
 
-impl Facts for EventFacts<'_> {
+impl Facts for EventInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.customer.fresh_tag(tag, self.heard.playbook, self.heard.present.now)
+        self.customer.fresh_tag(tag, self.event.playbook, self.event.local_now.now)
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::of(self.heard.data.at(path)?)
+        Scalar::of(self.event.data.at(path)?)
     }
 
     fn event_time(&self) -> Option<Timestamp> {
-        Some(self.heard.at)
+        Some(self.event.at)
     }
 
     fn owns(&self, product: &str) -> bool {
@@ -373,25 +382,25 @@ impl Facts for EventFacts<'_> {
     }
 
     fn now(&self) -> Timestamp {
-        self.heard.present.now
+        self.event.local_now.now
     }
 }
 
-/// Something that happened.
+/// An incoming customer event.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Event {
-    /// Its identity, together with `source`.
+    /// Identifies the event, together with `source`.
     pub id: ShortText,
     /// The sender.
     pub source: ShortText,
-    /// Its type, as declared in the playbook.
+    /// The event type, as declared in the playbook.
     pub kind: ShortText,
-    /// When it happened; the time of arrival when the sender gave none.
+    /// When the event happened. Defaults to the time of arrival.
     pub at: Option<Timestamp>,
     pub data: Value,
 }
 
-/// What became of one event.
+/// The result of applying one event.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum EventOutcome {
     /// Applied.

@@ -24,64 +24,81 @@ impl Customer {
     }
 
     /// Counts an inbound top recommendation as an impression. An outbound one counts when it is sent.
-    pub(crate) fn exposed(&mut self, decision: &Decision, playbook: &Playbook) -> Option<OutcomeChange> {
+    pub(crate) fn record_inbound_impression(
+        &mut self,
+        decision: &Decision,
+        playbook: &Playbook,
+    ) -> Option<OutcomeChange> {
         let first = decision.items.first().filter(|_| decision.direction == Direction::Inbound)?;
-        if !learns_in(playbook, &decision.channel) {
+        if !is_learning_channel(playbook, &decision.channel) {
             return None;
         }
         let outcomes =
             self.exposures.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
         let impression = Impression {
-            lean: self.lean(&first.offer, &decision.channel, playbook, decision.at),
-            silent_at: silent_at(playbook, &first.offer, &decision.channel, decision.at),
+            lean: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
+            silent_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
         };
-        change(&first.offer, &decision.channel, outcomes).map(|change| OutcomeChange { impression, ..change })
+        outcome_change(&first.offer, &decision.channel, outcomes)
+            .map(|change| OutcomeChange { impression, ..change })
     }
 
-    /// What the customer's affinities add to the log-odds of an offer.
-    pub(super) fn lean(&self, offer: &Name, channel: &Name, playbook: &Playbook, now: Timestamp) -> f64 {
+    /// The contribution of the customer's affinities to an offer's log-odds.
+    pub(super) fn affinity_log_odds(
+        &self,
+        offer: &Name,
+        channel: &Name,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> f64 {
         let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
         let basis = self.basis_at(channel, playbook, now);
         let request = DecisionRequest::plain(&**channel, Direction::Inbound);
-        let facts = CaseFacts { customer: self, playbook, request: &request, basis, now, offer: None };
-        let mut lean = 0.0;
-        affinities(&playbook.index.affinity, ix, &facts, |_, contribution| lean += contribution);
-        lean
+        let inputs = CaseFacts { customer: self, playbook, request: &request, basis, now, offer: None };
+        let mut log_odds = 0.0;
+        affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
+        log_odds
     }
 
-    /// Notes what this turn counted for the experiment that the customer takes part in.
-    pub(super) fn record_trial(&mut self, turn: Turn<'_>, outcome: &Outcome) {
+    /// Credits this turn's outcome counts to the customer's experiment arm.
+    pub(super) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, outcome: &Outcome) {
         let playbook = &turn.active.playbook;
         if outcome.evidence.is_empty() || playbook.experiments.is_empty() {
             return;
         }
         let request = DecisionRequest::plain("", Direction::Inbound);
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
-        let facts =
+        let inputs =
             CaseFacts { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
-        let left: Vec<_> = turn.left.iter().cloned().chain(experiment_states(turn.active)).collect();
-        let Some(dealt) = assign(&facts, &left) else { return };
-        let (id, arm) = (turn.active.phases.report_id(&dealt.experiment.id), Name::clone(&dealt.arm.id));
+        let units_left: Vec<_> = turn.left.iter().cloned().chain(experiment_states(turn.active)).collect();
+        let Some(assignment) = assign(&inputs, &units_left) else { return };
+        let (id, arm) =
+            (turn.active.phases.report_id(&assignment.experiment.id), Name::clone(&assignment.arm.id));
         for change in &outcome.evidence {
             self.trials.count(&id, &arm, change.outcomes, turn.now);
         }
     }
 }
 
-/// Whether outcomes in a channel are counted. A channel that the playbook does not declare is a slip of the caller's.
-pub(crate) fn learns_in(playbook: &Playbook, channel: &str) -> bool {
+/// Whether outcomes in a channel are counted. An undeclared channel is treated as a caller's error.
+pub(crate) fn is_learning_channel(playbook: &Playbook, channel: &str) -> bool {
     playbook.learning.strength().is_some()
         && (playbook.channels.is_empty() || playbook.channels.contains_key(channel))
 }
 
 /// When a missing response to an inbound impression starts to count; `None`: at once, as there is no response window.
-pub(super) fn silent_at(playbook: &Playbook, offer: &str, channel: &str, at: Timestamp) -> Option<Timestamp> {
+pub(super) fn no_response_at(
+    playbook: &Playbook,
+    offer: &str,
+    channel: &str,
+    at: Timestamp,
+) -> Option<Timestamp> {
     Some(Impression::silent_at(at, playbook.offer(offer)?.answer_within_ms(channel)?))
 }
 
-pub(crate) fn change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {
+pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {
     let change = || OutcomeChange {
         offer: Name::clone(offer),
         channel: Name::clone(channel),

@@ -31,75 +31,79 @@ use playbook::{Playbook, TagNumber, TagValue};
 use serde::Serialize;
 use std::borrow::Cow;
 
-/// A customer, for the export.
+/// All exported data of a customer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Export {
-    /// What a person is shown.
+    /// The human-readable profile.
     pub view: CustomerView,
-    /// The rest, as it is kept.
-    pub state: KeptState,
+    /// The remaining state, as stored.
+    pub state: ExportPayload,
 }
 
-/// What is kept of a customer beyond what the view shows.
+/// The stored state that the view omits, in structured or serialised form.
 #[derive(Clone, Debug, PartialEq)]
-pub enum KeptState {
-    /// As it is kept.
-    Here(Box<ExportState>),
+pub enum ExportPayload {
+    /// Produced on this node.
+    Local(Box<ExportState>),
     /// Already serialised by the owning node.
-    Written(String),
+    Serialized(String),
 }
 
-/// What is kept of a customer beyond what the view shows. Its form follows the program's and may change with it.
+/// The stored state that the view omits. The format is internal and may change between releases.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ExportState {
     /// Tags that the active playbook does not declare, by number.
     pub undeclared_tags: Vec<UndeclaredTag>,
-    /// What windows, fading sums and months are made of.
+    /// The underlying state of windowed, decaying and monthly tags.
     pub derivations: Derivations,
     /// Consents that turned out to have been given by another person.
-    pub consents_given_back: Vec<ConsentRecord>,
-    /// Refusals, and the responses that may yet add up to one.
+    #[serde(rename = "consents_given_back")]
+    pub deactivated_consents: Vec<ConsentRecord>,
+    /// Refusals, and the responses that count towards one.
     pub refusals: Refusals,
     /// Deduplication hashes of events, responses and requests.
     pub recent: RecentIds,
     /// Current top recommendations.
-    pub standing: Vec<StandingOffer>,
+    #[serde(rename = "standing")]
+    pub recommendations: Vec<StandingOffer>,
     /// Presented offers whose response window is open.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub told: Vec<PresentedOffer>,
+    #[serde(rename = "told", skip_serializing_if = "Vec::is_empty")]
+    pub presented: Vec<PresentedOffer>,
     /// Decisions taken so far.
     pub decision_count: u64,
-    /// The stages it went through.
-    pub life: Life,
-    /// Other ids and merges, with how far each has come.
+    /// The history of lifecycle stages.
+    #[serde(rename = "life")]
+    pub lifecycle: Life,
+    /// Aliases and merges, with their progress.
     pub identity: Identity,
     /// Impressions of top recommendations that await a response.
-    pub exposures: Exposures,
+    #[serde(rename = "exposures")]
+    pub impressions: Exposures,
     /// Presented and issued price plans. The ledger is separate.
     pub plans: Plans,
-    /// What waits to be sent, and what was not sent after all.
+    /// Queued and abandoned messages.
     pub outbox: Outbox,
     /// Instructions that billing has not acknowledged.
     pub billing: Billing,
     /// Orders to other systems.
     pub orders: Orders,
-    /// What came of experiments.
+    /// Outcome counts per experiment.
     pub trials: Trials,
-    /// For what it counts in reports.
+    /// The customer's exposures and groups in reports.
     #[serde(skip_serializing_if = "Results::is_empty")]
     pub results: Results,
     pub overrides: Overrides,
-    /// Journeys under way and past.
+    /// Active and past journeys.
     pub journeys: Journeys,
-    /// At which hours it looks at what we send.
+    /// The hours of the day at which the customer engages with messages.
     pub hours: Hours,
     /// The addresses that messages went to.
     #[serde(skip_serializing_if = "UsedAddresses::is_empty")]
     pub addresses: UsedAddresses,
-    /// The targets of offers that events accept.
+    /// Progress towards offers that are accepted through events.
     #[serde(skip_serializing_if = "Targets::is_empty")]
     pub targets: Targets,
-    /// What became of messages in the last weeks, step by step.
+    /// The delivery history of recent weeks' messages.
     #[serde(skip_serializing_if = "Trace::is_empty")]
     pub trace: Trace,
 }
@@ -109,15 +113,15 @@ pub struct ExportState {
 pub struct UndeclaredTag {
     pub number: TagNumber,
     pub value: TagValue,
-    /// When it was true.
+    /// The time at which the value was valid.
     pub as_of: Timestamp,
     pub source: Name,
 }
 
 impl Customer {
     pub(super) fn export(&self, playbook: &Playbook, now: Timestamp) -> Export {
-        // Shown as a whole by the view: contacts, products, agents' feedback. `swept_on` says nothing of the customer, and
-        // `log_chain` nothing beyond its logged decisions.
+        // The view already has all contacts, products and agent feedback. `swept_on` is not customer data, and `log_chain` adds nothing to
+        // the logged decisions.
         let Customer {
             id: _,
             tags,
@@ -165,15 +169,15 @@ impl Customer {
         let state = ExportState {
             undeclared_tags: undeclared_tags.collect(),
             derivations: (**derivations).clone(),
-            consents_given_back: consents.given_back().to_vec(),
+            deactivated_consents: consents.given_back().to_vec(),
             refusals: (**refusals).clone(),
             recent: (**recent).clone(),
-            standing: standing.to_vec(),
-            told: standing.presented(now).cloned().collect(),
+            recommendations: standing.to_vec(),
+            presented: standing.presented(now).cloned().collect(),
             decision_count: **decision_count,
-            life: (**life).clone(),
+            lifecycle: (**life).clone(),
             identity: (**identity).clone(),
-            exposures: (**exposures).clone(),
+            impressions: (**exposures).clone(),
             plans: (**plans).clone(),
             outbox,
             billing: Billing::clone(billing),
@@ -187,6 +191,6 @@ impl Customer {
             targets: (**targets).clone(),
             trace: feedback.trace.clone(),
         };
-        Export { view: self.view(playbook, now), state: KeptState::Here(Box::new(state)) }
+        Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }
 }

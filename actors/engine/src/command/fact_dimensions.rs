@@ -17,8 +17,8 @@ use playbook::outcomes::WITHIN_MS;
 use playbook::phases::parse_report_id;
 
 impl Customer {
-    /// Completes the turn's facts that reports count.
-    pub(super) fn mark_facts(&self, turn: Turn<'_>, outcome: &mut Outcome) {
+    /// Adds dimensions to the turn's facts that reports count.
+    pub(super) fn add_fact_dimensions(&self, turn: Turn<'_>, outcome: &mut Outcome) {
         if !outcome.facts.iter().any(is_counted) {
             return;
         }
@@ -29,20 +29,20 @@ impl Customer {
             if !segments.is_empty() {
                 body = body.with("segments", segments.clone());
             }
-            // A decision says by itself in which arm it was taken.
+            // A decision fact already has its arm.
             let is_holdout = |id: &str| playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
             let arm_at = |at| {
                 self.trials
                     .results
                     .experiment_at(at, WITHIN_MS, |id| !is_holdout(id) && turn.active.phases.includes(id, at))
             };
-            let counted = (fact.kind != FactKind::Decision).then_some(fact.at);
-            if let Some((experiment, arm)) = counted.and_then(arm_at) {
+            let counted_at = (fact.kind != FactKind::Decision).then_some(fact.at);
+            if let Some((experiment, arm)) = counted_at.and_then(arm_at) {
                 let experiment = Name::from(parse_report_id(experiment).0);
                 body = body.with("experiment", &experiment).with("experiment_arm", arm);
             }
             let contact = fact.personal.text("contact_id").and_then(|id| self.contacts.get(id));
-            fact.body = with_money(body, contact, turn.active);
+            fact.body = with_costs(body, contact, turn.active);
         }
     }
 
@@ -55,9 +55,9 @@ impl Customer {
         let request = DecisionRequest::plain("", Direction::Inbound);
         // A customer without consent to profiling is in no segment.
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
-        let facts = CaseFacts { basis, ..self.facts_at(&request, turn) };
-        let is_in = rules.iter().filter(|segment| segment.matches.holds(&facts) == Some(true));
-        is_in.map(|segment| Name::clone(&segment.id)).collect()
+        let inputs = CaseFacts { basis, ..self.facts_at(&request, turn) };
+        let matching = rules.iter().filter(|segment| segment.matches.holds(&inputs) == Some(true));
+        matching.map(|segment| Name::clone(&segment.id)).collect()
     }
 }
 
@@ -73,20 +73,22 @@ fn proves_sent(body: &FactFields) -> bool {
     }
 }
 
-/// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
-fn with_money(body: FactFields, contact: Option<&Contact>, active: &Active) -> FactFields {
+/// Adds costs. A message's cost is incurred on sending; an offer's cost and the partner's fee on acceptance.
+fn with_costs(body: FactFields, contact: Option<&Contact>, active: &Active) -> FactFields {
     let playbook = &*active.playbook;
-    let sent = contact.filter(|_| proves_sent(&body)).map(|contact| Charge::from_contact(contact, playbook));
-    let of_message = sent.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
+    let charge =
+        contact.filter(|_| proves_sent(&body)).map(|contact| Charge::from_contact(contact, playbook));
+    let message_cost = charge.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
     let body = body
-        .with_some("parts", sent.map(|charge| f64::from(charge.parts)))
-        .with_some("message_cost", of_message);
-    let is_yes = body.text("response").is_some_and(|said| **said == *"accepted") && body.flag("applied");
-    let offer = body.text("offer").filter(|_| is_yes).and_then(|id| active.offer_or_removed(id));
-    let of_offer = acceptance_cost(offer, contact.filter(|_| is_yes));
+        .with_some("parts", charge.map(|charge| f64::from(charge.parts)))
+        .with_some("message_cost", message_cost);
+    let is_accepted =
+        body.text("response").is_some_and(|response| **response == *"accepted") && body.flag("applied");
+    let offer = body.text("offer").filter(|_| is_accepted).and_then(|id| active.offer_or_removed(id));
+    let offer_cost = acceptance_cost(offer, contact.filter(|_| is_accepted));
     let partner_pays = offer.and_then(|offer| offer.extras.as_ref()?.partner_pays);
     let partner = offer.and_then(|offer| offer.partner()).filter(|_| partner_pays.is_some());
-    body.with_some("cost", of_message.into_iter().chain(of_offer).reduce(|one, other| one + other))
+    body.with_some("cost", message_cost.into_iter().chain(offer_cost).reduce(|sum, cost| sum + cost))
         .with_some("partner", partner)
         .with_some("partner_pays", partner_pays)
 }

@@ -33,11 +33,14 @@ impl Outcome {
 pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {
     let run = origin.and_then(Origin::run);
     body.with_some("origin", origin.map(Origin::to_string).as_ref())
-        .with_some("campaign", run.map(|of| &of.run))
-        .with_some("round", run.filter(|of| of.round > 0).map(|of| f64::from(of.round)))
+        .with_some("campaign", run.map(|run_round| &run_round.run))
+        .with_some(
+            "round",
+            run.filter(|run_round| run_round.round > 0).map(|run_round| f64::from(run_round.round)),
+        )
 }
 
-pub(crate) fn of_decision(decision: &Decision, request: &DecisionRequest) -> Fact {
+pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> Fact {
     let offers = decision.items.iter().map(|item| {
         FactFields::new()
             .with("offer", &item.offer)
@@ -54,22 +57,25 @@ pub(crate) fn of_decision(decision: &Decision, request: &DecisionRequest) -> Fac
         .with("playbook", &decision.playbook)
         .with("arm", decision.arm.word())
         .with("basis", decision.basis.word())
-        .with_some("experiment", experiment.map(|one| &one.experiment))
-        .with_some("experiment_arm", experiment.map(|one| &one.arm))
+        .with_some("experiment", experiment.map(|treatment| &treatment.experiment))
+        .with_some("experiment_arm", experiment.map(|treatment| &treatment.arm))
         .with_some("withheld_offer", decision.ghost.as_ref())
         .with("offers", offers.collect::<Vec<_>>())
-        .with("withheld", decision.withheld.iter().map(|one| Name::clone(&one.code)).collect::<Vec<_>>());
-    let first = decision.items.first().and_then(|item| item.contact_id.as_ref());
+        .with(
+            "withheld",
+            decision.withheld.iter().map(|withheld| Name::clone(&withheld.code)).collect::<Vec<_>>(),
+        );
+    let first_contact_id = decision.items.first().and_then(|item| item.contact_id.as_ref());
     let personal = FactFields::new()
         .with("decision_id", &decision.decision_id)
-        .with_some("contact_id", first)
+        .with_some("contact_id", first_contact_id)
         .with_some("request_id", request.request_id.as_ref())
         .with_some("line", decision.line.as_ref());
     Fact { kind: FactKind::Decision, at: decision.at, body, personal }
 }
 
-/// A contact that has come to a state: `reserved`, or the word of a receipt.
-pub(crate) fn of_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact {
+/// A contact's state change: `reserved`, or the status of a receipt.
+pub(crate) fn from_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact {
     let body = FactFields::new()
         .with("state", state)
         .with("offer", &contact.offer)
@@ -86,17 +92,17 @@ pub(crate) fn of_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact 
 }
 
 /// A response to an offer. Delivery receipts are contact facts instead. `code` says why an acceptance had no effect.
-pub(crate) fn of_response(
+pub(crate) fn from_response(
     response: &Response,
     offer: &Name,
     contact: Option<&Contact>,
     at: Timestamp,
     code: Option<Word>,
 ) -> Fact {
-    let is_answer =
+    let is_offer_response =
         matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
-    if let Some(contact) = contact.filter(|_| !is_answer) {
-        return of_contact(contact, response.kind.word(), at);
+    if let Some(contact) = contact.filter(|_| !is_offer_response) {
+        return from_contact(contact, response.kind.word(), at);
     }
     let body = FactFields::new()
         .with("response", response.kind.word())
@@ -119,14 +125,14 @@ pub(crate) fn of_response(
     Fact { kind: FactKind::Response, at, body, personal }
 }
 
-/// An agent's reason as reports may keep it after an erasure: a short code. Free text may name people, and becomes `other`.
+/// Reduces an agent's reason to a short code that may outlive an erasure. Free text may name people, so it becomes `other`.
 fn reason_code(reason: &str) -> &str {
     const BYTES_MAX: usize = 32;
     let is_code = reason.bytes().all(|byte| byte.is_ascii_lowercase() || b"_- ".contains(&byte));
     if is_code && reason.len() <= BYTES_MAX { reason } else { "other" }
 }
 
-pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
+pub(crate) fn from_consent(record: &ConsentRecord) -> Fact {
     let body = FactFields::new()
         .with("purpose", &record.purpose)
         .with("channel", &record.channel)
@@ -143,16 +149,16 @@ pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
 /// A transition of a journey instance.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum JourneyEvent<'a> {
-    /// It came to the step at which it stands; the first one is its entry.
+    /// The instance reached its current step. Reaching the first step is the entry.
     Step,
-    /// It stays at its step, in another version of the journey.
+    /// The instance moved to the same step in another version of the journey.
     Migrated,
     Goal(&'a Name),
     End(&'a Name),
 }
 
-pub(crate) fn of_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at: Timestamp) -> Fact {
-    let (what, goal, reason) = match event {
+pub(crate) fn from_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at: Timestamp) -> Fact {
+    let (event_name, goal, reason) = match event {
         JourneyEvent::Step if instance.step_count <= 1 => ("entered", None, None),
         JourneyEvent::Step | JourneyEvent::Migrated => ("step", None, None),
         JourneyEvent::Goal(goal) => ("goal", Some(goal), None),
@@ -160,7 +166,7 @@ pub(crate) fn of_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at
     };
     let body = FactFields::new()
         .with("journey", &instance.journey)
-        .with("event", what)
+        .with("event", event_name)
         .with("step", &instance.step)
         .with_some("migrated", matches!(event, JourneyEvent::Migrated).then_some(true))
         .with_some("goal", goal)
@@ -169,21 +175,21 @@ pub(crate) fn of_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at
     Fact { kind: FactKind::Journey, at, body, personal }
 }
 
-pub(crate) fn of_override(one: &Override) -> Fact {
+pub(crate) fn from_override(offer_override: &Override) -> Fact {
     let body = FactFields::new()
-        .with("offer", &one.offer)
-        .with("action", one.action.word())
-        .with("expires_at", one.expires_at);
-    let personal = FactFields::new().with("reason", &one.reason).with("by", &one.by);
-    Fact { kind: FactKind::Override, at: one.at, body, personal }
+        .with("offer", &offer_override.offer)
+        .with("action", offer_override.action.word())
+        .with("expires_at", offer_override.expires_at);
+    let personal = FactFields::new().with("reason", &offer_override.reason).with("by", &offer_override.by);
+    Fact { kind: FactKind::Override, at: offer_override.at, body, personal }
 }
 
-pub(crate) fn of_override_removed(offer: &str, at: Timestamp) -> Fact {
+pub(crate) fn from_override_removal(offer: &str, at: Timestamp) -> Fact {
     let body = FactFields::new().with("offer", offer).with("action", "remove");
     Fact { kind: FactKind::Override, at, body, personal: FactFields::new() }
 }
 
-pub(crate) fn of_plan(entry: &LedgerEntry) -> Fact {
+pub(crate) fn from_plan(entry: &LedgerEntry) -> Fact {
     let (body, personal) = match entry {
         LedgerEntry::Issued(issued) => {
             let terms = &issued.terms;
@@ -205,14 +211,14 @@ pub(crate) fn of_plan(entry: &LedgerEntry) -> Fact {
     Fact { kind: FactKind::Plan, at: entry.at(), body, personal }
 }
 
-/// A change of the counts of reports that no other fact carries; `None`: there is none.
-pub(crate) fn of_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<Fact> {
+/// Carries changes to report counts that belong to no other fact. Returns `None` if there are none.
+pub(crate) fn from_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<Fact> {
     let fact = Fact { kind: FactKind::Assignment, at, body: FactFields::new(), personal: FactFields::new() };
     (!counts.is_empty()).then(|| fact.counting(counts))
 }
 
-/// An event that counts, with its amount and its worth.
-pub(crate) fn of_outcome(
+/// An event that counts as an outcome, with its amount and worth.
+pub(crate) fn from_outcome(
     rule: &CountedEvent,
     [amount, worth]: [Option<f64>; 2],
     event: &Event,
@@ -227,14 +233,14 @@ pub(crate) fn of_outcome(
     Fact { kind: FactKind::Outcome, at, body, personal }
 }
 
-/// An order as it was after a change.
-pub(crate) fn of_order(order: &Order) -> Fact {
+/// An order's state after a change.
+pub(crate) fn from_order(order: &Order) -> Fact {
     let body = FactFields::new()
         .with("state", order.state.word())
         .with("order", &order.order)
         .with("channel", &order.channel)
         .with_some("offer", order.offer.as_ref())
-        .with_some("journey", order.journey.as_ref().map(|way| &way.journey));
+        .with_some("journey", order.journey.as_ref().map(|instance| &instance.journey));
     let personal = FactFields::new()
         .with("order_id", &order.key)
         .with_some("decision_id", order.decision_id.as_ref())

@@ -18,11 +18,11 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// Why a call through an alias must be redirected, if it must.
-    pub(super) fn turned_away(&self, via: Option<&Via>) -> Option<Elsewhere> {
+    /// The redirect, if any, for a call that came through an alias.
+    pub(super) fn redirect_for(&self, via: Option<&Via>) -> Option<Elsewhere> {
         let via = via?;
-        let unknown = !self.identity.admits(via);
-        self.identity.leaves(&self.id, via).or(unknown.then_some(Elsewhere::NotMine))
+        let is_unlisted = !self.identity.admits(via);
+        self.identity.leaves(&self.id, via).or(is_unlisted.then_some(Elsewhere::NotMine))
     }
 
     pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
@@ -42,50 +42,52 @@ impl Customer {
             IdentityStep::RetireAlias { alias, given_on_at: None } => self.retire_alias(alias),
             IdentityStep::RetireAlias { alias, given_on_at: Some(at) } => self.retire_id(alias, *at, turn),
             IdentityStep::ForgetAlias(via) => self.forget_alias(via),
-            IdentityStep::Who if turn.before.is_empty() => said(IdentityReply::NotListed),
+            IdentityStep::Who if turn.before.is_empty() => identity_outcome(IdentityReply::NotListed),
             IdentityStep::OpenMerge { merge_id, from } => {
                 self.open_merge(merge_id, from, IdKind::Known, turn)
             }
-            IdentityStep::Absorb { proof, kept } => self.absorb(*proof, kept, turn),
+            IdentityStep::Absorb { proof, kept: frozen_state } => self.absorb(*proof, frozen_state, turn),
             IdentityStep::SealMerge { proof } => self.seal_merge(*proof),
             IdentityStep::CallOff { proof } => self.call_off(*proof),
             IdentityStep::FindMerge { merge_id } => self.find_merge(merge_id),
             IdentityStep::Release { proof } => self.release(*proof),
             IdentityStep::CloseMerge { proof } => self.close_merge(*proof),
-            // Steps of entries that point here: one that does not any more has nothing left to do.
+            // These steps are for alias entries. If this entry is no longer an alias, there is nothing to do.
             IdentityStep::Who
             | IdentityStep::EndAlias(_)
             | IdentityStep::Join { .. }
             | IdentityStep::Thaw { .. }
-            | IdentityStep::Restore { .. } => said(IdentityReply::Done),
+            | IdentityStep::Restore { .. } => identity_outcome(IdentityReply::Done),
             IdentityStep::BecomeAlias(_) | IdentityStep::Freeze(_) | IdentityStep::EraseWithout { .. } => {
                 Outcome::refused("not_a_step_of_a_customer", "this step is the entry's")
             }
         }
     }
 
-    /// Why the customer can't be erased yet; `None` when it can. From the first time on no id is added.
-    pub(super) fn on_erase(&mut self, gone: &[u64], now: Timestamp) -> Option<Outcome> {
+    /// Returns the work that must precede erasure, or `None` if the customer can be erased. No id can be added after the first call.
+    pub(super) fn on_erase(&mut self, cleared_link_numbers: &[u64], now: Timestamp) -> Option<Outcome> {
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
             return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }
         let links = self.identity.links(&self.id);
-        let left: Vec<Link> = links.filter(|link| !gone.contains(&link.pointer.proof)).collect();
-        let begun = self.identity.erasing;
-        // Only a saved turn has facts, so waiting messages are counted in a round of their own.
-        if left.is_empty() && (begun || !self.has_counted_waiting()) {
+        let remaining: Vec<Link> =
+            links.filter(|link| !cleared_link_numbers.contains(&link.pointer.proof)).collect();
+        let has_started = self.identity.erasing;
+        // Only a saved turn emits facts, so waiting messages are abandoned in a separate turn before the erasure.
+        if remaining.is_empty() && (has_started || !self.has_counted_waiting()) {
             return None;
         }
         self.identity.erasing = true;
-        for listed in &mut self.identity.aliases {
-            listed.state = LinkState::Ending;
+        for alias_link in &mut self.identity.aliases {
+            alias_link.state = LinkState::Ending;
         }
-        let mut outcome = Outcome { changed: !begun, ..said(IdentityReply::Linked(left)) };
+        let mut outcome =
+            Outcome { changed: !has_started, ..identity_outcome(IdentityReply::Linked(remaining)) };
         self.abandon_queue(now, &mut outcome);
         Some(outcome)
     }
 
-    /// Listed again, an alias keeps its number, unless it was about to end.
+    /// Adds an alias to the customer's list. An existing alias keeps its link number, unless it was being removed.
     fn record_alias(
         &mut self,
         alias: &CustomerId,
@@ -102,73 +104,77 @@ impl Customer {
                 "this customer is being erased; finish that first (DELETE)",
             );
         }
-        if self.has_taken_in(alias) {
+        if self.is_merged_id(alias) {
             return Outcome::refused(
                 "alias_is_merged",
                 "this id already belongs to the customer through a merge",
             );
         }
-        let (names, anonymous) = (self.id.clone(), kind == IdKind::Anonymous);
-        let known_count = self.identity.aliases.iter().filter(|listed| !listed.anonymous).count();
-        if let Some(listed) = self.identity.get_mut(alias) {
-            let changed = listed.line.as_ref() != line || listed.anonymous && !anonymous;
-            listed.anonymous &= anonymous;
-            listed.line = line.cloned();
-            if listed.state != LinkState::Ending {
-                let noted = said(IdentityReply::Noted(listed.link().pointer));
-                return Outcome { changed, ..noted };
+        let (customer, anonymous) = (self.id.clone(), kind == IdKind::Anonymous);
+        let known_count = self.identity.aliases.iter().filter(|alias_link| !alias_link.anonymous).count();
+        if let Some(alias_link) = self.identity.get_mut(alias) {
+            let changed = alias_link.line.as_ref() != line || alias_link.anonymous && !anonymous;
+            alias_link.anonymous &= anonymous;
+            alias_link.line = line.cloned();
+            if alias_link.state != LinkState::Ending {
+                let outcome = identity_outcome(IdentityReply::Noted(alias_link.link().pointer));
+                return Outcome { changed, ..outcome };
             }
         } else if !anonymous && known_count >= ALIASES_MAX {
             let detail = format!("a customer has at most {ALIASES_MAX} aliases; remove one first");
             return Outcome::refused("too_many_aliases", detail);
         }
-        let proof = self.identity.next_proof(now);
-        let pointer = Pointer { customer: names, line: line.cloned(), proof };
+        let link_number = self.identity.next_proof(now);
+        let pointer = Pointer { customer, line: line.cloned(), proof: link_number };
         let state = LinkState::Pending;
         let link = Link { alias: alias.clone(), pointer, since: now, state, merged: false };
-        let mut listed = ListedAlias::new(&link, None);
-        listed.anonymous = anonymous;
-        let noted = IdentityReply::Noted(listed.link().pointer);
+        let mut alias_link = ListedAlias::new(&link, None);
+        alias_link.anonymous = anonymous;
+        let reply = IdentityReply::Noted(alias_link.link().pointer);
         self.identity.aliases.retain(|other| other.alias != *alias);
-        self.identity.aliases.push(listed);
-        Outcome { changed: true, ..said(noted) }
+        self.identity.aliases.push(alias_link);
+        Outcome { changed: true, ..identity_outcome(reply) }
     }
 
     fn confirm_alias(&mut self, via: &Via) -> Outcome {
-        match self.identity.aliases.iter_mut().find(|listed| listed.is(via)) {
-            Some(listed) if listed.state == LinkState::Ending => said(IdentityReply::NotListed),
-            Some(listed) => {
-                let changed = listed.state != LinkState::Active;
-                listed.state = LinkState::Active;
-                Outcome { changed, ..said(IdentityReply::Done) }
+        match self.identity.aliases.iter_mut().find(|alias_link| alias_link.is(via)) {
+            Some(alias_link) if alias_link.state == LinkState::Ending => {
+                identity_outcome(IdentityReply::NotListed)
             }
-            None => said(IdentityReply::NotListed),
+            Some(alias_link) => {
+                let changed = alias_link.state != LinkState::Active;
+                alias_link.state = LinkState::Active;
+                Outcome { changed, ..identity_outcome(IdentityReply::Done) }
+            }
+            None => identity_outcome(IdentityReply::NotListed),
         }
     }
 
-    fn has_taken_in(&self, alias: &CustomerId) -> bool {
+    fn is_merged_id(&self, alias: &CustomerId) -> bool {
         self.identity.links(&self.id).any(|link| link.merged && link.alias == *alias)
     }
 
     fn retire_alias(&mut self, alias: &CustomerId) -> Outcome {
-        if self.has_taken_in(alias) {
+        if self.is_merged_id(alias) {
             return Outcome::refused("alias_is_merged", "this id was merged in; undo the merge (unmerge)");
         }
-        let Some(listed) = self.identity.get_mut(alias) else { return said(IdentityReply::NotListed) };
-        let changed = listed.state != LinkState::Ending;
-        listed.state = LinkState::Ending;
-        Outcome { changed, ..said(IdentityReply::Noted(listed.link().pointer)) }
+        let Some(alias_link) = self.identity.get_mut(alias) else {
+            return identity_outcome(IdentityReply::NotListed);
+        };
+        let changed = alias_link.state != LinkState::Ending;
+        alias_link.state = LinkState::Ending;
+        Outcome { changed, ..identity_outcome(IdentityReply::Noted(alias_link.link().pointer)) }
     }
 
     fn forget_alias(&mut self, via: &Via) -> Outcome {
-        let before = self.identity.aliases.len();
-        self.identity.aliases.retain(|listed| !listed.is(via));
-        let changed = self.identity.aliases.len() != before;
+        let previous_len = self.identity.aliases.len();
+        self.identity.aliases.retain(|alias_link| !alias_link.is(via));
+        let changed = self.identity.aliases.len() != previous_len;
         let changed = changed || self.forget_merged(&via.alias, via.proof);
-        Outcome { changed, ..said(IdentityReply::Done) }
+        Outcome { changed, ..identity_outcome(IdentityReply::Done) }
     }
 }
 
-pub(crate) fn said(reply: IdentityReply) -> Outcome {
+pub(crate) fn identity_outcome(reply: IdentityReply) -> Outcome {
     Outcome::unchanged(Reply::Identity(reply))
 }

@@ -4,7 +4,7 @@
 //! them. For replay, see `node_recovery`.
 
 use crate::command::Reply;
-use crate::command::entry::{EntryAfter, StoredEntry};
+use crate::command::entry::{EntryUpdate, StoredEntry};
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::alias::Alias;
@@ -108,7 +108,7 @@ impl JournalRecord {
     }
 
     /// Writes the fact. What is stored under the id stays as it is.
-    pub(super) fn write(&self, entry: StoredEntry, turn: Turn<'_>) -> (Outcome, EntryAfter) {
+    pub(super) fn write(&self, entry: StoredEntry, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
         let kept = match entry {
             StoredEntry::Alias(alias) => alias.encode(),
             StoredEntry::Customer(customer) if !turn.before.is_empty() => customer.snapshot(),
@@ -134,7 +134,7 @@ impl JournalRecord {
         };
         let mut outcome = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         outcome.emit(fact(self.kind(), turn.now, body));
-        (outcome, EntryAfter::Kept(kept))
+        (outcome, EntryUpdate::Save(kept))
     }
 }
 

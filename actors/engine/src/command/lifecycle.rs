@@ -9,14 +9,14 @@ impl Customer {
     /// Moves on, after an event of this type or, without one, after tags were loaded.
     pub(super) fn move_on(&mut self, event: Option<&str>, heard: &AppliedEvent<'_>) {
         // Moves may go by what models answer, and models by the stage.
-        self.score_again(heard.playbook, heard.present.now);
+        self.score_again(heard.playbook, heard.local_now.now);
         let Some(cycle) = &heard.playbook.life_cycle else { return };
         let before = self.life.stage();
         if before.is_none() {
             self.life.begin(cycle, heard.at);
         }
         let holds = |customer: &Customer, one: &&Move| {
-            one.when.as_ref().is_none_or(|when| when.holds(&heard.facts(customer)) == Some(true))
+            one.when.as_ref().is_none_or(|when| when.holds(&heard.rule_inputs(customer)) == Some(true))
         };
         let fires = |one: &&Move| one.on.is_some() && one.on.as_deref() == event && holds(self, one);
         let fired: Vec<&Move> = cycle.moves.iter().filter(fires).collect();
@@ -39,7 +39,7 @@ impl Customer {
             }
         }
         self.show_stage(cycle, heard.playbook);
-        self.score_again(heard.playbook, heard.present.now);
+        self.score_again(heard.playbook, heard.local_now.now);
     }
 
     /// Sets the stage from an external source.

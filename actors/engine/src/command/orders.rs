@@ -3,7 +3,7 @@
 //! An order is not a contact, so consent, caps, quiet hours and holds do not apply. For how journeys use the result, see
 //! [`super::journey`].
 
-use crate::command::dispatch_report::{DispatchReport, DispatchResult, shortened};
+use crate::command::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::command::journey::steps::JourneyFacts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::ResponseTarget;
@@ -278,7 +278,7 @@ impl Customer {
             return outcome;
         }
         let Some(order) = self.billing.orders.get_mut(&report.order_id) else { return outcome };
-        order.settle(state, report.reason.as_deref().map(shortened), at);
+        order.settle(state, report.reason.as_deref().map(truncate_error), at);
         order.reported_at = Some(at);
         order.code = report.code.as_deref().map(Name::from).or(order.code.take()).filter(|_| report.is_done);
         outcome.changed = true;
@@ -331,17 +331,17 @@ impl Order {
                     self.data.clear();
                 }
             },
-            DispatchResult::NotSent { why, not_before } => {
-                self.reason = Some(shortened(why));
+            DispatchResult::NotSent { reason, not_before } => {
+                self.reason = Some(truncate_error(reason));
                 self.next_at = self.next_at.max(*not_before);
                 return false;
             }
-            DispatchResult::Doubtful { why } => {
-                (self.reason, self.is_doubtful) = (Some(shortened(why)), true);
+            DispatchResult::Doubtful { reason } => {
+                (self.reason, self.is_doubtful) = (Some(truncate_error(reason)), true);
                 return false;
             }
-            DispatchResult::Refused { why } => {
-                let why = shortened(&format!("it was refused: {why}"));
+            DispatchResult::Refused { reason } => {
+                let why = truncate_error(&format!("it was refused: {reason}"));
                 self.settle(OrderState::Failed, Some(why), now);
             }
         }

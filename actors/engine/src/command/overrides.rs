@@ -20,7 +20,7 @@ impl Customer {
         let one = Override { at: turn.now, ..wanted.clone() };
         let mut overrides = (*self.overrides).clone();
         overrides.forget_old(turn.now);
-        let told = facts::of_override(&one);
+        let told = facts::from_override(&one);
         overrides.put(one);
         if overrides.all().len() > OVERRIDES_MAX {
             let detail = format!("a customer has at most {OVERRIDES_MAX} overrides; remove one");
@@ -40,7 +40,7 @@ impl Customer {
         self.overrides.remove(offer);
         self.changed_for_decisions();
         let mut outcome = Outcome::changed(Reply::Overridden { applied: true });
-        outcome.emit(facts::of_override_removed(offer, turn.now));
+        outcome.emit(facts::from_override_removal(offer, turn.now));
         outcome
     }
 }

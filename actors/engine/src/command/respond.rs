@@ -1,6 +1,6 @@
 //! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
 
-use crate::command::evidence::{change, learns_in, silent_at};
+use crate::command::evidence::{is_learning_channel, no_response_at, outcome_change};
 use crate::command::orders::OrderReceipt;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::response_window::{EXPIRED, Presentation, REPEATED};
@@ -223,7 +223,7 @@ impl Customer {
         if let Some(late) = late
             && late.record_late_acceptance()
         {
-            let mut told = facts::of_response(response, &target.subject.offer, Some(late), at, Some(flaw));
+            let mut told = facts::from_response(response, &target.subject.offer, Some(late), at, Some(flaw));
             if let Some(seen) = outcome.facts.pop() {
                 told.body = told.body.with_those_of(seen.body, &[REACHED, "counts"]);
             }
@@ -302,11 +302,11 @@ impl Customer {
             contact.filter(|(contact, _)| contact.direction == Direction::Outbound)
         {
             let outcomes = contact.outcomes().since(before);
-            let learns = learns_in(playbook, &contact.channel);
-            let change = change(&contact.offer, &contact.channel, outcomes).filter(|_| learns)?;
+            let learns = is_learning_channel(playbook, &contact.channel);
+            let change = outcome_change(&contact.offer, &contact.channel, outcomes).filter(|_| learns)?;
             let lean = match outcomes.signed()[0] {
                 0 => 0.0,
-                _ => self.lean(&contact.offer, &contact.channel, playbook, contact.reserved_at),
+                _ => self.affinity_log_odds(&contact.offer, &contact.channel, playbook, contact.reserved_at),
             };
             let impression = Impression {
                 lean,
@@ -325,9 +325,10 @@ impl Customer {
         }
         let shown_at = self.exposures.shown_at(offer, decision_id)?;
         let (channel, outcomes) = self.exposures.record(offer, decision_id, response.kind)?;
-        let silent_at = silent_at(playbook, offer, &channel, shown_at);
+        let silent_at = no_response_at(playbook, offer, &channel, shown_at);
         let impression = Impression { lean: 0.0, silent_at, decided_at: Some(shown_at), is_outbound: false };
-        let change = change(offer, &channel, outcomes).filter(|_| learns_in(playbook, &channel))?;
+        let change =
+            outcome_change(offer, &channel, outcomes).filter(|_| is_learning_channel(playbook, &channel))?;
         Some(OutcomeChange { impression, ..change })
     }
 

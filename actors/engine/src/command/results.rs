@@ -61,7 +61,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Fact {
         let (playbook, at) = (&*turn.active.playbook, response.at.unwrap_or(turn.now));
-        let mut fact = facts::of_response(response, id, contact, at, code);
+        let mut fact = facts::from_response(response, id, contact, at, code);
         let message = contact.filter(|contact| contact.direction == Direction::Outbound);
         let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
         let origin = match contact {
@@ -203,7 +203,7 @@ impl Customer {
     ) {
         let playbook = &*turn.active.playbook;
         for rule in playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind) {
-            let facts = heard.facts(self);
+            let facts = heard.rule_inputs(self);
             if rule.when.as_ref().is_some_and(|when| when.holds(&facts) != Some(true)) {
                 continue;
             }
@@ -228,7 +228,7 @@ impl Customer {
                 let holdouts: Vec<&Name> = playbook.holdouts.iter().map(|holdout| &holdout.id).collect();
                 counts.extend(results.credit_programme(&holdouts, days(heard.at, turn), happening));
             }
-            let mut fact = facts::of_outcome(rule, [amount, worth], event, heard.at);
+            let mut fact = facts::from_outcome(rule, [amount, worth], event, heard.at);
             if worth.is_some() && playbook.objective.window_ms().is_some() {
                 let followed = self.trials.results.open_trials.record_outcome(heard.at, rule.within_ms);
                 if let Some(&(_, last_at)) = followed.last() {

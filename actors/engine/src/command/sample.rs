@@ -39,7 +39,7 @@ impl Customer {
         let Some(ix) = playbook.offer_ix(subject) else {
             return self.sample_of_step(subject, request, arm, turn);
         };
-        let moment = self.moment(turn);
+        let moment = self.decision_env(turn);
         let mut case = Case::new(self, playbook, request, &moment);
         case.dealt = arm.or(case.dealt.filter(|_| self.is_known()));
         let writer = ItemWriter { case: &case, way: &FullScan, voice: Voice::of(&case.facts) };
@@ -65,7 +65,8 @@ impl Customer {
         }
         let about = Some(OfferChoice::Offers([Name::clone(subject)].into_iter().collect()));
         let request = DecisionRequest { about, ..request.clone() };
-        let moment = Moment { address: self.check_address(&request.channel, turn), ..self.moment(turn) };
+        let moment =
+            Moment { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
         let decision = decide(self, playbook, &request, &moment).decision;
         let lacks_profiling = decision.basis == Basis::ContextOnly;
         let fates = explain(self, playbook, &request, &moment, decision, true).fates;

@@ -8,7 +8,7 @@
 
 use crate::command::at_most_once::{self, DOUBTFUL};
 use crate::command::campaign::RUN_ENDED;
-use crate::command::dispatch_report::shortened;
+use crate::command::dispatch_report::truncate_error;
 use crate::command::not_sent::DECIDED_AGAIN;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
@@ -193,7 +193,7 @@ impl Customer {
             ));
         }
         self.free_contact_capacity(turn);
-        if !self.has_contact_room(turn.active) {
+        if !self.has_contact_capacity(turn.active) {
             return Err(objection(
                 CONTACTS_FULL,
                 "too many contacts of this customer are still needed".into(),
@@ -292,7 +292,7 @@ impl Customer {
         });
         self.contacts.add(contact.clone());
         let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
-        outcome.emit(facts::of_contact(&contact, "reserved", turn.now));
+        outcome.emit(facts::from_contact(&contact, "reserved", turn.now));
         outcome.contacts.push(contact);
         outcome
     }
@@ -364,7 +364,7 @@ impl Customer {
             let next_evaluation_at = hold.next_check_at(contact_id, turn.now);
             if let Some(message) = self.outbox.message_mut(contact_id) {
                 message.next_at = next_evaluation_at.min(message.give_up_at);
-                message.last_error = Some(shortened(&hold.description()));
+                message.last_error = Some(truncate_error(&hold.description()));
             }
             return;
         }
@@ -440,8 +440,8 @@ impl Customer {
         }
         self.free_contact_capacity(turn);
         let before = self.encode();
-        let mut moment = self.moment(turn);
-        let (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
+        let mut moment = self.decision_env(turn);
+        let (request, decided) = self.decide_across_channels(&question, turn, &mut moment);
         if let Some(hold) = decided.decision.held.first().filter(|_| decided.decision.items.is_empty()) {
             let next_at = hold.next_check_at(self.id(), turn.now).min(give_up_at);
             return self.outbox.defer(Deferred {

@@ -68,14 +68,14 @@ impl Customer {
         }
         let source: Name = source.into();
         let present = self.present(playbook, turn.now);
-        let heard = AppliedEvent { playbook, data: &Value::Null, at: as_of, present };
+        let heard = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now: present };
         let mut writes = self.tags.merge(plain, as_of, &source);
         for (tag, value) in others {
             let written = match value {
-                None => self.unset(tag, as_of, &heard.present),
+                None => self.unset(tag, as_of, &heard.local_now),
                 Some(value) => {
                     let staged = if is_stage(playbook, tag) { self.set_stage(&value, &heard) } else { None };
-                    staged.unwrap_or_else(|| self.write_tag(tag, value, as_of, &source, &heard.present))
+                    staged.unwrap_or_else(|| self.write_tag(tag, value, as_of, &source, &heard.local_now))
                 }
             };
             writes.push((tag.number, written));

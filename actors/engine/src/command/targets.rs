@@ -112,7 +112,7 @@ impl Customer {
                 continue;
             };
             let is_reversal = rule.reversed_by.as_deref() == Some(event.kind.as_str());
-            let facts = applied.facts(self);
+            let facts = applied.rule_inputs(self);
             if *rule.event != *event.kind && !is_reversal
                 || rule.when.as_ref().is_some_and(|when| when.holds(&facts) != Some(true))
                 || applied.at.plus_ms(1000) <= target.decided_at

@@ -49,14 +49,14 @@ impl Customer {
                 self.contacts.get(id)?;
                 let (event, note) = match &report.result {
                     DispatchResult::Sent => (TraceEvent::Response(ResponseKind::Sent), None),
-                    DispatchResult::NotSent { why, .. } => {
+                    DispatchResult::NotSent { reason, .. } => {
                         // The gateway's own last error is more informative.
                         let is_known =
-                            KeptBack::of(why).is_some() && self.feedback.trace.of(id).next().is_some();
-                        (TraceEvent::NotTaken, (!is_known).then(|| why.clone()))
+                            KeptBack::of(reason).is_some() && self.feedback.trace.of(id).next().is_some();
+                        (TraceEvent::NotTaken, (!is_known).then(|| reason.clone()))
                     }
-                    DispatchResult::Doubtful { why } => (TraceEvent::PerhapsTaken, Some(why.clone())),
-                    DispatchResult::Refused { why } => (TraceEvent::Refused, Some(why.clone())),
+                    DispatchResult::Doubtful { reason } => (TraceEvent::PerhapsTaken, Some(reason.clone())),
+                    DispatchResult::Refused { reason } => (TraceEvent::Refused, Some(reason.clone())),
                 };
                 Some(ObservedStep { id: id.clone(), event, at: report.at, note })
             }

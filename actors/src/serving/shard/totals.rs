@@ -10,7 +10,7 @@ use crate::serving::shard::Shard;
 use crate::serving::shard::addresses::TurnAddresses;
 use crate::serving::shard::definitions::TurnDefinitions;
 use crate::serving::shard::turn::{ActiveCustomer, with_store_timeout};
-use engine::command::entry::EntryAfter;
+use engine::command::entry::EntryUpdate;
 use engine::command::outcome::Outcome;
 use engine::decision::totals::{UnitMoves, UnitsLeft};
 use tokio::time::Instant;
@@ -24,7 +24,7 @@ impl Shard {
         &self,
         call: &CustomerCall,
         active: &ActiveCustomer,
-    ) -> Result<(Outcome, EntryAfter), TurnError> {
+    ) -> Result<(Outcome, EntryUpdate), TurnError> {
         let (mut units_left, mut rounds) = (self.shared.leases.sold_out(), 0);
         let mut addresses = TurnAddresses::default();
         let mut definitions = TurnDefinitions::default();

@@ -9,7 +9,7 @@ use crate::serving::shard::Shard;
 use crate::serving::span::{SpanKind, TraceSpan};
 use engine::command::addresses::AddressLookups;
 use engine::command::campaign::CHANNEL_BUSY;
-use engine::command::entry::{EntryAfter, StoredEntry};
+use engine::command::entry::{EntryUpdate, StoredEntry};
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Receipt, Reply};
@@ -90,10 +90,10 @@ impl Shard {
         }
         let (mut outcome, update) = self.apply_within_totals(call, &customer).await?;
         *finished_timers = std::mem::take(&mut outcome.due.done);
-        let is_new_customer = customer.stored.is_none() && matches!(update, EntryAfter::Kept(_));
+        let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
         let revision = match update {
-            EntryAfter::Kept(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
-            EntryAfter::Same => {
+            EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
+            EntryUpdate::Unchanged => {
                 // A dry run checks totals but consumes no units.
                 self.settle_units(&outcome.units, call.deadline).await;
                 if matches!(*call.command, Command::Timer(_)) {
@@ -101,7 +101,7 @@ impl Shard {
                 }
                 self.claim_row(call, &customer).await?
             }
-            EntryAfter::Nothing => return self.erase(call, &customer).await,
+            EntryUpdate::Delete => return self.erase(call, &customer).await,
         };
         self.check_ownership().map_err(|()| lost_lease(&outcome))?;
         // Dispatch only now that the turn is durable and ownership is confirmed.
@@ -204,7 +204,7 @@ impl Shard {
         units_left: &[UnitsLeft],
         lookups: &AddressLookups,
         misses: &mut Vec<DefinitionKey>,
-    ) -> Result<(Outcome, EntryAfter), TurnError> {
+    ) -> Result<(Outcome, EntryUpdate), TurnError> {
         let before = active.snapshot.as_ref().map_err(TurnError::clone)?;
         let playbook = self.shared.playbook.current();
         let now = (self.shared.clock)();
@@ -227,12 +227,12 @@ impl Shard {
             TurnError::Corrupt("a turn of this customer failed; nothing was changed".to_owned())
         })?;
         match update {
-            EntryAfter::Kept(snapshot) if snapshot.len() > bytes_max(&call.command) => Ok((
+            EntryUpdate::Save(snapshot) if snapshot.len() > bytes_max(&call.command) => Ok((
                 Outcome::refused("customer_too_large", too_large_message(snapshot.len())),
-                EntryAfter::Same,
+                EntryUpdate::Unchanged,
             )),
             _ if self.overruns_channel(&call.command, &outcome) => {
-                Ok((Outcome::refused(CHANNEL_BUSY, "the channel has enough to send"), EntryAfter::Same))
+                Ok((Outcome::refused(CHANNEL_BUSY, "the channel has enough to send"), EntryUpdate::Unchanged))
             }
             update => Ok((outcome, update)),
         }

@@ -215,25 +215,25 @@ impl QueueWorker {
             metrics::count_message("held");
             let not_before = Some(hold.next_check_at(contact_id, now));
             return self
-                .report(queued, DispatchResult::NotSent { why: hold.description(), not_before }, now)
+                .report(queued, DispatchResult::NotSent { reason: hold.description(), not_before }, now)
                 .await;
         }
         if now >= queued.message.begin_by {
             // Queued too long: the customer must recheck whether it may be sent.
             metrics::count_message("too_late");
             let why = KeptBack::NoFreePlace.sentence().to_owned();
-            return self.report(queued, DispatchResult::NotSent { why, not_before: None }, now).await;
+            return self.report(queued, DispatchResult::NotSent { reason: why, not_before: None }, now).await;
         }
         if let Err(why) = self.check_still_wanted(&queued.message, now).await {
             metrics::count_message("opted_out");
-            return self.report(queued, DispatchResult::NotSent { why, not_before: None }, now).await;
+            return self.report(queued, DispatchResult::NotSent { reason: why, not_before: None }, now).await;
         }
         let admitted = self.with_breaker(&route, |breaker, now_ms| breaker.admit(now_ms));
         if let Err(open_ms) = admitted {
             metrics::count_message("held_back");
             let not_before = Some(now.plus_ms(i64::try_from(open_ms).unwrap_or(i64::MAX)));
             let why = KeptBack::GatewayFails.sentence().to_owned();
-            return self.report(queued, DispatchResult::NotSent { why, not_before }, now).await;
+            return self.report(queued, DispatchResult::NotSent { reason: why, not_before }, now).await;
         }
         let is_ready = route.kind.as_ref().map_or(Ok(()), |kind| kind.check_ready());
         if is_ready.is_ok() && queued.message.is_at_most_once && !self.claim(queued).await {

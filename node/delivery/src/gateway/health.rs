@@ -120,10 +120,10 @@ impl GatewayHealth {
                 gateway.last_error.clear();
                 gateway.answered_at = Some(began);
             }
-            DispatchResult::NotSent { why, .. } | DispatchResult::Doubtful { why } => {
+            DispatchResult::NotSent { reason, .. } | DispatchResult::Doubtful { reason } => {
                 gateway.failures = gateway.failures.saturating_add(1);
                 gateway.failing_since = Some(gateway.failing_since.map_or(began, |known| known.min(began)));
-                gateway.last_error.clone_from(why);
+                gateway.last_error.clone_from(reason);
             }
         }
     }
@@ -224,7 +224,7 @@ mod tests {
     }
 
     fn failed() -> DispatchResult {
-        DispatchResult::NotSent { why: "nobody listens".into(), not_before: None }
+        DispatchResult::NotSent { reason: "nobody listens".into(), not_before: None }
     }
 
     const SMS: &str = "sms: {kind: file, path: a}, app: {kind: inbound}";
@@ -240,7 +240,7 @@ mod tests {
         assert_eq!(down_since(1_000), None);
         (0..FAILURES_MAX).for_each(|n| health.note_attempt(&sms, at(1_000 + i64::from(n)), &failed()));
         assert_eq!(down_since(1_005), Some(at(1_000)), "many messages that failed");
-        let refused = DispatchResult::Refused { why: "no such number".into() };
+        let refused = DispatchResult::Refused { reason: "no such number".into() };
         health.note_attempt(&sms, at(1_010), &refused);
         assert_eq!(down_since(2_000), None, "who refuses a message is there");
     }
@@ -280,7 +280,7 @@ mod tests {
         assert_eq!(waiting(150), 1, "the second wait is longer");
         assert_eq!(waiting(400), 0, "given up, or another node's by now");
         health.hand_out(&message("c-2", 1, 400), adapter);
-        let busy = DispatchResult::NotSent { why: "busy".into(), not_before: Some(at(4_000)) };
+        let busy = DispatchResult::NotSent { reason: "busy".into(), not_before: Some(at(4_000)) };
         health.note_result(&message("c-2", 1, 400), &busy);
         assert_eq!(waiting(4_000), 1, "its gateway asked for patience");
     }

@@ -62,7 +62,7 @@ async fn report(router: Arc<Router>, clock: Clock, unsent: UnsentAttempt) {
     let report = DispatchReport {
         contact_id: unsent.contact_id,
         attempt: unsent.attempt,
-        result: DispatchResult::NotSent { why, not_before: None },
+        result: DispatchResult::NotSent { reason: why, not_before: None },
         at: clock(),
     };
     let reported = router.call(&unsent.customer, Command::Dispatched(report), Priority::Event).await;

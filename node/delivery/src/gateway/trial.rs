@@ -44,7 +44,7 @@ impl Trial {
             Some(None) => {}
             None => {
                 let why = format!("node {node}, which sends for this channel, did not respond");
-                self.deliver_result(DispatchResult::Doubtful { why });
+                self.deliver_result(DispatchResult::Doubtful { reason: why });
             }
         }
     }
@@ -80,7 +80,9 @@ impl TestSender {
         self.0.push(queued).ok()?;
         match timeout(patience, result.recv()).await {
             Ok(result) => result,
-            Err(_) => Some(DispatchResult::Doubtful { why: "the gateway did not answer in time".to_owned() }),
+            Err(_) => {
+                Some(DispatchResult::Doubtful { reason: "the gateway did not answer in time".to_owned() })
+            }
         }
     }
 }

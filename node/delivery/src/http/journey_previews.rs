@@ -280,7 +280,7 @@ impl DryRun {
             for message in &outcome.dispatches {
                 self.record_message(message);
                 let result = match message.order.is_some() && self.asked.orders_fail {
-                    true => DispatchResult::Refused { why: "dry run".to_owned() },
+                    true => DispatchResult::Refused { reason: "dry run".to_owned() },
                     false => DispatchResult::Sent,
                 };
                 let (contact_id, attempt) = (message.contact_id.clone(), message.attempt);

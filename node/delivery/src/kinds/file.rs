@@ -38,7 +38,7 @@ impl ChannelKind for FileChannel {
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
             match probe.transport.append(&self.path, Vec::new(), file::test).await {
-                DispatchResult::NotSent { why, .. } | DispatchResult::Doubtful { why } => Err(why),
+                DispatchResult::NotSent { reason, .. } | DispatchResult::Doubtful { reason } => Err(reason),
                 _ => Ok("the file can be written".to_owned()),
             }
         })
@@ -75,7 +75,7 @@ mod tests {
     #[tokio::test]
     async fn lines_in_flight_share_one_write_and_its_result() {
         let (channel, writes) = (FileChannel::default(), RefCell::new(Vec::new()));
-        for result in [DispatchResult::Doubtful { why: "the disk is full".into() }, DispatchResult::Sent] {
+        for result in [DispatchResult::Doubtful { reason: "the disk is full".into() }, DispatchResult::Sent] {
             let write = |lines: Vec<u8>| {
                 writes.borrow_mut().push(String::from_utf8(lines).unwrap());
                 std::future::ready(result.clone())

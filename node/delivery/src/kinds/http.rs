@@ -107,11 +107,11 @@ impl Http {
             return Err(Attempt::hard_bounce(format!("the gateway answered {status}, which matches bounce")));
         }
         let mut result = classify(channel, &response, outgoing);
-        if let DispatchResult::Refused { why } = &mut result
+        if let DispatchResult::Refused { reason } = &mut result
             && (channel.body.is_some() || channel.success != ResponseRule::default())
         {
             let secrets = values.secrets.values().chain(&credential);
-            why.extend(excerpt(&response.body, secrets).map(|text| format!(": {text}")));
+            reason.extend(excerpt(&response.body, secrets).map(|text| format!(": {text}")));
         }
         if result == DispatchResult::Sent && !outgoing.is_test() {
             self.remember_id(outgoing, &response.body).await;
@@ -180,17 +180,17 @@ fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<
     let why = format!("the gateway answered {status}");
     if channel.retry.as_ref().is_some_and(|rule| matches(rule, response) == Some(true)) {
         let why = format!("{why}, which matches retry");
-        return DispatchResult::NotSent { why, not_before: retry_after(&response.headers, now) };
+        return DispatchResult::NotSent { reason: why, not_before: retry_after(&response.headers, now) };
     }
     match (matches(&channel.success, response), result_of_status(status, &response.headers, now)) {
         (Some(true), _) => DispatchResult::Sent,
-        (None, _) => DispatchResult::Doubtful { why: format!("{why} with an incomplete body") },
+        (None, _) => DispatchResult::Doubtful { reason: format!("{why} with an incomplete body") },
         (_, DispatchResult::Sent) => {
-            DispatchResult::Refused { why: format!("{why}, which does not match success") }
+            DispatchResult::Refused { reason: format!("{why}, which does not match success") }
         }
         // A server may redirect after it has acted.
         _ if matches!(status, 302 | 303) && outgoing.message.is_at_most_once => {
-            DispatchResult::Doubtful { why }
+            DispatchResult::Doubtful { reason: why }
         }
         (_, result) => result,
     }

@@ -58,7 +58,7 @@ impl Kafka {
             if topic.brokers.user.is_some() { (attempt.secret, None) } else { (None, attempt.secret) };
         match self.producer(topic, password) {
             Ok(producer) => producer.send(customer, &DeliveryAttempt { secret, ..*attempt }),
-            Err(why) => DispatchResult::NotSent { why, not_before: None },
+            Err(why) => DispatchResult::NotSent { reason: why, not_before: None },
         }
     }
 
@@ -375,7 +375,7 @@ mod tests {
         };
         lead(None);
         match send_to(&kafka, &topic, "ann", b"{}") {
-            DispatchResult::NotSent { why, .. } => assert!(why.contains("has no leader"), "{why}"),
+            DispatchResult::NotSent { reason, .. } => assert!(reason.contains("has no leader"), "{reason}"),
             other => panic!("{other:?}"),
         }
         assert_eq!(send_to(&kafka, &topic, &other, b"{}"), DispatchResult::Sent);
@@ -398,7 +398,7 @@ mod tests {
         let address = brokers.bootstrap_servers();
         let kafka = Kafka::default();
         match send(&kafka, &address, "smss") {
-            DispatchResult::NotSent { why, .. } => assert!(why.contains("smss"), "{why}"),
+            DispatchResult::NotSent { reason, .. } => assert!(reason.contains("smss"), "{reason}"),
             other => panic!("{other:?}"),
         }
         brokers.create_topic("smss", 1, 1).expect("a topic");
@@ -424,7 +424,7 @@ mod tests {
         // The first may be on its way before their end is noticed.
         let _ = send(&kafka, &address, "sms");
         match send(&kafka, &address, "sms") {
-            DispatchResult::NotSent { why, .. } => assert!(why.contains(&address), "{why}"),
+            DispatchResult::NotSent { reason, .. } => assert!(reason.contains(&address), "{reason}"),
             other => panic!("{other:?}"),
         }
     }

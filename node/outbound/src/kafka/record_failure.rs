@@ -57,11 +57,11 @@ impl RecordFailure {
 impl From<RecordFailure> for DispatchResult {
     fn from(failure: RecordFailure) -> Self {
         match failure {
-            RecordFailure::NotStored(why) => DispatchResult::NotSent { why, not_before: None },
+            RecordFailure::NotStored(why) => DispatchResult::NotSent { reason: why, not_before: None },
             RecordFailure::PerhapsStored(why) | RecordFailure::BrokenOff(why) => {
-                DispatchResult::Doubtful { why }
+                DispatchResult::Doubtful { reason: why }
             }
-            RecordFailure::Refused(why) => DispatchResult::Refused { why },
+            RecordFailure::Refused(why) => DispatchResult::Refused { reason: why },
         }
     }
 }

@@ -102,11 +102,11 @@ impl Bind {
             match self.submit_part(part, permanent, is_first.then_some(&self.entrance), until).await {
                 Ok(id) => ids.push(id),
                 Err(Attempt {
-                    result: DispatchResult::NotSent { why, .. } | DispatchResult::Refused { why },
+                    result: DispatchResult::NotSent { reason, .. } | DispatchResult::Refused { reason },
                     is_about_recipient,
                     ..
                 }) if !is_first => {
-                    let why = format!("only {} of {} parts were submitted: {why}", ids.len(), parts.len());
+                    let why = format!("only {} of {} parts were submitted: {reason}", ids.len(), parts.len());
                     return (Attempt { is_about_recipient, ..Attempt::doubtful(why) }, ids);
                 }
                 Err(failure) => return (failure, ids),

@@ -9,7 +9,7 @@ use actors::serving::call::CallResponse;
 use bytes::Bytes;
 use cluster::NodeId;
 pub use cluster::command::PROTOCOL;
-use engine::command::export::{Export, KeptState};
+use engine::command::export::{Export, ExportPayload};
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
@@ -191,16 +191,16 @@ impl From<PeerAnswer> for CallResponse {
         let reply = match reply {
             PeerReply::Plain(reply) => reply,
             PeerReply::Export { view, state } => {
-                Reply::Export(Box::new(Export { view: *view, state: KeptState::Written(state) }))
+                Reply::Export(Box::new(Export { view: *view, state: ExportPayload::Serialized(state) }))
             }
         };
         CallResponse { customer, reply, revision, is_new_customer, shard, epoch }
     }
 }
 
-fn state_as_json(state: &KeptState) -> Result<String, String> {
+fn state_as_json(state: &ExportPayload) -> Result<String, String> {
     match state {
-        KeptState::Here(state) => serde_json::to_string(state).map_err(|error| error.to_string()),
-        KeptState::Written(text) => Ok(text.clone()),
+        ExportPayload::Local(state) => serde_json::to_string(state).map_err(|error| error.to_string()),
+        ExportPayload::Serialized(text) => Ok(text.clone()),
     }
 }

@@ -4,7 +4,7 @@
 //! other customer resumes only after an abort or release here. So despite repeated or late steps, state is absorbed once, and
 //! never while its customer is live.
 
-use crate::command::identity::said;
+use crate::command::identity::identity_outcome;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
@@ -40,7 +40,7 @@ impl Customer {
                     "this merge_id names another merge; send a new one",
                 );
             }
-            return said(IdentityReply::Merge(merge.named(&self.id), merge.unfinished()));
+            return identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished()));
         }
         if self.identity.undone.contains(merge_id) {
             return Outcome::refused(
@@ -78,13 +78,15 @@ impl Customer {
         };
         let opened = IdentityReply::Merge(merge.named(&self.id), merge.unfinished());
         self.identity.merges.push(merge);
-        Outcome { changed: true, ..said(opened) }
+        Outcome { changed: true, ..identity_outcome(opened) }
     }
 
     pub(super) fn absorb(&mut self, proof: u64, kept: &[u8], turn: Turn<'_>) -> Outcome {
-        let Some(merge) = self.identity.merge(proof) else { return said(IdentityReply::NotListed) };
+        let Some(merge) = self.identity.merge(proof) else {
+            return identity_outcome(IdentityReply::NotListed);
+        };
         if merge.stage != MergeStage::Open {
-            return said(IdentityReply::Done);
+            return identity_outcome(IdentityReply::Done);
         }
         let (from, is_sign_in) = (merge.from.clone(), merge.anonymous);
         let Ok(mut other) = Customer::decode(&from, kept) else {
@@ -108,7 +110,7 @@ impl Customer {
         if let Some(merge) = self.identity.merge_mut(proof) {
             (merge.stage, merge.over, merge.depth) = (MergeStage::Absorbed, over, depth);
         }
-        Outcome { changed: true, facts: Vec::from_iter(counts), ..said(IdentityReply::Done) }
+        Outcome { changed: true, facts: Vec::from_iter(counts), ..identity_outcome(IdentityReply::Done) }
     }
 
     pub(super) fn seal_merge(&mut self, proof: u64) -> Outcome {
@@ -116,34 +118,36 @@ impl Customer {
         if absorbed && let Some(merge) = self.identity.merge_mut(proof) {
             merge.stage = MergeStage::Joined;
         }
-        Outcome { changed: absorbed, ..said(IdentityReply::Done) }
+        Outcome { changed: absorbed, ..identity_outcome(IdentityReply::Done) }
     }
 
     /// Too late once the state was taken over: then the answer says where the merge stands.
     pub(super) fn call_off(&mut self, proof: u64) -> Outcome {
         match self.identity.merge(proof) {
-            None => said(IdentityReply::Done),
+            None => identity_outcome(IdentityReply::Done),
             Some(merge) if merge.stage == MergeStage::Open => {
                 self.identity.merges.retain(|merge| merge.proof != proof);
-                Outcome { changed: true, ..said(IdentityReply::Done) }
+                Outcome { changed: true, ..identity_outcome(IdentityReply::Done) }
             }
-            Some(merge) => said(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
+            Some(merge) => identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
         }
     }
 
     pub(super) fn find_merge(&self, merge_id: &Name) -> Outcome {
         match self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
-            Some(merge) => said(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
-            None if self.identity.undone.contains(merge_id) => said(IdentityReply::Done),
-            None => said(IdentityReply::NotListed),
+            Some(merge) => identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
+            None if self.identity.undone.contains(merge_id) => identity_outcome(IdentityReply::Done),
+            None => identity_outcome(IdentityReply::NotListed),
         }
     }
 
     /// Repeated, it gives the same back, with what protects as of now.
     pub(super) fn release(&mut self, proof: u64) -> Outcome {
-        let Some(merge) = self.identity.merge(proof).cloned() else { return said(IdentityReply::NotListed) };
+        let Some(merge) = self.identity.merge(proof).cloned() else {
+            return identity_outcome(IdentityReply::NotListed);
+        };
         let changed = match merge.stage {
-            MergeStage::Open | MergeStage::Absorbed => return said(IdentityReply::NotListed),
+            MergeStage::Open | MergeStage::Absorbed => return identity_outcome(IdentityReply::NotListed),
             MergeStage::Released => false,
             MergeStage::Joined => {
                 let mut merges = std::mem::take(&mut self.identity.merges);
@@ -166,13 +170,13 @@ impl Customer {
             links: came.map(|listed| listed.proof).collect(),
             lost: self.identity.merge(proof).map(|merge| merge.lost.clone()).unwrap_or_default(),
         };
-        Outcome { changed, ..said(IdentityReply::Released(released)) }
+        Outcome { changed, ..identity_outcome(IdentityReply::Released(released)) }
     }
 
     pub(super) fn close_merge(&mut self, proof: u64) -> Outcome {
         let released = self.identity.merge(proof).filter(|merge| merge.stage == MergeStage::Released);
         let Some(merge_id) = released.map(|merge| merge.merge_id.clone()) else {
-            return said(IdentityReply::Done);
+            return identity_outcome(IdentityReply::Done);
         };
         let identity = &mut *self.identity;
         identity.merges.retain(|merge| merge.proof != proof);
@@ -180,7 +184,7 @@ impl Customer {
         identity.undone.push(merge_id);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);
-        Outcome { changed: true, ..said(IdentityReply::Done) }
+        Outcome { changed: true, ..identity_outcome(IdentityReply::Done) }
     }
 
     /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.

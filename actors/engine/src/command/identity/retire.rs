@@ -4,7 +4,7 @@
 //! since they would reach a stranger. For the order of steps, see `actors::serving::identity`.
 
 use crate::command::Reply;
-use crate::command::identity::said;
+use crate::command::identity::identity_outcome;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::merges::{MERGES_MAX, MergeStage};
@@ -23,7 +23,7 @@ impl Customer {
     pub(super) fn retire_id(&mut self, id: &CustomerId, at: Timestamp, turn: Turn<'_>) -> Outcome {
         if *id == self.id {
             return match turn.before.is_empty() {
-                true => said(IdentityReply::NotListed),
+                true => identity_outcome(IdentityReply::NotListed),
                 false => Outcome::refused(
                     "alias_is_the_customer",
                     "the customer's record is stored under this id, and would go to the next owner with it: \
@@ -34,7 +34,7 @@ impl Customer {
         }
         let links: Vec<Link> = self.identity.links(&self.id).collect();
         let Some(link) = links.iter().find(|link| link.alias == *id && link.since <= at) else {
-            return said(IdentityReply::NotListed);
+            return identity_outcome(IdentityReply::NotListed);
         };
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
@@ -49,7 +49,7 @@ impl Customer {
             );
             return Outcome::refused("alias_leads_on", detail);
         }
-        let mut outcome = said(IdentityReply::Noted(link.pointer.clone()));
+        let mut outcome = identity_outcome(IdentityReply::Noted(link.pointer.clone()));
         if let Some(listed) = self.identity.get_mut(id).filter(|listed| listed.state != LinkState::Ending) {
             listed.state = LinkState::Ending;
             outcome.changed = true;

@@ -3,7 +3,7 @@
 //! A record created by an anonymous id is a visitor until a `userId` or an entry point other than Segment's names it. Records
 //! stored by earlier releases count as known. For the order of steps, see `actors::serving::identity`.
 
-use crate::command::identity::said;
+use crate::command::identity::identity_outcome;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
@@ -29,7 +29,7 @@ impl Customer {
             self.identity.anonymous = anonymous;
         }
         let kind = if anonymous { IdKind::Anonymous } else { IdKind::Known };
-        Outcome { changed, ..said(IdentityReply::Kind(kind)) }
+        Outcome { changed, ..identity_outcome(IdentityReply::Kind(kind)) }
     }
 
     /// Makes a visitor a known customer once another entry point has named it.
@@ -68,7 +68,7 @@ impl Customer {
         proofs.sort_unstable();
         proofs.truncate(proofs.len().saturating_sub(ANONYMOUS_IDS_MAX));
         if proofs.is_empty() {
-            return said(IdentityReply::Linked(Vec::new()));
+            return identity_outcome(IdentityReply::Linked(Vec::new()));
         }
         let mut surplus = Vec::new();
         for listed in &mut self.identity.aliases {
@@ -79,7 +79,7 @@ impl Customer {
         }
         let merged = self.identity.merges.iter().filter(|merge| proofs.contains(&merge.proof));
         surplus.extend(merged.map(|merge| merge.link(&self.id)));
-        Outcome { changed: true, ..said(IdentityReply::Linked(surplus)) }
+        Outcome { changed: true, ..identity_outcome(IdentityReply::Linked(surplus)) }
     }
 
     /// The records without those from an SDK that only repeat its newest ones. SDKs put the same consents on every call, and a record

@@ -66,7 +66,7 @@ impl Customer {
         let mut outcome = reply(obstacle);
         // Whatever the obstacle: an earlier round can only have entered treated customers.
         if let Some(exposure) =
-            facts::of_assignment(self.record_run_entry_exposure(entry, journey, turn), turn.now)
+            facts::from_assignment(self.record_run_entry_exposure(entry, journey, turn), turn.now)
         {
             outcome.emit(exposure);
         }

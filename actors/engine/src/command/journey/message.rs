@@ -113,7 +113,7 @@ impl Customer {
             .map_err(|objection| (objection.code, objection.detail))?;
         if let Some(treatment) = treatment {
             let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
-            queued.facts.extend(facts::of_assignment(counts, turn.now));
+            queued.facts.extend(facts::from_assignment(counts, turn.now));
         }
         Ok(queued)
     }

@@ -94,8 +94,8 @@ impl Customer {
         let is_first = |decided: &DecisionEffects| {
             decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
         };
-        let mut moment = self.moment(turn);
-        let (mut request, mut decided) = self.decide_in_turn(&question, turn, &mut moment);
+        let mut moment = self.decision_env(turn);
+        let (mut request, mut decided) = self.decide_across_channels(&question, turn, &mut moment);
         for draw in 1..DRAWS_MAX {
             let was_drawn = decided.decision.arm == Arm::Test && decided.decision.lineage.is_none();
             if is_first(&decided) || !was_drawn {
@@ -103,7 +103,7 @@ impl Customer {
             }
             // Exploring put another one first, which says nothing against this one.
             moment.decision_id = self.next_decision_id(turn.now.plus_ms(draw));
-            (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
+            (request, decided) = self.decide_across_channels(&question, turn, &mut moment);
         }
         if is_first(&decided) {
             let before = self.encode();
@@ -126,7 +126,8 @@ impl Customer {
         let rest = decided.rest.filter(|rest| rest.on_hit == OnQuiet::Defer);
         // The decision's reasons are those of all offers.
         let about = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
-        let alone = self.decide_in_turn(&DecisionRequest { about, ..question }, turn, &mut moment).1.decision;
+        let alone =
+            self.decide_across_channels(&DecisionRequest { about, ..question }, turn, &mut moment).1.decision;
         let code =
             if alone.items.is_empty() { main_reason(&alone.withheld, alone.basis) } else { "outranked" };
         (rest.map_or(later, |rest| NextAttempt::At(rest.until)), Some(code.into()))

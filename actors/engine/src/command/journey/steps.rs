@@ -243,7 +243,7 @@ impl Customer {
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.come_to(&step.id, turn.now);
-        outcome.emit(facts::of_journey(&instance, event, turn.now));
+        outcome.emit(facts::from_journey(&instance, event, turn.now));
         if former.is_some() {
             instance.since = since;
         }
@@ -262,7 +262,7 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        outcome.emit(facts::of_journey(&instance, JourneyEvent::End(&reason), turn.now));
+        outcome.emit(facts::from_journey(&instance, JourneyEvent::End(&reason), turn.now));
         self.journeys.end(instance, reason, turn.now);
     }
 
@@ -295,7 +295,7 @@ impl Customer {
             };
             instance.come_to(&step.id, turn.now);
             let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
-            outcome.emit(facts::of_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
+            outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
             next = self.arrive(&mut instance, journey, &step.action, turn, outcome);
         }
         instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
@@ -341,7 +341,7 @@ impl Customer {
                     instance.goals.push(Name::clone(name));
                     let counts = self.count_goal(&instance.journey, name);
                     outcome.emit(
-                        facts::of_journey(instance, JourneyEvent::Goal(name), turn.now).counting(counts),
+                        facts::from_journey(instance, JourneyEvent::Goal(name), turn.now).counting(counts),
                     );
                 }
                 NextStep::To(*then)
@@ -422,7 +422,7 @@ impl Customer {
     /// Whether caps leave no room for a contact with the offer in any channel that we may begin in.
     pub(super) fn is_capped(&self, offer: &Offer, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
-        let moment = Moment { decision_id: String::new(), ..self.moment(turn) };
+        let moment = Moment { decision_id: String::new(), ..self.decision_env(turn) };
         let is_full = |channel: &Name| {
             let request = outbound(channel);
             let case = Case::new(self, playbook, &request, &moment);
@@ -441,12 +441,12 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
         let present = self.present(playbook, turn.now);
-        let heard = AppliedEvent { playbook, data: &Value::Null, at: turn.now, present };
+        let heard = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now: present };
         let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
         let staged = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &heard));
         let written = staged.unwrap_or_else(|| match value {
-            Some(value) => self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &heard.present),
-            None => self.unset(tag, turn.now, &heard.present),
+            Some(value) => self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &heard.local_now),
+            None => self.unset(tag, turn.now, &heard.local_now),
         });
         if written == TagWrite::Changed {
             self.note_change(number, playbook);
