@@ -61,7 +61,7 @@ use crate::command::event::{Event, EventOutcome};
 use crate::command::export::Export;
 use crate::command::external_contact::ExternalContact;
 use crate::command::journal::{ErasureRequestChange, JournalRecord};
-use crate::command::journey::change_version::JourneyMove;
+use crate::command::journey::change_version::JourneyMigration;
 use crate::command::journey::entry::RunEntry;
 use crate::command::orders::{OrderReceipt, OrderReport};
 use crate::command::outcome::{Outcome, Turn};
@@ -129,7 +129,7 @@ pub enum Command {
     /// Record another system's result of an order.
     ReportOrder(OrderReport),
     /// Migrate the customer from an older version of a journey.
-    MoveJourney(Box<JourneyMove>),
+    MoveJourney(Box<JourneyMigration>),
     /// Resend an abandoned message, given its contact id.
     #[serde(rename = "SendAnew")]
     SendAgain(String),
@@ -358,7 +358,7 @@ impl Customer {
             _ => self.refresh(&turn.active.playbook, turn.now),
         }
         let mut outcome = self.execute(command, turn);
-        self.note_naming(command, &mut outcome);
+        self.promote_visitor(command, &mut outcome);
         // Nothing is sent during a merge, which may still be aborted.
         let may_send = !matches!(command, Command::Identity(_));
         if may_send && outcome.changed && !self.targets.is_empty() {
@@ -385,7 +385,7 @@ impl Customer {
         {
             self.count_waiting(&queue, turn.now, &mut outcome);
         }
-        self.complete_journal(turn, &mut outcome);
+        self.add_journal_facts(turn, &mut outcome);
         self.add_fact_dimensions(turn, &mut outcome);
         self.record_experiment_outcomes(turn, &outcome);
         self.trace_messages(command, turn, &mut outcome);

@@ -356,7 +356,8 @@ fn a_migrated_customer_continues_in_the_active_version_once() {
     ann.active = next.with_former(former.playbook.journeys.iter());
     let moves = |ann: &mut Subject, journey: &str, from: &str, to: &str| {
         let steps = [(from.into(), to.into())].into_iter().collect();
-        let wanted = engine::command::journey::change_version::JourneyMove { journey: journey.into(), steps };
+        let wanted =
+            engine::command::journey::change_version::JourneyMigration { journey: journey.into(), steps };
         ann.apply(&Command::MoveJourney(Box::new(wanted))).reply
     };
     let refused = |reply: Reply| match reply {
@@ -385,7 +386,8 @@ fn who_is_led_to_the_end_has_migrated() {
     let next = learning::active::Active::new(playbook_of(&changed), ann.now);
     ann.active = next.with_former(former.playbook.journeys.iter());
     let steps = [("s1".into(), "end".into())].into_iter().collect();
-    let wanted = engine::command::journey::change_version::JourneyMove { journey: "sports-4g".into(), steps };
+    let wanted =
+        engine::command::journey::change_version::JourneyMigration { journey: "sports-4g".into(), steps };
     ann.apply(&Command::MoveJourney(Box::new(wanted)));
     assert_eq!(ended(&ann), [("sports-4g".into(), "migrated".into())]);
     assert!(!offered(&mut ann, "sports-info"));

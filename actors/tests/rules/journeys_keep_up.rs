@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, at, playbook_of};
 use crate::journeys::{JOURNEYS, at_step, consenting, ended, pass, stands, tag};
-use engine::command::journey::change_version::JourneyMove;
+use engine::command::journey::change_version::JourneyMigration;
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
 use learning::active::Active;
@@ -207,7 +207,7 @@ fn a_wait_that_is_migrated_has_lasted_since_it_began() {
     let shorter = edited("wait: {for: 30d}", "wait: {for: 14d}");
     let migrated = |ann: &mut Subject| {
         let steps = [("rest".into(), "rest".into())].into_iter().collect();
-        let wanted = JourneyMove { journey: "talk".into(), steps };
+        let wanted = JourneyMigration { journey: "talk".into(), steps };
         assert_eq!(
             ann.apply(&Command::MoveJourney(Box::new(wanted))).reply,
             Reply::JourneyMoved { moved: 1 }
@@ -249,7 +249,8 @@ fn who_is_migrated_is_not_sent_the_same_offer_again() {
     pass(&mut ann, 2 * DAY_MS);
     switch(&mut ann, &edited("after: 9d", "after: 8d"));
     let steps = [("keep".into(), "keep".into())].into_iter().collect();
-    let moved = ann.apply(&Command::MoveJourney(Box::new(JourneyMove { journey: "leave".into(), steps })));
+    let moved =
+        ann.apply(&Command::MoveJourney(Box::new(JourneyMigration { journey: "leave".into(), steps })));
     assert_eq!((moved.reply, moved.dispatches.len()), (Reply::JourneyMoved { moved: 1 }, 0));
     let contacts = ann.customer().contacts.iter().count();
     pass(&mut ann, 6 * DAY_MS - HOUR_MS);

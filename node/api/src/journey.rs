@@ -8,7 +8,7 @@ use crate::scan;
 use crate::scan::ScanPage;
 use crate::strict;
 use crate::time::Time;
-use engine::command::journey::change_version::JourneyMove;
+use engine::command::journey::change_version::JourneyMigration;
 use engine::customer::journey::JourneyInstance;
 use playbook::Name;
 use schemars::JsonSchema;
@@ -94,7 +94,7 @@ pub struct JourneyMoveBody {
 
 impl JourneyMoveBody {
     /// As the actors know it.
-    pub fn into_move(self) -> Result<JourneyMove, FieldError> {
+    pub fn into_move(self) -> Result<JourneyMigration, FieldError> {
         limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
         if self.steps.is_empty() || self.steps.len() > STEPS_MAX {
             return Err(FieldError::new("bad_request", format!("steps must hold 1 to {STEPS_MAX} steps")));
@@ -103,7 +103,7 @@ impl JourneyMoveBody {
             limits::check_name("steps", from, NAME_BYTES_MAX)?;
             limits::check_name(&format!("steps.{from}"), to, NAME_BYTES_MAX)?;
         }
-        Ok(JourneyMove { journey: self.journey, steps: self.steps })
+        Ok(JourneyMigration { journey: self.journey, steps: self.steps })
     }
 }
 

@@ -128,7 +128,7 @@ fn reason_now(
     }
     let obstacle = match run.entry() {
         None => customer.forecast(&run.request(&Member::default()), active, now).priority.err(),
-        Some(entry) => customer.entry_obstacle(&entry, active, now).map(str::to_owned),
+        Some(entry) => customer.entry_refusal_code(&entry, active, now).map(str::to_owned),
     };
     let otherwise = match run.ended_by {
         Some(RunEnd::Budget | RunEnd::Done) if run.pace.best_first == Some(true) => BELOW_CUTOFF,

@@ -191,7 +191,7 @@ impl DryRun {
             return is_hidden(rule, customer, playbook, channel, now).then_some(reach);
         }
         if let Some(entry) = &self.entry {
-            let obstacle = customer.entry_obstacle(entry, &self.active, now);
+            let obstacle = customer.entry_refusal_code(entry, &self.active, now);
             let (could_get, enters) =
                 (u64::from(obstacle != Some(ENTRY_CONDITION)), u64::from(obstacle.is_none()));
             reach.out.extend(obstacle.map(|code| (code.to_owned(), 1)));

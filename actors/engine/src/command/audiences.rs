@@ -111,7 +111,10 @@ impl Customer {
             }
             self.stir(tag, playbook);
             let local_now = self.present(playbook, turn.now);
-            self.move_on(None, &AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now });
+            self.advance_lifecycle(
+                None,
+                &AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now },
+            );
             self.advance_journeys(turn, &mut outcome);
         }
         outcome

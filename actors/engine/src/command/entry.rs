@@ -129,7 +129,7 @@ fn apply_to_customer(
             _ => Some(customer.apply(command, turn)),
         },
         _ => Some(match via {
-            Some(via) => customer.apply_for(via, command, turn),
+            Some(via) => customer.apply_via_alias(via, command, turn),
             None => customer.apply(command, turn),
         }),
     };
@@ -166,7 +166,7 @@ fn freeze(customer: &Customer, merge: &MergeRef, turn: Turn<'_>) -> (Outcome, En
         let detail = "the customer to be merged is unknown; to add an id, PUT an alias";
         return (Outcome::refused("unknown_customer", detail), EntryUpdate::Unchanged);
     }
-    if let Some(outcome) = customer.not_to_freeze(merge) {
+    if let Some(outcome) = customer.check_freeze(merge) {
         return (outcome, EntryUpdate::Unchanged);
     }
     let snapshot = customer.encode();
@@ -228,7 +228,7 @@ impl Alias {
                 if is_own_link(proof) && merged.joined =>
             {
                 let restored = Customer::decode(id, &merged.kept).and_then(|mut customer| {
-                    customer.restored(*proof, released)?;
+                    customer.restore_after_split(*proof, released)?;
                     customer.end_log_chain();
                     Ok(customer.snapshot())
                 });

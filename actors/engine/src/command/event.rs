@@ -53,7 +53,7 @@ impl Customer {
         for update in &event_type.updates {
             self.on_update(update, &applied_event, source);
         }
-        self.move_on(Some(&event.kind), &applied_event);
+        self.advance_lifecycle(Some(&event.kind), &applied_event);
         self.recent.record_event(hash, turn.now);
         self.count_event(event, &applied_event, turn, outcome);
         self.count_for_targets(event, &applied_event, turn);

@@ -33,7 +33,7 @@ impl Customer {
             IdentityStep::NoteAnonymousId(alias) => {
                 self.record_alias(alias, None, IdKind::Anonymous, turn.now)
             }
-            IdentityStep::Named(kind) => self.on_named(*kind, turn),
+            IdentityStep::Named(kind) => self.record_id_kind(*kind, turn),
             IdentityStep::OpenSignIn { merge_id, from } => {
                 self.open_merge(merge_id, from, IdKind::Anonymous, turn)
             }
@@ -48,7 +48,7 @@ impl Customer {
             }
             IdentityStep::Absorb { proof, kept: frozen_state } => self.absorb(*proof, frozen_state, turn),
             IdentityStep::SealMerge { proof } => self.seal_merge(*proof),
-            IdentityStep::CallOff { proof } => self.call_off(*proof),
+            IdentityStep::CallOff { proof } => self.abort_merge(*proof),
             IdentityStep::FindMerge { merge_id } => self.find_merge(merge_id),
             IdentityStep::Release { proof } => self.release(*proof),
             IdentityStep::CloseMerge { proof } => self.close_merge(*proof),

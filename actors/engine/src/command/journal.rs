@@ -25,7 +25,7 @@ const ENTRY_COUNT: u64 = 64;
 pub enum JournalRecord {
     /// A customer is erased.
     Erasure(Erasure),
-    /// A token ends.
+    /// A token is revoked.
     Revocation(Revocation),
     /// Addresses change their state on a blocklist.
     Blocklist(BlocklistEntries),
@@ -36,19 +36,19 @@ pub enum JournalRecord {
 pub struct Erasure {
     /// Identifies the key of the hashes.
     pub key_id: Name,
-    /// A keyed hash of each of its ids; none without a journal.
+    /// A keyed hash of each of the customer's ids. Empty without a journal.
     pub hashes: Vec<Name>,
     /// The `subject_hash` that each of its ids has in a warehouse; none without a Parquet feed.
     #[serde(default)]
     pub subject_hashes: Vec<Name>,
 }
 
-/// A token that ends.
+/// A token revocation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revocation {
-    /// Its id.
+    /// The token's id.
     pub token: Name,
-    /// When it ends, in RFC 3339.
+    /// When the token becomes invalid, in RFC 3339.
     pub ends_at: Name,
 }
 
@@ -58,7 +58,7 @@ pub struct BlocklistEntries {
     pub list: Name,
     /// `listed`, `removed`, or the causes of a suppression.
     pub state: Name,
-    /// A whole number. Of two entries the higher stays.
+    /// An integer. The entry with the higher version wins.
     pub version: Name,
     /// A keyed hash of each address.
     pub hashes: Vec<Name>,
@@ -67,13 +67,13 @@ pub struct BlocklistEntries {
 /// A customer's request for erasure is recorded or withdrawn.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasureRequestChange {
-    /// False: it is withdrawn.
+    /// False if the request was withdrawn.
     pub open: bool,
-    /// Microseconds since 1970, as a whole number. Of two changes the higher stays.
+    /// Microseconds since 1970, as an integer. The change with the higher version wins.
     pub version: Name,
     /// The id under which the request is stored. After a merge it differs from the fact's subject.
     pub customer: Name,
-    /// Who made the change.
+    /// The caller who made the change.
     pub by: Name,
 }
 
@@ -96,7 +96,7 @@ impl JournalRecord {
         }
     }
 
-    /// The reserved entry that writes it.
+    /// The id of the reserved entry that writes this record.
     pub fn entry(&self) -> CustomerId {
         let first = match self {
             JournalRecord::Erasure(erasure) => erasure.hashes.first().or(erasure.subject_hashes.first()),
@@ -107,9 +107,9 @@ impl JournalRecord {
         CustomerId::new(&format!("rapport:journal:{number}")).expect("a short id")
     }
 
-    /// Writes the fact. What is stored under the id stays as it is.
+    /// Emits the fact, leaving the stored entry unchanged.
     pub(super) fn write(&self, entry: StoredEntry, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
-        let kept = match entry {
+        let snapshot = match entry {
             StoredEntry::Alias(alias) => alias.encode(),
             StoredEntry::Customer(customer) if !turn.before.is_empty() => customer.snapshot(),
             StoredEntry::Customer(_) => {
@@ -118,34 +118,36 @@ impl JournalRecord {
             }
         };
         let body = match self {
-            JournalRecord::Erasure(it) => {
-                let subject_hashes = (!it.subject_hashes.is_empty()).then(|| it.subject_hashes.clone());
-                let body = FactFields::new().with("key_id", &it.key_id).with("hashes", it.hashes.clone());
+            JournalRecord::Erasure(erasure) => {
+                let subject_hashes =
+                    (!erasure.subject_hashes.is_empty()).then(|| erasure.subject_hashes.clone());
+                let body =
+                    FactFields::new().with("key_id", &erasure.key_id).with("hashes", erasure.hashes.clone());
                 body.with_some("subject_hashes", subject_hashes)
             }
-            JournalRecord::Revocation(it) => {
-                FactFields::new().with("token", &it.token).with("ends_at", &it.ends_at)
+            JournalRecord::Revocation(revocation) => {
+                FactFields::new().with("token", &revocation.token).with("ends_at", &revocation.ends_at)
             }
-            JournalRecord::Blocklist(it) => FactFields::new()
-                .with("list", &it.list)
-                .with("state", &it.state)
-                .with("version", &it.version)
-                .with("hashes", it.hashes.clone()),
+            JournalRecord::Blocklist(entries) => FactFields::new()
+                .with("list", &entries.list)
+                .with("state", &entries.state)
+                .with("version", &entries.version)
+                .with("hashes", entries.hashes.clone()),
         };
         let mut outcome = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         outcome.emit(fact(self.kind(), turn.now, body));
-        (outcome, EntryUpdate::Save(kept))
+        (outcome, EntryUpdate::Save(snapshot))
     }
 }
 
 impl Customer {
-    /// Adds to a turn's facts what only a replay needs.
-    pub(super) fn complete_journal(&self, turn: Turn<'_>, outcome: &mut Outcome) {
+    /// Adds the facts and fields that only a journal replay needs.
+    pub(super) fn add_journal_facts(&self, turn: Turn<'_>, outcome: &mut Outcome) {
         let feeds = &turn.active.playbook.feeds;
         if outcome.facts.is_empty() {
             return;
         }
-        // In a restored store, customers who were merged since the backup are apart again.
+        // In a restored store, customers merged since the backup are separate again.
         for consent in outcome.facts.iter_mut().filter(|fact| fact.kind == FactKind::Consent) {
             let merged = self.identity.links(&self.id).filter(|link| link.merged);
             let ids: Vec<Name> = merged.map(|link| link.alias.as_str().into()).collect();
@@ -153,7 +155,7 @@ impl Customer {
                 consent.personal = std::mem::take(&mut consent.personal).with("merged", ids);
             }
         }
-        // A fact of its own, because that of the order loses its code when the customer is erased.
+        // A separate fact, because the order's fact loses its code when the customer is erased.
         for order in outcome.orders.iter().filter(|_| is_listed(feeds, FactKind::Voucher.word())) {
             if let (Some(pool), Some(code)) = (pool_of(&order.channel), &order.code) {
                 let body = FactFields::new().with("pool", pool).with("code", code);

@@ -9,5 +9,5 @@ mod waits;
 pub(crate) mod message;
 mod text;
 mod order;
-mod reach;
+mod offer;
 pub mod change_version;

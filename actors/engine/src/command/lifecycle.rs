@@ -6,53 +6,63 @@ use crate::customer::tags::TagWrite;
 use playbook::{Move, TagValue};
 
 impl Customer {
-    /// Moves on, after an event of this type or, without one, after tags were loaded.
-    pub(super) fn move_on(&mut self, event: Option<&str>, heard: &AppliedEvent<'_>) {
-        // Moves may go by what models answer, and models by the stage.
-        self.score_again(heard.playbook, heard.local_now.now);
-        let Some(cycle) = &heard.playbook.life_cycle else { return };
+    /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
+    pub(super) fn advance_lifecycle(&mut self, event: Option<&str>, applied_event: &AppliedEvent<'_>) {
+        // Transitions may depend on model scores, and models on the stage.
+        self.score_again(applied_event.playbook, applied_event.local_now.now);
+        let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
         let before = self.life.stage();
         if before.is_none() {
-            self.life.begin(cycle, heard.at);
+            self.life.begin(lifecycle, applied_event.at);
         }
-        let holds = |customer: &Customer, one: &&Move| {
-            one.when.as_ref().is_none_or(|when| when.holds(&heard.rule_inputs(customer)) == Some(true))
+        let holds = |customer: &Customer, transition: &&Move| {
+            transition
+                .when
+                .as_ref()
+                .is_none_or(|when| when.holds(&applied_event.rule_inputs(customer)) == Some(true))
         };
-        let fires = |one: &&Move| one.on.is_some() && one.on.as_deref() == event && holds(self, one);
-        let fired: Vec<&Move> = cycle.moves.iter().filter(fires).collect();
+        let fires = |transition: &&Move| {
+            transition.on.is_some() && transition.on.as_deref() == event && holds(self, transition)
+        };
+        let fired: Vec<&Move> = lifecycle.moves.iter().filter(fires).collect();
         if !fired.is_empty() {
-            self.life.may_move(cycle, fired.into_iter(), heard.at);
+            self.life.may_move(lifecycle, fired.into_iter(), applied_event.at);
         }
-        // Each condition leads on at most once: no circle of conditions turns for ever.
-        for _ in 0..cycle.stages.len() {
-            let Some(now) = self.life.stage() else { break };
-            let place = cycle.stages.iter().position(|stage| stage.name == now.name);
-            let leads = |one: &&Move| {
-                let from_here = one.from.is_empty() || place.is_some_and(|place| one.from.contains(&place));
-                one.on.is_none() && from_here && Some(one.to) != place && holds(self, one)
+        // Bounded by the number of stages, so that a cycle of conditions terminates.
+        for _ in 0..lifecycle.stages.len() {
+            let Some(current) = self.life.stage() else { break };
+            let ix = lifecycle.stages.iter().position(|stage| stage.name == current.name);
+            let applies = |transition: &&Move| {
+                let from_here =
+                    transition.from.is_empty() || ix.is_some_and(|ix| transition.from.contains(&ix));
+                transition.on.is_none() && from_here && Some(transition.to) != ix && holds(self, transition)
             };
-            let Some(next) = cycle.moves.iter().find(leads) else { break };
-            let at = heard.at.max(now.since);
-            self.life.may_move(cycle, std::iter::once(next), at);
-            if self.life.stage().as_ref() == Some(&now) {
+            let Some(next) = lifecycle.moves.iter().find(applies) else { break };
+            let at = applied_event.at.max(current.since);
+            self.life.may_move(lifecycle, std::iter::once(next), at);
+            if self.life.stage().as_ref() == Some(&current) {
                 break;
             }
         }
-        self.show_stage(cycle, heard.playbook);
-        self.score_again(heard.playbook, heard.local_now.now);
+        self.show_stage(lifecycle, applied_event.playbook);
+        self.score_again(applied_event.playbook, applied_event.local_now.now);
     }
 
     /// Sets the stage from an external source.
-    pub(super) fn set_stage(&mut self, value: &TagValue, heard: &AppliedEvent<'_>) -> Option<TagWrite> {
-        let cycle = heard.playbook.life_cycle.as_ref()?;
+    pub(super) fn set_stage(
+        &mut self,
+        value: &TagValue,
+        applied_event: &AppliedEvent<'_>,
+    ) -> Option<TagWrite> {
+        let lifecycle = applied_event.playbook.life_cycle.as_ref()?;
         let TagValue::Enum(value) = value else { return None };
-        let stage = cycle.stages.iter().find(|stage| stage.value == *value)?;
+        let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
         let before = self.life.stage();
-        if !self.life.set(&stage.name, heard.at) {
+        if !self.life.set(&stage.name, applied_event.at) {
             return Some(TagWrite::Kept);
         }
-        self.show_stage(cycle, heard.playbook);
-        let same = before.map(|stage| stage.name) == self.life.stage().map(|stage| stage.name);
-        Some(if same { TagWrite::Refreshed } else { TagWrite::Changed })
+        self.show_stage(lifecycle, applied_event.playbook);
+        let is_same_stage = before.map(|stage| stage.name) == self.life.stage().map(|stage| stage.name);
+        Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
     }
 }

@@ -12,7 +12,7 @@ use playbook::base::origin::Origin;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// Resends as a new contact. A request is decided again; a message is cleared again.
+    /// Resends as a new contact. A request is decided again; a fixed message passes the pre-send checks again.
     pub(super) fn resend_message(&mut self, contact_id: &str, turn: Turn<'_>) -> Outcome {
         let Some(unsent) = self.outbox.abandoned(contact_id).cloned() else {
             let detail = format!("there is no unsent message {contact_id}, or it was already resent");
@@ -22,32 +22,32 @@ impl Customer {
             let detail = "it may have been sent, and counts as sent: it is not sent a second time";
             return Outcome::refused("may_have_been_sent", detail);
         }
-        let of_channel = HoldMarks::of_channel(&unsent.channel);
-        if let Some(hold) = turn.active.holds.against(&of_channel) {
+        let hold_attributes = HoldMarks::of_channel(&unsent.channel);
+        if let Some(hold) = turn.active.holds.against(&hold_attributes) {
             return Outcome::refused(CODE, hold.description());
         }
-        let letter = unsent.letter.map(|letter| *letter);
-        let sent = match letter {
+        let payload = unsent.letter.map(|payload| *payload);
+        let sent = match payload {
             None => {
                 return Outcome::refused(
                     "unknown_message",
                     "it was abandoned by a release that did not store message contents",
                 );
             }
-            Some(OutboundContent::Answer(question)) => {
-                let question = DecisionRequest {
+            Some(OutboundContent::Answer(request)) => {
+                let request = DecisionRequest {
                     request_id: None,
                     contact_key: None,
                     run: None,
                     made_by: Some(Box::new(Origin::Resend)),
-                    ..question
+                    ..request
                 };
-                if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
+                if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
                     return Outcome::unchanged(Reply::Refused(refusal));
                 }
                 let before = self.encode();
                 self.decide_and_reserve(
-                    &PendingRequest { question: &question, since: turn.now, give_up_at: None },
+                    &PendingRequest { question: &request, since: turn.now, give_up_at: None },
                     &before,
                     turn,
                 )

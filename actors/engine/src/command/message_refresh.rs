@@ -3,7 +3,7 @@
 //! The playbook may change while a message waits for quiet hours, a hold or its gateway. A journey's message is then rendered
 //! again, and an offer is decided again, since it was never presented. A message that may have been sent keeps its text and key.
 
-use crate::command::journey::message::Unwritten;
+use crate::command::journey::message::StepTextError;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::MessageToSend;
 use crate::command::unit_reuse::unit_limits;
@@ -52,7 +52,7 @@ impl Customer {
             }
             return false;
         };
-        match self.text_of_step(&contact.offer, step, &contact.purpose, &contact.channel, turn) {
+        match self.render_step_text(&contact.offer, step, &contact.purpose, &contact.channel, turn) {
             Ok((content, _)) => {
                 let charge = self.charge_for(contact, &content, turn);
                 if let Some(contact) = self.contacts.get_mut(contact_id) {
@@ -63,7 +63,7 @@ impl Customer {
                 }
                 true
             }
-            Err(Unwritten::Forgotten) => true,
+            Err(StepTextError::StepRemoved) => true,
             Err(error) => {
                 self.end_message(contact_id, error.code(), error.detail(), turn, outcome);
                 false

@@ -4,7 +4,7 @@
 //! [`super::journey`].
 
 use crate::command::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
-use crate::command::journey::steps::JourneyFacts;
+use crate::command::journey::steps::JourneyInputs;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::ResponseTarget;
 use crate::command::send_and_retry::OutboundMessage;
@@ -136,7 +136,7 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let from_removed_offer = || turn.active.definitions.offer(&cause.offer?.id)?.orders.get(order);
         let template = playbook.orders.get(order).or_else(from_removed_offer)?;
-        let known = JourneyFacts::for_purpose("service", self, None, turn);
+        let known = JourneyInputs::for_purpose("service", self, None, turn);
         let facts = OrderFacts { known, cause: &cause };
         let field = |(field, formula): &(Name, _)| {
             let formula: &playbook::Formula = formula;
@@ -351,7 +351,7 @@ impl Order {
 
 /// What the data of an order may read: the customer, the offer that was accepted, and the events of the journey.
 struct OrderFacts<'a> {
-    known: JourneyFacts<'a>,
+    known: JourneyInputs<'a>,
     cause: &'a OrderCause<'a>,
 }
 

@@ -37,7 +37,7 @@ impl Customer {
     ) -> Option<Sample> {
         let playbook = &*turn.active.playbook;
         let Some(ix) = playbook.offer_ix(subject) else {
-            return self.sample_of_step(subject, request, arm, turn);
+            return self.preview_step(subject, request, arm, turn);
         };
         let moment = self.decision_env(turn);
         let mut case = Case::new(self, playbook, request, &moment);
@@ -61,7 +61,7 @@ impl Customer {
     ) -> Option<(Word, String)> {
         let playbook = &*turn.active.playbook;
         if playbook.offer(subject).is_none() {
-            return self.obstacle_of_step(subject, request, turn);
+            return self.step_withholding_reason(subject, request, turn);
         }
         let about = Some(OfferChoice::Offers([Name::clone(subject)].into_iter().collect()));
         let request = DecisionRequest { about, ..request.clone() };

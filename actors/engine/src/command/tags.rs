@@ -92,14 +92,14 @@ impl Customer {
             }
         }
         if outcome.changed > 0 {
-            self.move_on(None, &heard);
+            self.advance_lifecycle(None, &heard);
         }
         if matters {
             self.changed_for_decisions();
         }
         let changed = outcome.changed > 0 || refreshed;
         let mut outcome = Outcome { changed, ..Outcome::unchanged(Reply::Tags(outcome)) };
-        self.follow_loaded_dates(turn, &mut outcome);
+        self.reschedule_date_waits(turn, &mut outcome);
         self.advance_journeys(turn, &mut outcome);
         outcome
     }

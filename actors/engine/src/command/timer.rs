@@ -45,7 +45,7 @@ impl Customer {
     pub(super) fn on_timer(&mut self, turn: Turn<'_>) -> Outcome {
         let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
         self.orders_due(turn, &mut outcome);
-        self.journeys_due(turn, &mut outcome);
+        self.advance_due_journeys(turn, &mut outcome);
         self.settle_due_requests(turn, &mut outcome);
         self.send_due_messages(turn, &mut outcome);
         self.send_due_billing(turn, &mut outcome);

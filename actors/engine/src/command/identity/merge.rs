@@ -1,6 +1,6 @@
 //! The survivor's side of a merge: starting it, absorbing the other customer's state, and releasing it again.
 //!
-//! The survivor's record is authoritative. State is absorbed only while the merge is open under its original number, and the
+//! The survivor's record is authoritative. State is absorbed only while the merge is open under its original link number, and the
 //! other customer resumes only after an abort or release here. So despite repeated or late steps, state is absorbed once, and
 //! never while its customer is live.
 
@@ -18,9 +18,9 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use std::sync::Arc;
 
-/// Links of a customer at most, those that came with others included.
+/// Maximum links per customer, including those inherited through merges.
 const LINKS_MAX: usize = 256;
-/// How deep merges may lie in each other: each is one more hop for a call.
+/// Maximum nesting depth of merges. Each level adds a hop to id resolution.
 const DEPTH_MAX: u32 = 8;
 
 impl Customer {
@@ -32,7 +32,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Outcome {
         if let Some(merge) = self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
-            // Once the two are one, every id of the one that was taken in leads here.
+            // After the merge, every id of the absorbed customer resolves to this one.
             let is_same = merge.from == *from || merge.stage == MergeStage::Joined && *from == self.id;
             if !is_same {
                 return Outcome::refused(
@@ -76,20 +76,20 @@ impl Customer {
             lost: Vec::new(),
             anonymous,
         };
-        let opened = IdentityReply::Merge(merge.named(&self.id), merge.unfinished());
+        let reply = IdentityReply::Merge(merge.named(&self.id), merge.unfinished());
         self.identity.merges.push(merge);
-        Outcome { changed: true, ..identity_outcome(opened) }
+        Outcome { changed: true, ..identity_outcome(reply) }
     }
 
-    pub(super) fn absorb(&mut self, proof: u64, kept: &[u8], turn: Turn<'_>) -> Outcome {
-        let Some(merge) = self.identity.merge(proof) else {
+    pub(super) fn absorb(&mut self, link_number: u64, frozen_state: &[u8], turn: Turn<'_>) -> Outcome {
+        let Some(merge) = self.identity.merge(link_number) else {
             return identity_outcome(IdentityReply::NotListed);
         };
         if merge.stage != MergeStage::Open {
             return identity_outcome(IdentityReply::Done);
         }
         let (from, is_sign_in) = (merge.from.clone(), merge.anonymous);
-        let Ok(mut other) = Customer::decode(&from, kept) else {
+        let Ok(mut other) = Customer::decode(&from, frozen_state) else {
             return Outcome::refused("corrupt", "the state of the customer to be merged can't be read");
         };
         if is_sign_in && let Err(refusal) = other.prepare_sign_in() {
@@ -102,31 +102,36 @@ impl Customer {
                 format!("together the two would have more than {LINKS_MAX} ids, or merges {DEPTH_MAX} deep");
             return Outcome::refused("too_many_aliases", detail);
         }
-        let counts = self.count_merge(&other, turn);
-        let over = self.unite(&other, &turn.active.playbook, turn.now);
-        let came = other.identity.links(&from).map(|link| ListedAlias::new(&link, Some(proof)));
-        let came: Vec<ListedAlias> = came.collect();
-        self.identity.aliases.extend(came);
-        if let Some(merge) = self.identity.merge_mut(proof) {
-            (merge.stage, merge.over, merge.depth) = (MergeStage::Absorbed, over, depth);
+        let assignment_fact = self.count_merge(&other, turn);
+        let undo = self.unite(&other, &turn.active.playbook, turn.now);
+        let inherited = other.identity.links(&from).map(|link| ListedAlias::new(&link, Some(link_number)));
+        let inherited: Vec<ListedAlias> = inherited.collect();
+        self.identity.aliases.extend(inherited);
+        if let Some(merge) = self.identity.merge_mut(link_number) {
+            (merge.stage, merge.over, merge.depth) = (MergeStage::Absorbed, undo, depth);
         }
-        Outcome { changed: true, facts: Vec::from_iter(counts), ..identity_outcome(IdentityReply::Done) }
+        Outcome {
+            changed: true,
+            facts: Vec::from_iter(assignment_fact),
+            ..identity_outcome(IdentityReply::Done)
+        }
     }
 
-    pub(super) fn seal_merge(&mut self, proof: u64) -> Outcome {
-        let absorbed = self.identity.merge(proof).is_some_and(|merge| merge.stage == MergeStage::Absorbed);
-        if absorbed && let Some(merge) = self.identity.merge_mut(proof) {
+    pub(super) fn seal_merge(&mut self, link_number: u64) -> Outcome {
+        let absorbed =
+            self.identity.merge(link_number).is_some_and(|merge| merge.stage == MergeStage::Absorbed);
+        if absorbed && let Some(merge) = self.identity.merge_mut(link_number) {
             merge.stage = MergeStage::Joined;
         }
         Outcome { changed: absorbed, ..identity_outcome(IdentityReply::Done) }
     }
 
-    /// Too late once the state was taken over: then the answer says where the merge stands.
-    pub(super) fn call_off(&mut self, proof: u64) -> Outcome {
-        match self.identity.merge(proof) {
+    /// Aborts an open merge. If the state has already been absorbed, replies with the merge's stage instead.
+    pub(super) fn abort_merge(&mut self, link_number: u64) -> Outcome {
+        match self.identity.merge(link_number) {
             None => identity_outcome(IdentityReply::Done),
             Some(merge) if merge.stage == MergeStage::Open => {
-                self.identity.merges.retain(|merge| merge.proof != proof);
+                self.identity.merges.retain(|merge| merge.proof != link_number);
                 Outcome { changed: true, ..identity_outcome(IdentityReply::Done) }
             }
             Some(merge) => identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
@@ -141,9 +146,9 @@ impl Customer {
         }
     }
 
-    /// Repeated, it gives the same back, with what protects as of now.
-    pub(super) fn release(&mut self, proof: u64) -> Outcome {
-        let Some(merge) = self.identity.merge(proof).cloned() else {
+    /// Splits off the absorbed state. A retry releases the same data, with up-to-date opt-outs, refusals and contacts.
+    pub(super) fn release(&mut self, link_number: u64) -> Outcome {
+        let Some(merge) = self.identity.merge(link_number).cloned() else {
             return identity_outcome(IdentityReply::NotListed);
         };
         let changed = match merge.stage {
@@ -151,36 +156,37 @@ impl Customer {
             MergeStage::Released => false,
             MergeStage::Joined => {
                 let mut merges = std::mem::take(&mut self.identity.merges);
-                let mut stacked: Vec<&mut MergeUndo> = merges
+                let mut other_undos: Vec<&mut MergeUndo> = merges
                     .iter_mut()
-                    .filter(|other| other.proof != proof)
+                    .filter(|other| other.proof != link_number)
                     .map(|other| &mut other.over)
                     .collect();
-                let lost = self.give_up(&merge.over, &mut stacked);
+                let removed_products = self.give_up(&merge.over, &mut other_undos);
                 self.identity.merges = merges;
-                if let Some(merge) = self.identity.merge_mut(proof) {
-                    (merge.stage, merge.lost) = (MergeStage::Released, lost);
+                if let Some(merge) = self.identity.merge_mut(link_number) {
+                    (merge.stage, merge.lost) = (MergeStage::Released, removed_products);
                 }
                 true
             }
         };
-        let came = self.identity.aliases.iter().filter(|listed| listed.came_with == Some(proof));
+        let inherited =
+            self.identity.aliases.iter().filter(|alias_link| alias_link.came_with == Some(link_number));
         let released = ReleasedState {
             survivor: Arc::from(self.encode()),
-            links: came.map(|listed| listed.proof).collect(),
-            lost: self.identity.merge(proof).map(|merge| merge.lost.clone()).unwrap_or_default(),
+            links: inherited.map(|alias_link| alias_link.proof).collect(),
+            lost: self.identity.merge(link_number).map(|merge| merge.lost.clone()).unwrap_or_default(),
         };
         Outcome { changed, ..identity_outcome(IdentityReply::Released(released)) }
     }
 
-    pub(super) fn close_merge(&mut self, proof: u64) -> Outcome {
-        let released = self.identity.merge(proof).filter(|merge| merge.stage == MergeStage::Released);
+    pub(super) fn close_merge(&mut self, link_number: u64) -> Outcome {
+        let released = self.identity.merge(link_number).filter(|merge| merge.stage == MergeStage::Released);
         let Some(merge_id) = released.map(|merge| merge.merge_id.clone()) else {
             return identity_outcome(IdentityReply::Done);
         };
         let identity = &mut *self.identity;
-        identity.merges.retain(|merge| merge.proof != proof);
-        identity.aliases.retain(|listed| listed.came_with != Some(proof));
+        identity.merges.retain(|merge| merge.proof != link_number);
+        identity.aliases.retain(|alias_link| alias_link.came_with != Some(link_number));
         identity.undone.push(merge_id);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);
@@ -188,7 +194,7 @@ impl Customer {
     }
 
     /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.
-    pub(crate) fn apply_for(&mut self, via: &Via, command: &Command, turn: Turn<'_>) -> Outcome {
+    pub(crate) fn apply_via_alias(&mut self, via: &Via, command: &Command, turn: Turn<'_>) -> Outcome {
         let before = match command {
             Command::PutConsents(_) | Command::ReceiveText(_) => Some(self.consents.history().to_vec()),
             _ => None,
@@ -210,27 +216,32 @@ impl Customer {
     }
 
     /// Restores a merged customer after a split.
-    pub(crate) fn restored(&mut self, proof: u64, released: &ReleasedState) -> Result<(), Unreadable> {
+    pub(crate) fn restore_after_split(
+        &mut self,
+        link_number: u64,
+        released: &ReleasedState,
+    ) -> Result<(), Unreadable> {
         let survivor = Customer::decode(&self.id, &released.survivor)?;
-        let grants = survivor.identity.merge(proof).map(|merge| merge.over.grants()).unwrap_or_default();
+        let grants =
+            survivor.identity.merge(link_number).map(|merge| merge.over.grants()).unwrap_or_default();
         if self.identity.merges.is_empty() {
             self.leave(&survivor, grants, &released.lost);
         } else {
-            // With somebody taken in itself, nobody knows which of the two gave a consent since: it has to be asked again.
+            // This customer contains merges itself, so a consent granted since can't be attributed and must be obtained again.
             self.leave(&survivor, &[], &released.lost);
-            let since: Vec<ConsentRecord> =
+            let later_grants: Vec<ConsentRecord> =
                 grants.iter().filter(|grant| self.consents.is_news(grant)).cloned().collect();
-            self.consents.give_back(&since);
+            self.consents.give_back(&later_grants);
         }
         if !self.trials.results.is_empty() {
             self.trials.results.leave_places();
         }
-        self.identity.aliases.retain(|listed| released.links.contains(&listed.proof));
+        self.identity.aliases.retain(|alias_link| released.links.contains(&alias_link.proof));
         Ok(())
     }
 
-    /// Why the customer can't be taken in now.
-    pub(crate) fn not_to_freeze(&self, merge: &MergeRef) -> Option<Outcome> {
+    /// The refusal or redirect, if the customer can't be frozen for a merge now.
+    pub(crate) fn check_freeze(&self, merge: &MergeRef) -> Option<Outcome> {
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
             return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }

@@ -19,7 +19,7 @@ use playbook::base::value::Name;
 const CODE: &str = "id_retired";
 
 impl Customer {
-    /// Prepares the end of an id that belongs to somebody else since `at`. A link that was made later is the next owner's.
+    /// Starts retiring an id that was reassigned at `at`. A link created later belongs to the new owner and is kept.
     pub(super) fn retire_id(&mut self, id: &CustomerId, at: Timestamp, turn: Turn<'_>) -> Outcome {
         if *id == self.id {
             return match turn.before.is_empty() {
@@ -39,33 +39,35 @@ impl Customer {
         if let Some(unfinished) = self.identity.unfinished(&self.id) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
         }
-        let leads_on = links.iter().filter(|other| other.pointer.customer == *id);
-        let leads_on: Vec<&str> = leads_on.map(|other| other.alias.as_str()).collect();
-        if !leads_on.is_empty() {
+        let dependent_aliases = links.iter().filter(|other| other.pointer.customer == *id);
+        let dependent_aliases: Vec<&str> = dependent_aliases.map(|other| other.alias.as_str()).collect();
+        if !dependent_aliases.is_empty() {
             let detail = format!(
                 "{} came with this id when it was merged, and resolve to the customer through it: remove \
                  them and add them again, then repeat this",
-                leads_on.join(", ")
+                dependent_aliases.join(", ")
             );
             return Outcome::refused("alias_leads_on", detail);
         }
         let mut outcome = identity_outcome(IdentityReply::Noted(link.pointer.clone()));
-        if let Some(listed) = self.identity.get_mut(id).filter(|listed| listed.state != LinkState::Ending) {
-            listed.state = LinkState::Ending;
+        if let Some(alias_link) =
+            self.identity.get_mut(id).filter(|alias_link| alias_link.state != LinkState::Ending)
+        {
+            alias_link.state = LinkState::Ending;
             outcome.changed = true;
         }
         self.cancel_messages_to(link.pointer.line.as_ref(), turn, &mut outcome);
         outcome
     }
 
-    /// Cancels what may go to this line and has not left: all that names it, and all that names no line.
+    /// Cancels unsent messages that could reach this line: those addressed to it, and those without a line.
     fn cancel_messages_to(&mut self, line: Option<&Name>, turn: Turn<'_>, outcome: &mut Outcome) {
-        let may_go_there = |named: Option<&Name>| named.is_none() || named == line;
+        let may_reach_line = |target_line: Option<&Name>| target_line.is_none() || target_line == line;
         let detail = || "it could have reached the next owner of an id that was retired".to_owned();
         let reserved = self.contacts.iter().filter(|contact| {
             contact.direction == Direction::Outbound
                 && contact.state(turn.now) == "reserved"
-                && may_go_there(contact.line.as_ref())
+                && may_reach_line(contact.line.as_ref())
         });
         let reserved: Vec<String> = reserved.map(|contact| contact.id.clone()).collect();
         for contact_id in reserved {
@@ -78,22 +80,22 @@ impl Customer {
                 }
             }
         }
-        if self.outbox.deferred().any(|one| may_go_there(one.question.line.as_ref())) {
+        if self.outbox.deferred().any(|deferred| may_reach_line(deferred.question.line.as_ref())) {
             outcome.changed = true;
-            for deferred in self.outbox.take_requests(|question| may_go_there(question.line.as_ref())) {
+            for deferred in self.outbox.take_requests(|request| may_reach_line(request.line.as_ref())) {
                 self.give_up_request(&deferred.question, CODE, &detail(), turn, outcome);
             }
         }
     }
 
-    /// A customer that was taken in leaves with its id; what the two have in common stays.
-    pub(super) fn forget_merged(&mut self, id: &CustomerId, proof: u64) -> bool {
-        let merge = self.identity.merge(proof);
-        let found = merge.filter(|merge| merge.stage == MergeStage::Joined && merge.from == *id);
-        let Some(found) = found else { return false };
-        let undone = (!found.anonymous).then(|| Name::clone(&found.merge_id));
+    /// Removes a merged id and its merge record. The merged data stays.
+    pub(super) fn forget_merged(&mut self, id: &CustomerId, link_number: u64) -> bool {
+        let merge = self.identity.merge(link_number);
+        let joined = merge.filter(|merge| merge.stage == MergeStage::Joined && merge.from == *id);
+        let Some(joined) = joined else { return false };
+        let undone = (!joined.anonymous).then(|| Name::clone(&joined.merge_id));
         let identity = &mut *self.identity;
-        identity.merges.retain(|merge| merge.proof != proof);
+        identity.merges.retain(|merge| merge.proof != link_number);
         identity.undone.extend(undone);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);

@@ -1,7 +1,7 @@
 //! Anonymous visitors, and the anonymous ids of known customers.
 //!
-//! A record created by an anonymous id is a visitor until a `userId` or an entry point other than Segment's names it. Records
-//! stored by earlier releases count as known. For the order of steps, see `actors::serving::identity`.
+//! A record created by an anonymous id is a visitor until it is addressed by a `userId` or through an entry point other than Segment's.
+//! Records stored by earlier releases count as known. For the order of steps, see `actors::serving::identity`.
 
 use crate::command::identity::identity_outcome;
 use crate::command::outcome::{Outcome, Turn};
@@ -21,7 +21,7 @@ use std::borrow::Cow;
 const VISITOR_IDENTITY_BYTES_MAX: usize = 16;
 
 impl Customer {
-    pub(super) fn on_named(&mut self, kind: IdKind, turn: Turn<'_>) -> Outcome {
+    pub(super) fn record_id_kind(&mut self, kind: IdKind, turn: Turn<'_>) -> Outcome {
         let is_new = turn.before.is_empty();
         let anonymous = kind == IdKind::Anonymous && (is_new || self.is_visitor());
         let changed = is_new || anonymous != self.is_visitor();
@@ -32,16 +32,16 @@ impl Customer {
         Outcome { changed, ..identity_outcome(IdentityReply::Kind(kind)) }
     }
 
-    /// Makes a visitor a known customer once another entry point has named it.
-    pub(crate) fn note_naming(&mut self, command: &Command, outcome: &mut Outcome) {
-        if self.is_visitor() && names_a_person(command) && !matches!(outcome.reply, Reply::Refused(_)) {
+    /// Promotes a visitor to a known customer once another entry point addresses it.
+    pub(crate) fn promote_visitor(&mut self, command: &Command, outcome: &mut Outcome) {
+        if self.is_visitor() && identifies_person(command) && !matches!(outcome.reply, Reply::Refused(_)) {
             self.identity.anonymous = false;
             outcome.changed = true;
         }
     }
 
-    /// Prepares a frozen record for its merge at a sign-in. A visitor's grants stay behind: anybody may have used the browser, and
-    /// they could outdate the customer's withdrawal.
+    /// Prepares a frozen record for merging at sign-in. A visitor's grants are dropped: anyone may have used the browser, and they could
+    /// supersede the customer's withdrawal.
     pub(super) fn prepare_sign_in(&mut self) -> Result<(), CommandError> {
         if !self.is_visitor() {
             let detail = "the anonymous id is a known customer's; a sign-in never merges two customers";
@@ -53,49 +53,50 @@ impl Customer {
         Ok(())
     }
 
-    /// Lists the oldest anonymous ids beyond the limit, to be ended. What was merged from them stays.
+    /// Marks the oldest anonymous ids beyond the limit for removal, and returns them. Their merged data stays.
     pub(super) fn retire_surplus_ids(&mut self) -> Outcome {
         // Only a sealed merge can be dropped.
         let mut unsealed = self.identity.merges.iter().filter(|merge| merge.stage == MergeStage::Absorbed);
         if let Some(unfinished) = unsealed.find_map(|merge| merge.elsewhere(&self.id)) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
         }
-        let aliases = self.identity.aliases.iter().filter(|listed| listed.anonymous);
+        let aliases = self.identity.aliases.iter().filter(|alias_link| alias_link.anonymous);
         let merges = self.identity.merges.iter();
         let merged = merges.filter(|merge| merge.anonymous && merge.stage == MergeStage::Joined);
-        let mut proofs: Vec<u64> =
-            aliases.map(|listed| listed.proof).chain(merged.map(|merge| merge.proof)).collect();
-        proofs.sort_unstable();
-        proofs.truncate(proofs.len().saturating_sub(ANONYMOUS_IDS_MAX));
-        if proofs.is_empty() {
+        let mut link_numbers: Vec<u64> =
+            aliases.map(|alias_link| alias_link.proof).chain(merged.map(|merge| merge.proof)).collect();
+        link_numbers.sort_unstable();
+        link_numbers.truncate(link_numbers.len().saturating_sub(ANONYMOUS_IDS_MAX));
+        if link_numbers.is_empty() {
             return identity_outcome(IdentityReply::Linked(Vec::new()));
         }
         let mut surplus = Vec::new();
-        for listed in &mut self.identity.aliases {
-            if listed.anonymous && proofs.contains(&listed.proof) {
-                listed.state = LinkState::Ending;
-                surplus.push(listed.link());
+        for alias_link in &mut self.identity.aliases {
+            if alias_link.anonymous && link_numbers.contains(&alias_link.proof) {
+                alias_link.state = LinkState::Ending;
+                surplus.push(alias_link.link());
             }
         }
-        let merged = self.identity.merges.iter().filter(|merge| proofs.contains(&merge.proof));
+        let merged = self.identity.merges.iter().filter(|merge| link_numbers.contains(&merge.proof));
         surplus.extend(merged.map(|merge| merge.link(&self.id)));
         Outcome { changed: true, ..identity_outcome(IdentityReply::Linked(surplus)) }
     }
 
-    /// The records without those from an SDK that only repeat its newest ones. SDKs put the same consents on every call, and a record
-    /// for each would fill the customer.
+    /// Drops SDK consent records that only repeat the SDK's latest ones. SDKs attach the same consents to every call, which would fill the
+    /// history.
     pub(crate) fn without_sdk_repeats<'a>(&self, records: &'a [ConsentRecord]) -> Cow<'a, [ConsentRecord]> {
         if !records.iter().any(is_from_segment) {
             return Cow::Borrowed(records);
         }
-        let repeats = |record: &ConsentRecord| {
+        let is_repeat = |record: &ConsentRecord| {
             let history = self.consents.history().iter().rev();
-            let of_purpose = history.filter(|known| is_same_word(&known.purpose, &record.purpose));
-            let mut newest = of_purpose.take_while(|known| is_from_segment(known));
-            let last = newest.find(|known| known.channel == record.channel || known.state != record.state);
-            is_from_segment(record) && last.is_some_and(|known| known.state == record.state)
+            let same_purpose = history.filter(|existing| is_same_word(&existing.purpose, &record.purpose));
+            let mut newest = same_purpose.take_while(|existing| is_from_segment(existing));
+            let last =
+                newest.find(|existing| existing.channel == record.channel || existing.state != record.state);
+            is_from_segment(record) && last.is_some_and(|existing| existing.state == record.state)
         };
-        records.iter().filter(|record| !repeats(record)).cloned().collect()
+        records.iter().filter(|record| !is_repeat(record)).cloned().collect()
     }
 
     pub(crate) fn is_visitor(&self) -> bool {
@@ -108,7 +109,7 @@ fn is_from_segment(record: &ConsentRecord) -> bool {
 }
 
 /// Whether a caller other than an SDK writes to the record by its id. Reads, timers, receipts and the scans of campaigns do not.
-fn names_a_person(command: &Command) -> bool {
+fn identifies_person(command: &Command) -> bool {
     match command {
         Command::Events(events) => events.iter().any(|event| event.source != SEGMENT_SOURCE),
         Command::PatchTags(patch) => patch.source != SEGMENT_SOURCE,

@@ -5,7 +5,7 @@
 //! describe the present.
 
 use crate::command::event::AppliedEvent;
-use crate::command::journey::steps::JourneyFacts;
+use crate::command::journey::steps::JourneyInputs;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Reply, facts};
 use crate::customer::Customer;
@@ -31,7 +31,7 @@ const NOT_ROLLED_OUT: &str = "not_rolled_out";
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct RunEntry {
     pub journey: Name,
-    /// When the round began. An entry since then is the round's own, so a repeated command has no effect.
+    /// When the round started. Any later entry is attributed to this round, which makes the command idempotent.
     pub since: Timestamp,
     /// `None` in a preview.
     pub run: Option<RunRound>,
@@ -40,10 +40,10 @@ pub struct RunEntry {
 }
 
 impl Customer {
-    /// The run takes the place of the entry's event. The entry's `when` and `reentry` apply as ever.
+    /// Enters the journey, with the run replacing the entry event. The entry's `when` and `reentry` still apply.
     pub(crate) fn on_run_entry(&mut self, entry: &RunEntry, turn: Turn<'_>) -> Outcome {
-        let reply = |obstacle: Option<&str>| {
-            Outcome::unchanged(Reply::JourneyEntered { refusal_code: obstacle.map(str::to_owned) })
+        let reply = |refusal_code: Option<&str>| {
+            Outcome::unchanged(Reply::JourneyEntered { refusal_code: refusal_code.map(str::to_owned) })
         };
         let Some(journey) = turn.active.playbook.journeys.get(&entry.journey) else {
             return Outcome::refused(
@@ -59,12 +59,12 @@ impl Customer {
             return reply(None);
         }
         let checked = self.check_run_entry(entry, journey, turn);
-        let obstacle = checked.as_ref().err().copied();
-        if matches!(obstacle, Some(ENTRY_CONDITION | NOT_ROLLED_OUT)) {
-            return reply(obstacle);
+        let refusal_code = checked.as_ref().err().copied();
+        if matches!(refusal_code, Some(ENTRY_CONDITION | NOT_ROLLED_OUT)) {
+            return reply(refusal_code);
         }
-        let mut outcome = reply(obstacle);
-        // Whatever the obstacle: an earlier round can only have entered treated customers.
+        let mut outcome = reply(refusal_code);
+        // Count the exposure even if entry is refused for another reason: an earlier round can only have entered treated customers.
         if let Some(exposure) =
             facts::from_assignment(self.record_run_entry_exposure(entry, journey, turn), turn.now)
         {
@@ -75,30 +75,36 @@ impl Customer {
                 entered_by: entry.run.clone(),
                 ..JourneyInstance::new(journey, key, turn.now)
             };
-            self.begin(instance, journey, turn, &mut outcome);
+            self.start_journey(instance, journey, turn, &mut outcome);
             self.advance_journeys(turn, &mut outcome);
         }
         outcome
     }
 
-    /// The code of what would keep a run from entering the customer, who is refreshed to `now`.
-    pub fn entry_obstacle(&self, entry: &RunEntry, active: &Active, now: Timestamp) -> Option<&'static str> {
+    /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to `now`.
+    pub fn entry_refusal_code(
+        &self,
+        entry: &RunEntry,
+        active: &Active,
+        now: Timestamp,
+    ) -> Option<&'static str> {
         let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
         self.check_run_entry(entry, journey, Turn { active, now, before: &[], left: &[], addresses: None })
             .err()
     }
 
-    /// The key of the new instance, or the code of the obstacle.
+    /// The key of the new instance, or the reason code if entry is refused.
     fn check_run_entry(
         &self,
         entry: &RunEntry,
         journey: &Journey,
         turn: Turn<'_>,
     ) -> Result<Option<Name>, &'static str> {
-        let facts = JourneyFacts::of(self, journey, None, turn);
-        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
-        let key = key_of(journey, &facts).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
-        let is_control = |of: &RunRound| is_in_run_control(&of.run, entry.control_buckets, self.id());
+        let inputs = JourneyInputs::new(self, journey, None, turn);
+        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        let key = instance_key(journey, &inputs).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
+        let is_control =
+            |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
         if journey.is_archived || !journey.lets_in(self.id()) {
             Err(NOT_ROLLED_OUT)
         } else if !self.may_enter(journey, key.as_ref(), turn) {
@@ -114,30 +120,30 @@ impl Customer {
 
     /// Whether the customer has entered the journey in this round.
     pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
-        let under_way = self.journeys.under_way.iter().map(|one| (&one.journey, one.entered_at));
-        let past = self.journeys.past.iter().map(|one| (&one.journey, one.entered_at));
-        under_way.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
+        let running = self.journeys.under_way.iter().map(|instance| (&instance.journey, instance.entered_at));
+        let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
+        running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
     }
 
     /// Resumes the journeys that wait for this event, and enters those that it triggers.
     pub(crate) fn advance_journeys_on_event(
         &mut self,
         kind: &str,
-        heard: &AppliedEvent<'_>,
+        applied_event: &AppliedEvent<'_>,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        let listening = turn.active.playbook.journeys.on_event(kind);
+        let subscribed = turn.active.playbook.journeys.on_event(kind);
         let journeys: Vec<&Arc<Journey>> =
-            listening.filter(|journey| !journey.entry.is_history(heard.at, turn.now)).collect();
+            subscribed.filter(|journey| !journey.entry.is_history(applied_event.at, turn.now)).collect();
         if journeys.is_empty() && self.stirred.is_still() && self.journeys.is_idle() {
             return;
         }
-        // Their rules read what time alone has moved, too.
+        // Journey rules may also read tags that change with time alone.
         self.refresh(&turn.active.playbook, turn.now);
-        let event = CurrentEvent { kind, data: heard.data, at: heard.at };
-        self.go_on_with(&event, turn, outcome);
-        self.enter_some(&journeys, Some(&event), turn, outcome);
+        let event = CurrentEvent { kind, data: applied_event.data, at: applied_event.at };
+        self.resume_on_event(&event, turn, outcome);
+        self.enter_eligible(&journeys, Some(&event), turn, outcome);
         self.advance_journeys(turn, outcome);
     }
 
@@ -147,39 +153,41 @@ impl Customer {
             if self.stirred.is_still() {
                 return;
             }
-            let stirred = std::mem::take(&mut self.stirred);
-            self.go_on_when_true(turn, outcome);
-            let journeys = turn.active.playbook.journeys.on_change(&stirred.tags, stirred.products);
-            self.enter_some(&journeys, None, turn, outcome);
+            let changes = std::mem::take(&mut self.stirred);
+            self.resume_on_change(turn, outcome);
+            let journeys = turn.active.playbook.journeys.on_change(&changes.tags, changes.products);
+            self.enter_eligible(&journeys, None, turn, outcome);
         }
         self.stirred = crate::customer::journey::ChangedTags::default();
     }
 
-    fn enter_some(
+    fn enter_eligible(
         &mut self,
         journeys: &[&Arc<Journey>],
         event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        let mut open: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
+        let mut candidates: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
         for journey in journeys {
-            let facts = JourneyFacts::of(self, journey, event, turn);
-            let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
-            let Some(key) =
-                key_of(journey, &facts).filter(|key| holds && self.may_enter(journey, key.as_ref(), turn))
+            let inputs = JourneyInputs::new(self, journey, event, turn);
+            let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+            let Some(key) = instance_key(journey, &inputs)
+                .filter(|key| holds && self.may_enter(journey, key.as_ref(), turn))
             else {
                 continue;
             };
-            let worth = journey.worth.as_ref().and_then(|worth| worth.value(&facts)).unwrap_or(0.0);
-            match open.iter_mut().find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
+            let worth = journey.worth.as_ref().and_then(|worth| worth.value(&inputs)).unwrap_or(0.0);
+            match candidates
+                .iter_mut()
+                .find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
             {
                 Some(other) if worth > other.2 => *other = (journey, key, worth),
                 Some(_) => {}
-                None => open.push((journey, key, worth)),
+                None => candidates.push((journey, key, worth)),
             }
         }
-        for (journey, key, _) in open {
+        for (journey, key, _) in candidates {
             if self.journeys.under_way.len() >= INSTANCES_MAX {
                 let journey = Name::clone(&journey.id);
                 self.journeys.turned_away = Some(MissedJourney { journey, at: turn.now });
@@ -191,18 +199,18 @@ impl Customer {
             if let Some(event) = event {
                 instance.remember_event(journey, event.data);
             }
-            self.begin(instance, journey, turn, outcome);
+            self.start_journey(instance, journey, turn, outcome);
         }
     }
 
     fn may_enter(&self, journey: &Journey, key: Option<&Name>, turn: Turn<'_>) -> bool {
         let journeys = &self.journeys;
-        let is_in = journeys.under_way.iter().any(|one| {
-            (one.journey == journey.id && one.key.as_ref() == key)
-                || (one.group.is_some() && one.group == journey.group)
+        let is_running = journeys.under_way.iter().any(|instance| {
+            (instance.journey == journey.id && instance.key.as_ref() == key)
+                || (instance.group.is_some() && instance.group == journey.group)
         });
         let last = journeys.last_entry(&journey.id, key);
-        !is_in
+        !is_running
             && !journey.is_archived
             && journey.lets_in(self.id())
             && last.is_none_or(|last| match journey.entry.reentry {
@@ -216,7 +224,7 @@ impl Customer {
     }
 }
 
-/// An event, while journeys look at it.
+/// The event being evaluated by journeys.
 pub(crate) struct CurrentEvent<'a> {
     pub kind: &'a str,
     pub data: &'a Value,
@@ -224,9 +232,9 @@ pub(crate) struct CurrentEvent<'a> {
 }
 
 /// The instance key; `None`: the journey requires one and the event has none.
-pub(super) fn key_of(journey: &Journey, facts: &JourneyFacts<'_>) -> Option<Option<Name>> {
+pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Option<Option<Name>> {
     let Reentry::PerKey(key) = &journey.entry.reentry else { return Some(None) };
-    let text = match key.scalar(facts)? {
+    let text = match key.scalar(inputs)? {
         Scalar::Text(text) | Scalar::Word(text) => text.to_owned(),
         Scalar::Int(int) => int.to_string(),
         Scalar::Number(number) => number.to_string(),

@@ -17,49 +17,49 @@ use playbook::base::word::Word;
 use playbook::channels::PREFERRED;
 use playbook::journeys::MessageStep;
 
-/// What became of a message.
+/// The result of a message step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageOutcome {
-    /// It waits to be sent.
-    Yes,
-    /// A cap leaves no room, or too many contacts are still needed.
+    /// The message is in the outbox.
+    Queued,
+    /// A cap or the customer's contact capacity is exhausted.
     Capped,
-    /// It may not, or can't, be sent.
-    No,
+    /// The message is not allowed or can't be sent.
+    Withheld,
 }
 
-/// Why a step writes nothing.
+/// The reason why a step produces no message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Unwritten {
+pub(crate) enum StepTextError {
     /// The step no longer exists.
-    Forgotten,
-    /// Its text can't be rendered.
+    StepRemoved,
+    /// The text can't be rendered.
     Unrenderable(RenderError),
     /// The message is obsolete: this rule no longer holds.
-    Pointless(String),
+    Obsolete(String),
 }
 
-impl Unwritten {
-    /// Its code in the list of unsent messages.
+impl StepTextError {
+    /// The code shown in the list of unsent messages.
     pub fn code(&self) -> Word {
         match self {
-            Unwritten::Forgotten | Unwritten::Unrenderable(_) => NO_TEXT,
-            Unwritten::Pointless(_) => "not_applicable",
+            StepTextError::StepRemoved | StepTextError::Unrenderable(_) => NO_TEXT,
+            StepTextError::Obsolete(_) => "not_applicable",
         }
     }
 
     pub fn detail(&self) -> String {
         match self {
-            Unwritten::Forgotten => "its step is no longer in the playbook".into(),
-            Unwritten::Unrenderable(why) => why.detail(),
-            Unwritten::Pointless(rule) => format!("it is sent only while {rule}"),
+            StepTextError::StepRemoved => "its step is no longer in the playbook".into(),
+            StepTextError::Unrenderable(error) => error.detail(),
+            StepTextError::Obsolete(rule) => format!("it is sent only while {rule}"),
         }
     }
 }
 
 impl Customer {
     /// Queues the step's message, or records why it is withheld.
-    pub(super) fn send(
+    pub(super) fn run_message_step(
         &mut self,
         instance: &JourneyInstance,
         step: &MessageStep,
@@ -69,16 +69,16 @@ impl Customer {
         match self.queue_step_message(instance, step, turn) {
             Ok(queued) => {
                 outcome.absorb(queued);
-                MessageOutcome::Yes
+                MessageOutcome::Queued
             }
             Err((code, detail)) => {
-                let channel = self.channel_of_step(step, turn);
+                let channel = self.step_channel(step, turn);
                 let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
                 self.record_not_sent(withheld, outcome);
                 if matches!(code, "cap" | CONTACTS_FULL) {
                     MessageOutcome::Capped
                 } else {
-                    MessageOutcome::No
+                    MessageOutcome::Withheld
                 }
             }
         }
@@ -91,15 +91,15 @@ impl Customer {
         step: &MessageStep,
         turn: Turn<'_>,
     ) -> Result<Outcome, (Word, String)> {
-        let writer = WritingStep {
+        let step_ref = WritingStep {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),
             event: instance.event.clone(),
         };
-        let channel = self.channel_of_step(step, turn);
+        let channel = self.step_channel(step, turn);
         let (content, treatment) = self
-            .text_of_step(&instance.journey, &writer, &step.purpose, &channel, turn)
-            .map_err(|why| (why.code(), why.detail()))?;
+            .render_step_text(&instance.journey, &step_ref, &step.purpose, &channel, turn)
+            .map_err(|error| (error.code(), error.detail()))?;
         let message = MessageToSend {
             key: message_key(instance, instance.step_count),
             channel: step.channel.clone(),
@@ -109,7 +109,7 @@ impl Customer {
             origin: Some(instance.origin()),
         };
         let mut queued = self
-            .send_step_message(&message, Some(&writer), turn)
+            .send_step_message(&message, Some(&step_ref), turn)
             .map_err(|objection| (objection.code, objection.detail))?;
         if let Some(treatment) = treatment {
             let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
@@ -119,24 +119,24 @@ impl Customer {
     }
 
     /// The step's channel, or the customer's first choice.
-    fn channel_of_step(&self, step: &MessageStep, turn: Turn<'_>) -> Name {
+    fn step_channel(&self, step: &MessageStep, turn: Turn<'_>) -> Name {
         let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
         step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into())
     }
 
-    /// The journey and the step that sent a message, while the customer is in the journey and remembers the step.
+    /// The journey and step that sent a message, if the instance is still running and the step is in its trail.
     pub fn sending_step(&self, contact_id: &str) -> Option<(&Name, &Name)> {
-        self.journeys.under_way().find_map(|way| {
-            let mut steps = way.trail.iter().rev().zip((1..=way.step_count).rev());
+        self.journeys.under_way().find_map(|instance| {
+            let mut steps = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
             let ((step, _), _) =
-                steps.find(|(_, count)| self.message_id(&message_key(way, *count)) == *contact_id)?;
-            Some((&way.journey, step))
+                steps.find(|(_, count)| self.message_id(&message_key(instance, *count)) == *contact_id)?;
+            Some((&instance.journey, step))
         })
     }
 }
 
 /// A unique key for each message of an instance.
-pub(super) fn message_key(way: &JourneyInstance, step_count: u32) -> String {
-    let key = way.key.as_deref().unwrap_or_default();
-    format!("{}\n{key}\n{}\n{step_count}", way.journey, way.entered_at.ms())
+pub(super) fn message_key(instance: &JourneyInstance, step_count: u32) -> String {
+    let key = instance.key.as_deref().unwrap_or_default();
+    format!("{}\n{key}\n{}\n{step_count}", instance.journey, instance.entered_at.ms())
 }

@@ -17,7 +17,7 @@ use playbook::journeys::{Action, ORDER_CODE, OrderStep};
 
 impl Customer {
     /// Places the order and waits, unless this acceptance has already placed it or the instance is still waiting for it.
-    pub(super) fn arrive_at_order(
+    pub(super) fn enter_order_step(
         &mut self,
         instance: &mut JourneyInstance,
         journey: &Journey,
@@ -25,24 +25,27 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) -> NextStep {
-        let way = JourneyRef::from(&*instance);
-        let is_of_turn = |order: &Order| outcome.orders.iter().any(|one| one.key == order.key);
-        let is_taken_up = |order: &&Order| match &order.journey {
-            Some(other) => *other == way && order.is_open(),
-            None => is_of_turn(order),
+        let journey_ref = JourneyRef::from(&*instance);
+        let is_from_this_turn = |order: &Order| outcome.orders.iter().any(|other| other.key == order.key);
+        let is_reusable = |order: &&Order| match &order.journey {
+            Some(other) => *other == journey_ref && order.is_open(),
+            None => is_from_this_turn(order),
         };
-        let mut alike = self.orders().all().iter().filter(|order| order.order == step.order);
-        let known = alike.find(is_taken_up).map(|order| Name::clone(&order.key));
-        let order = Marketing::step(&journey.id, &journey.purpose, &turn.active.playbook, turn.now);
-        if known.is_none() && order.holdout_of(self.id()).is_some() && !self.was_promised(instance, journey) {
+        let mut same_type = self.orders().all().iter().filter(|order| order.order == step.order);
+        let existing_key = same_type.find(is_reusable).map(|order| Name::clone(&order.key));
+        let marketing = Marketing::step(&journey.id, &journey.purpose, &turn.active.playbook, turn.now);
+        if existing_key.is_none()
+            && marketing.holdout_of(self.id()).is_some()
+            && !self.was_promised(instance, journey)
+        {
             return step.otherwise.map_or_else(|| NextStep::End("holdout".into()), NextStep::To);
         }
-        match known.and_then(|key| self.billing.orders.get_mut(&key)) {
-            Some(order) => order.journey = Some(way),
+        match existing_key.and_then(|key| self.billing.orders.get_mut(&key)) {
+            Some(order) => order.journey = Some(journey_ref),
             None => {
                 let cause = OrderCause {
                     key: format!("{}\n{}", self.id(), message_key(instance, instance.step_count)),
-                    journey: Some(way),
+                    journey: Some(journey_ref),
                     event: &instance.event,
                     ..OrderCause::default()
                 };
@@ -52,10 +55,10 @@ impl Customer {
         self.evaluate_order(instance, step, turn)
     }
 
-    /// Whether the customer accepted an offer of this journey, or was sent its marketing, before a holdout came between.
+    /// Whether the customer accepted an offer of this journey, or was sent its marketing, before the holdout applied.
     fn was_promised(&self, instance: &JourneyInstance, journey: &Journey) -> bool {
-        let mut taken = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
-        taken.any(|((step, at), count)| match journey.step(step).map(|step| &step.action) {
+        let mut visited = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
+        visited.any(|((step, at), count)| match journey.step(step).map(|step| &step.action) {
             Some(Action::Offer(step)) => [ResponseBy::Customer, ResponseBy::Agent].into_iter().any(|by| {
                 self.refusals.received_after(at.plus_ms(-1), (ResponseKind::Accepted, by), &step.offer)
             }),
@@ -67,7 +70,7 @@ impl Customer {
         })
     }
 
-    /// Orders have come further: journeys that wait for their results go on.
+    /// Resumes the journeys that wait for an order's result.
     pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.journeys.is_idle() {
             return;
@@ -79,7 +82,7 @@ impl Customer {
         self.advance_journeys(turn, outcome);
     }
 
-    /// Where the order leads now. An order that nobody knows can't have been done.
+    /// Chooses the next step from the order's state. An unknown order counts as failed.
     pub(super) fn evaluate_order(
         &self,
         instance: &mut JourneyInstance,

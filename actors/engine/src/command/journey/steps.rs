@@ -5,7 +5,7 @@
 
 use super::entry::CurrentEvent;
 use super::message::MessageOutcome;
-use super::reach::withheld_offer;
+use super::offer::withheld_offer;
 use crate::command::event::AppliedEvent;
 use crate::command::facts::{self, JourneyEvent};
 use crate::command::outcome::{Outcome, Turn};
@@ -32,45 +32,45 @@ use std::sync::Arc;
 const STEPS_PER_TURN_MAX: usize = 128;
 /// The timer interval of an instance whose version is not available.
 pub(super) const DEFINITION_RETRY_MS: i64 = HOUR_MS;
-/// Written beside the tags that steps set.
+/// The source recorded for tags that steps set.
 const SOURCE: &str = "journey";
 
-/// What the rules of a journey may read.
-pub(crate) struct JourneyFacts<'a> {
+/// The inputs of a journey's rules.
+pub(crate) struct JourneyInputs<'a> {
     customer: &'a Customer,
     playbook: &'a Playbook,
     event: Option<&'a CurrentEvent<'a>>,
     now: Timestamp,
-    pub(super) reads_tags: bool,
+    pub(super) may_read_tags: bool,
 }
 
-impl<'a> JourneyFacts<'a> {
-    /// Without consent to profiling every tag is missing, unless the journey serves.
-    pub fn of(
+impl<'a> JourneyInputs<'a> {
+    /// Without consent to profiling, all tags read as missing, except in service journeys.
+    pub fn new(
         customer: &'a Customer,
         journey: &Journey,
         event: Option<&'a CurrentEvent<'a>>,
         turn: Turn<'a>,
     ) -> Self {
-        JourneyFacts::for_purpose(&journey.purpose, customer, event, turn)
+        JourneyInputs::for_purpose(&journey.purpose, customer, event, turn)
     }
 
-    /// The same for something with a purpose of its own.
+    /// Uses the given purpose instead of the journey's.
     pub fn for_purpose(
         purpose: &str,
         customer: &'a Customer,
         event: Option<&'a CurrentEvent<'a>>,
         turn: Turn<'a>,
     ) -> Self {
-        let reads_tags = is_service(purpose)
+        let may_read_tags = is_service(purpose)
             || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
-        JourneyFacts { customer, playbook: &turn.active.playbook, event, now: turn.now, reads_tags }
+        JourneyInputs { customer, playbook: &turn.active.playbook, event, now: turn.now, may_read_tags }
     }
 }
 
-impl Facts for JourneyFacts<'_> {
+impl Facts for JourneyInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        if self.reads_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
+        if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
@@ -86,7 +86,7 @@ impl Facts for JourneyFacts<'_> {
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.reads_tags.then(|| self.customer.refusals.has(past, self.now))
+        self.may_read_tags.then(|| self.customer.refusals.has(past, self.now))
     }
 
     fn now(&self) -> Timestamp {
@@ -94,18 +94,18 @@ impl Facts for JourneyFacts<'_> {
     }
 }
 
-/// Where a journey goes on.
+/// The transition that a step selects.
 pub(super) enum NextStep {
-    /// It stays where it is.
+    /// Remain at the current step.
     Stay,
     To(StepTarget),
-    /// It ends for this reason.
+    /// End the journey with this reason.
     End(Name),
 }
 
 impl Customer {
-    /// Begins at the first step.
-    pub(super) fn begin(
+    /// Starts an instance at the first step.
+    pub(super) fn start_journey(
         &mut self,
         mut instance: JourneyInstance,
         journey: &Arc<Journey>,
@@ -125,14 +125,14 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        if !self.journeys.under_way.iter().any(|one| one.offer.as_deref() == Some(offer)) {
+        if !self.journeys.under_way.iter().any(|instance| instance.offer.as_deref() == Some(offer)) {
             return;
         }
         self.advance_each_instance(turn, outcome, |_, instance, _, action| match action {
             Action::Offer(step) if *step.offer == *offer => match kind {
                 ResponseKind::Accepted => NextStep::To(step.accept),
                 ResponseKind::Rejected => NextStep::To(step.reject),
-                ResponseKind::Ignored => after_silence(instance, step),
+                ResponseKind::Ignored => on_ignored(instance, step),
                 _ => NextStep::Stay,
             },
             _ => NextStep::Stay,
@@ -140,8 +140,8 @@ impl Customer {
         self.advance_journeys(turn, outcome);
     }
 
-    /// What is due by now goes on, whenever it was due.
-    pub(crate) fn journeys_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    /// Advances every instance whose timer is due or overdue.
+    pub(crate) fn advance_due_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.journeys.next_at().is_none_or(|at| at > turn.now) {
             return;
         }
@@ -152,20 +152,20 @@ impl Customer {
             match action {
                 Action::Wait(wait) => customer.evaluate_wait(instance, journey, wait, turn),
                 Action::Offer(step) => {
-                    if let Some(later) = step.capped.filter(|_| instance.is_capped) {
-                        return NextStep::To(later.then);
+                    if let Some(capped_branch) = step.capped.filter(|_| instance.is_capped) {
+                        return NextStep::To(capped_branch.then);
                     }
-                    if let Some(until) = customer.answer_awaited_until(&step.offer) {
+                    if let Some(until) = customer.response_deadline(&step.offer) {
                         instance.due_at = Some(until);
                         return NextStep::Stay;
                     }
-                    after_silence(instance, step)
+                    on_ignored(instance, step)
                 }
                 Action::Order(step) => customer.evaluate_order(instance, step, turn),
                 Action::Message(step) if instance.is_capped => {
-                    NextStep::To(step.capped.map_or(step.otherwise, |later| later.then))
+                    NextStep::To(step.capped.map_or(step.otherwise, |capped_branch| capped_branch.then))
                 }
-                // A step that did not come to its end in one turn.
+                // The instance hit the limit of steps per turn.
                 Action::Branch(_)
                 | Action::Message(_)
                 | Action::SetTag { .. }
@@ -184,38 +184,38 @@ impl Customer {
         outcome: &mut Outcome,
         next: impl Fn(&Customer, &mut JourneyInstance, &Journey, &Action) -> NextStep,
     ) {
-        let mut place = 0;
-        let mut left = self.journeys.under_way.len();
-        while left > 0 {
-            left -= 1;
-            let Some(mut instance) = self.journeys.under_way.get(place).cloned() else { return };
+        let mut ix = 0;
+        let mut remaining = self.journeys.under_way.len();
+        while remaining > 0 {
+            remaining -= 1;
+            let Some(mut instance) = self.journeys.under_way.get(ix).cloned() else { return };
             if let Some((newer, target)) = migration_target(&instance, turn) {
-                self.switch_journey_version(place, &newer, target, turn, outcome);
+                self.switch_journey_version(ix, &newer, target, turn, outcome);
                 continue;
             }
             let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
                 if instance.due_at.is_some_and(|at| at <= turn.now) {
-                    self.journeys.under_way[place].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    self.journeys.under_way[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
                     outcome.changed = true;
                 }
-                place += 1;
+                ix += 1;
                 continue;
             };
             let step = journey.step(&instance.step);
-            let leads = step.map_or(NextStep::End("definition_gone".into()), |step| {
+            let next_step = step.map_or(NextStep::End("definition_gone".into()), |step| {
                 next(self, &mut instance, &journey, &step.action)
             });
-            match leads {
+            match next_step {
                 NextStep::Stay => {
-                    if self.journeys.under_way.get(place) != Some(&instance) {
-                        self.journeys.under_way[place] = instance;
+                    if self.journeys.under_way.get(ix) != Some(&instance) {
+                        self.journeys.under_way[ix] = instance;
                         outcome.changed = true;
                     }
-                    place += 1;
+                    ix += 1;
                 }
-                leads => {
-                    self.take_out(place, outcome);
-                    self.run_steps(instance, &journey, leads, turn, outcome);
+                next_step => {
+                    self.remove_instance(ix, outcome);
+                    self.run_steps(instance, &journey, next_step, turn, outcome);
                 }
             }
         }
@@ -225,21 +225,21 @@ impl Customer {
     /// sent twice.
     pub(super) fn switch_journey_version(
         &mut self,
-        place: usize,
+        ix: usize,
         newer: &Arc<Journey>,
         target: StepTarget,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        let Some(mut instance) = self.journeys.under_way.get(place).cloned() else { return };
-        self.take_out(place, outcome);
+        let Some(mut instance) = self.journeys.under_way.get(ix).cloned() else { return };
+        self.remove_instance(ix, outcome);
         let Some(step) = target.and_then(|ix| newer.steps.get(ix)) else {
             return self.end_journey(instance, "migrated".into(), turn, outcome);
         };
         let former = turn.active.journey(&instance.journey, &instance.version);
         let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
         let former = former.filter(|former| is_same_wait(former, &step.action));
-        let (since, asks_at) = (instance.since, instance.asks_at);
+        let (since, next_attempt_at) = (instance.since, instance.asks_at);
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.come_to(&step.id, turn.now);
@@ -247,10 +247,10 @@ impl Customer {
         if former.is_some() {
             instance.since = since;
         }
-        let next = self.arrive(&mut instance, newer, &step.action, turn, outcome);
+        let next = self.enter_step(&mut instance, newer, &step.action, turn, outcome);
         let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
         if was_sent && instance.asks_at.is_some() {
-            instance.asks_at = asks_at;
+            instance.asks_at = next_attempt_at;
         }
         self.run_steps(instance, newer, next, turn, outcome);
     }
@@ -266,8 +266,8 @@ impl Customer {
         self.journeys.end(instance, reason, turn.now);
     }
 
-    fn take_out(&mut self, place: usize, outcome: &mut Outcome) {
-        let instance = self.journeys.under_way.remove(place);
+    fn remove_instance(&mut self, ix: usize, outcome: &mut Outcome) {
+        let instance = self.journeys.under_way.remove(ix);
         outcome.changed = true;
         if instance.offer.is_some() {
             // Another offer may be the top recommendation now.
@@ -275,7 +275,7 @@ impl Customer {
         }
     }
 
-    /// Goes on until a step waits or the journey ends.
+    /// Runs steps until one waits or the journey ends.
     fn run_steps(
         &mut self,
         mut instance: JourneyInstance,
@@ -296,14 +296,14 @@ impl Customer {
             instance.come_to(&step.id, turn.now);
             let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
             outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
-            next = self.arrive(&mut instance, journey, &step.action, turn, outcome);
+            next = self.enter_step(&mut instance, journey, &step.action, turn, outcome);
         }
         instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
         self.journeys.under_way.push(instance);
     }
 
-    /// Does what the step does on arrival.
-    fn arrive(
+    /// Runs a step's action on entry.
+    fn enter_step(
         &mut self,
         instance: &mut JourneyInstance,
         journey: &Journey,
@@ -313,26 +313,27 @@ impl Customer {
     ) -> NextStep {
         match action {
             Action::Wait(wait) => self.evaluate_wait(instance, journey, wait, turn),
-            Action::Branch(ways) => {
-                let facts = JourneyFacts::of(self, journey, None, turn);
-                let holds = |when: &Rule| when.holds(&facts) == Some(true);
-                let taken = ways.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
+            Action::Branch(branches) => {
+                let inputs = JourneyInputs::new(self, journey, None, turn);
+                let holds = |when: &Rule| when.holds(&inputs) == Some(true);
+                let taken = branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
                 NextStep::To(taken.and_then(|(_, then)| *then))
             }
-            Action::Offer(step) => self.arrive_at_offer(instance, step, turn, outcome),
-            Action::Message(step) => match self.send(instance, step, turn, outcome) {
-                MessageOutcome::Yes => NextStep::To(step.then),
+            Action::Offer(step) => self.enter_offer_step(instance, step, turn, outcome),
+            Action::Message(step) => match self.run_message_step(instance, step, turn, outcome) {
+                MessageOutcome::Queued => NextStep::To(step.then),
                 MessageOutcome::Capped if step.capped.is_some() => {
                     instance.is_capped = true;
-                    instance.due_at = step.capped.map(|later| turn.now.plus_ms(later.after_ms));
+                    instance.due_at =
+                        step.capped.map(|capped_branch| turn.now.plus_ms(capped_branch.after_ms));
                     NextStep::Stay
                 }
-                MessageOutcome::Capped | MessageOutcome::No => NextStep::To(step.otherwise),
+                MessageOutcome::Capped | MessageOutcome::Withheld => NextStep::To(step.otherwise),
             },
-            Action::Order(step) => self.arrive_at_order(instance, journey, step, turn, outcome),
+            Action::Order(step) => self.enter_order_step(instance, journey, step, turn, outcome),
             Action::SetTag { tags, then } => {
                 for (number, value) in tags {
-                    self.set_by_journey(*number, value.as_ref(), turn);
+                    self.set_tag_from_step(*number, value.as_ref(), turn);
                 }
                 NextStep::To(*then)
             }
@@ -351,15 +352,15 @@ impl Customer {
     }
 
     /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
-    fn answer_awaited_until(&self, offer: &str) -> Option<Timestamp> {
-        let about = |awaited: &&AwaitedAnswer| {
-            self.contacts.get(&awaited.contact_id).is_some_and(|contact| *contact.offer == *offer)
+    fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
+        let is_for_offer = |window: &&AwaitedAnswer| {
+            self.contacts.get(&window.contact_id).is_some_and(|contact| *contact.offer == *offer)
         };
-        self.outbox.awaited().iter().filter(about).map(|awaited| awaited.until).next()
+        self.outbox.awaited().iter().filter(is_for_offer).map(|window| window.until).next()
     }
 
-    /// Makes the offer a candidate. One that was refused for good is not offered again: the journey goes its other way.
-    fn arrive_at_offer(
+    /// Makes the offer a candidate. If it was refused permanently, takes the rejection branch instead.
+    fn enter_offer_step(
         &mut self,
         instance: &mut JourneyInstance,
         step: &OfferStep,
@@ -380,27 +381,27 @@ impl Customer {
             withhold(self, instance, "refused");
             return NextStep::To(step.reject);
         }
-        let mut silent_at = instance.since.plus_ms(step.ignore.after_ms);
-        // Who comes from another version may have been silent for longer than this one waits.
-        if silent_at <= turn.now && instance.since < turn.now {
-            match self.answer_awaited_until(&step.offer).filter(|until| *until > turn.now) {
-                Some(until) => silent_at = until,
-                None => return after_silence(instance, step),
+        let mut ignored_at = instance.since.plus_ms(step.ignore.after_ms);
+        // An instance migrated from another version may already have waited longer than this step allows.
+        if ignored_at <= turn.now && instance.since < turn.now {
+            match self.response_deadline(&step.offer).filter(|until| *until > turn.now) {
+                Some(until) => ignored_at = until,
+                None => return on_ignored(instance, step),
             }
         }
-        instance.due_at = Some(silent_at);
+        instance.due_at = Some(ignored_at);
         // A control group of the journey's use case is held out of its offers, whatever use case those have.
-        let alone = Marketing::offer(offer, playbook, turn.now);
+        let standalone = Marketing::offer(offer, playbook, turn.now);
         let is_held_out = |marketing: Marketing<'_>| marketing.holdout_of(self.id()).is_some();
-        if is_held_out(alone.in_journey(&instance.journey)) && !is_held_out(alone) {
+        if is_held_out(standalone.in_journey(&instance.journey)) && !is_held_out(standalone) {
             withhold(self, instance, "holdout");
             return NextStep::Stay;
         }
         instance.offer = Some(Name::clone(&step.offer));
         instance.asks_at = step.send.is_some().then_some(turn.now);
-        if let Some(later) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+        if let Some(capped_branch) = step.capped.filter(|_| self.is_capped(offer, turn)) {
             instance.is_capped = true;
-            instance.due_at = Some(turn.now.plus_ms(later.after_ms));
+            instance.due_at = Some(turn.now.plus_ms(capped_branch.after_ms));
             instance.asks_at = None;
             withhold(self, instance, "cap");
         }
@@ -409,54 +410,56 @@ impl Customer {
     }
 
     fn has_refused(&self, offer: &Offer, playbook: &Playbook, now: Timestamp) -> bool {
-        let refused = |channel: &str| {
+        let is_refused_in = |channel: &str| {
             let suppressed = self.refusals.against(offer, playbook, channel, now);
             suppressed.is_some_and(|suppressed| suppressed.until.is_none())
         };
-        match channels_of(offer, playbook) {
-            channels if channels.is_empty() => refused(""),
-            channels => channels.iter().all(|channel| refused(channel)),
+        match offer_channels(offer, playbook) {
+            channels if channels.is_empty() => is_refused_in(""),
+            channels => channels.iter().all(|channel| is_refused_in(channel)),
         }
     }
 
-    /// Whether caps leave no room for a contact with the offer in any channel that we may begin in.
+    /// Whether caps block the offer in every outbound channel.
     pub(super) fn is_capped(&self, offer: &Offer, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
-        let moment = Moment { decision_id: String::new(), ..self.decision_env(turn) };
+        let env = Moment { decision_id: String::new(), ..self.decision_env(turn) };
         let is_full = |channel: &Name| {
-            let request = outbound(channel);
-            let case = Case::new(self, playbook, &request, &moment);
-            let found = case.find_full_cap_or_quiet_hours(offer);
-            matches!(found, Some(ExclusionReason::Cap(_) | ExclusionReason::ContactsFull))
+            let request = outbound_request(channel);
+            let cx = Case::new(self, playbook, &request, &env);
+            let exclusion = cx.find_full_cap_or_quiet_hours(offer);
+            matches!(exclusion, Some(ExclusionReason::Cap(_) | ExclusionReason::ContactsFull))
         };
-        let may_begin =
-            |channel: &&Name| playbook.channels.get(*channel).is_none_or(|known| !known.inbound_only);
-        let channels = channels_of(offer, playbook);
-        let mut open = channels.iter().filter(may_begin).peekable();
-        open.peek().is_some() && open.all(is_full)
+        let allows_outbound =
+            |channel: &&Name| playbook.channels.get(*channel).is_none_or(|config| !config.inbound_only);
+        let channels = offer_channels(offer, playbook);
+        let mut outbound_channels = channels.iter().filter(allows_outbound).peekable();
+        outbound_channels.peek().is_some() && outbound_channels.all(is_full)
     }
 
-    /// Sets a tag, or removes it. The stage of the life cycle is one as well, and what a tag says may lead on to another stage.
-    fn set_by_journey(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
+    /// Sets or removes a tag. The tag may be the lifecycle stage itself, or trigger a stage transition.
+    fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
         let playbook = &turn.active.playbook;
         let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
-        let present = self.present(playbook, turn.now);
-        let heard = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now: present };
+        let local_now = self.present(playbook, turn.now);
+        let applied_event = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now };
         let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
-        let staged = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &heard));
-        let written = staged.unwrap_or_else(|| match value {
-            Some(value) => self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &heard.local_now),
-            None => self.unset(tag, turn.now, &heard.local_now),
+        let stage_write = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &applied_event));
+        let write = stage_write.unwrap_or_else(|| match value {
+            Some(value) => {
+                self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &applied_event.local_now)
+            }
+            None => self.unset(tag, turn.now, &applied_event.local_now),
         });
-        if written == TagWrite::Changed {
+        if write == TagWrite::Changed {
             self.note_change(number, playbook);
-            self.move_on(None, &heard);
+            self.advance_lifecycle(None, &applied_event);
         }
     }
 }
 
-/// Counts the silence; so many times it is followed, then the journey ends.
-fn after_silence(instance: &mut JourneyInstance, step: &OfferStep) -> NextStep {
+/// Counts a missing response. Takes the ignore branch up to `times_max` times, then ends the journey.
+fn on_ignored(instance: &mut JourneyInstance, step: &OfferStep) -> NextStep {
     let count = instance.count_ignored();
     match step.ignore.times_max {
         Some(times_max) if count > times_max => NextStep::End("ignored".into()),
@@ -483,16 +486,16 @@ fn migration_target(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<J
     Some((Arc::clone(newer), *target))
 }
 
-fn channels_of(offer: &Offer, playbook: &Playbook) -> Vec<Name> {
+fn offer_channels(offer: &Offer, playbook: &Playbook) -> Vec<Name> {
     match offer.channels.is_empty() {
         true => {
-            let speaks = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
-            speaks.map(|(name, _)| Name::clone(name)).collect()
+            let message_channels = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
+            message_channels.map(|(name, _)| Name::clone(name)).collect()
         }
         false => offer.channels.to_vec(),
     }
 }
 
-fn outbound(channel: &Name) -> DecisionRequest {
+fn outbound_request(channel: &Name) -> DecisionRequest {
     DecisionRequest { limit: 1, ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound) }
 }

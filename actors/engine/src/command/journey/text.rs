@@ -1,7 +1,7 @@
 //! The text of a message step: in the customer's language and experiment arm, for sending or for a preview.
 
-use super::message::Unwritten;
-use super::steps::JourneyFacts;
+use super::message::StepTextError;
+use super::steps::JourneyInputs;
 use crate::command::outcome::Turn;
 use crate::command::sample::{Sample, no_profiling};
 use crate::command::send_and_retry::MessageToSend;
@@ -24,37 +24,40 @@ use playbook::{Contents, Journey, Name, Value};
 
 impl Customer {
     /// Renders a step's text as it is stored. Also returns the customer's arm, if an experiment tests this text.
-    pub(crate) fn text_of_step(
+    pub(crate) fn render_step_text(
         &self,
         journey: &Name,
-        writer: &WritingStep,
+        step_ref: &WritingStep,
         purpose: &Name,
         channel: &str,
         turn: Turn<'_>,
-    ) -> Result<(Value, Option<Treatment>), Unwritten> {
-        let (journey, message) = writing_step(journey, writer, turn).ok_or(Unwritten::Forgotten)?;
+    ) -> Result<(Value, Option<Treatment>), StepTextError> {
+        let (journey, message) =
+            find_message_step(journey, step_ref, turn).ok_or(StepTextError::StepRemoved)?;
         let request = DecisionRequest::plain(channel, Direction::Outbound);
-        let facts = self.facts_of_step(journey, purpose, &request, turn);
-        check_while(message, &facts)?;
-        let (key, own) =
-            (step_key(&journey.id, &writer.step), Contents::of([(ANY_CHANNEL, &message.content)]));
-        let (renderer, voice) = (renderer(message, &facts, &writer.event), Voice::of(&facts));
-        let content = voice.content(&own, &message.variants, channel).ok_or(Unwritten::Forgotten)?;
-        let rendered = renderer.content(content).map_err(Unwritten::Unrenderable)?;
+        let inputs = self.step_inputs(journey, purpose, &request, turn);
+        check_only_while(message, &inputs)?;
+        let (key, default_contents) =
+            (step_key(&journey.id, &step_ref.step), Contents::of([(ANY_CHANNEL, &message.content)]));
+        let (renderer, localiser) = (renderer(message, &inputs, &step_ref.event), Voice::of(&inputs));
+        let content = localiser
+            .content(&default_contents, &message.variants, channel)
+            .ok_or(StepTextError::StepRemoved)?;
+        let rendered = renderer.content(content).map_err(StepTextError::Unrenderable)?;
         if rendered.content.is_blank() {
-            return Err(Unwritten::Unrenderable(RenderError::Missing));
+            return Err(StepTextError::Unrenderable(RenderError::Missing));
         }
-        let of_arm = |arm| voice.arm_content(arm, &key, &message.variants, channel);
-        let dealt = arm_of(&facts, turn)
-            .filter(|dealt| dealt.experiment.arms.iter().any(|arm| of_arm(arm).is_some()));
+        let arm_content = |arm| localiser.arm_content(arm, &key, &message.variants, channel);
+        let assignment = assigned_arm(&inputs, turn)
+            .filter(|assignment| assignment.experiment.arms.iter().any(|arm| arm_content(arm).is_some()));
         // The step's own text decides who gets a message, so that all arms reach the same customers.
-        let tested = dealt.and_then(|dealt| renderer.content(of_arm(dealt.arm)?).ok());
-        let rendered = tested.filter(|one| !one.content.is_blank()).unwrap_or(rendered);
-        Ok((rendered.reference.unwrap_or(rendered.content), dealt.as_ref().map(Treatment::of)))
+        let arm_text = assignment.and_then(|assignment| renderer.content(arm_content(assignment.arm)?).ok());
+        let rendered = arm_text.filter(|text| !text.content.is_blank()).unwrap_or(rendered);
+        Ok((rendered.reference.unwrap_or(rendered.content), assignment.as_ref().map(Treatment::of)))
     }
 
-    /// No event has led to a preview, so event fields are labelled without counting as missing.
-    pub(crate) fn sample_of_step(
+    /// Renders a step's message for a preview. There is no triggering event, so event fields are labelled but not reported as missing.
+    pub(crate) fn preview_step(
         &self,
         key: &str,
         request: &DecisionRequest,
@@ -62,51 +65,68 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<Sample> {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
-        let facts = self.facts_of_step(journey, &message.purpose, request, turn);
-        let (renderer, own) =
-            (renderer(message, &facts, &[]), Contents::of([(ANY_CHANNEL, &message.content)]));
+        let inputs = self.step_inputs(journey, &message.purpose, request, turn);
+        let (renderer, default_contents) =
+            (renderer(message, &inputs, &[]), Contents::of([(ANY_CHANNEL, &message.content)]));
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
             missing.retain(|name| name.starts_with("t."));
             Sample { content, script: String::new(), missing }
         };
-        let own = sample(renderer.voice.content(&own, &message.variants, &request.channel)?);
-        let dealt =
-            arm.or_else(|| arm_of(&facts, turn).filter(|_| self.is_known() && own.missing.is_empty()));
-        let tested = dealt.and_then(|dealt| {
-            renderer.voice.arm_content(dealt.arm, key, &message.variants, &request.channel)
+        let default_sample =
+            sample(renderer.voice.content(&default_contents, &message.variants, &request.channel)?);
+        let assignment = arm.or_else(|| {
+            assigned_arm(&inputs, turn).filter(|_| self.is_known() && default_sample.missing.is_empty())
         });
-        Some(tested.map(sample).filter(|one| arm.is_some() || one.missing.is_empty()).unwrap_or(own))
+        let arm_content = assignment.and_then(|assignment| {
+            renderer.voice.arm_content(assignment.arm, key, &message.variants, &request.channel)
+        });
+        Some(
+            arm_content
+                .map(sample)
+                .filter(|arm_sample| arm.is_some() || arm_sample.missing.is_empty())
+                .unwrap_or(default_sample),
+        )
     }
 
     /// Why the step would withhold its message if the customer reached it now.
-    pub(crate) fn obstacle_of_step(
+    pub(crate) fn step_withholding_reason(
         &self,
         key: &str,
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> Option<(Word, String)> {
         let (journey, _, step) = turn.active.playbook.message_step(key)?;
-        let facts = self.facts_of_step(journey, &step.purpose, request, turn);
-        let Sample { content, missing, .. } = self.sample_of_step(key, request, None, turn)?;
-        let unwritten = match (check_while(step, &facts), missing.into_iter().next()) {
-            (Err(unwritten), _) => unwritten,
-            (_, Some(_)) if facts.basis == Basis::ContextOnly => return Some(no_profiling()),
-            (_, Some(name)) => Unwritten::Unrenderable(RenderError::Unknown(name)),
-            _ if content.is_blank() => Unwritten::Unrenderable(RenderError::Missing),
+        let inputs = self.step_inputs(journey, &step.purpose, request, turn);
+        let Sample { content, missing, .. } = self.preview_step(key, request, None, turn)?;
+        let error = match (check_only_while(step, &inputs), missing.into_iter().next()) {
+            (Err(error), _) => error,
+            (_, Some(_)) if inputs.basis == Basis::ContextOnly => return Some(no_profiling()),
+            (_, Some(name)) => StepTextError::Unrenderable(RenderError::Unknown(name)),
+            _ if content.is_blank() => StepTextError::Unrenderable(RenderError::Missing),
             _ => {
-                let (channel, purpose, about) =
+                let (channel, purpose, subject) =
                     (Some(request.channel.clone()), step.purpose.clone(), journey.id.clone());
-                let message =
-                    MessageToSend { key: key.to_owned(), channel, purpose, about, content, origin: None };
-                return self.clone().send_message(&message, turn).err().map(|why| (why.code, why.detail));
+                let message = MessageToSend {
+                    key: key.to_owned(),
+                    channel,
+                    purpose,
+                    about: subject,
+                    content,
+                    origin: None,
+                };
+                return self
+                    .clone()
+                    .send_message(&message, turn)
+                    .err()
+                    .map(|objection| (objection.code, objection.detail));
             }
         };
-        Some((unwritten.code(), unwritten.detail()))
+        Some((error.code(), error.detail()))
     }
 
     /// A service journey may use the customer's tags whatever the message's purpose.
-    fn facts_of_step<'a>(
+    fn step_inputs<'a>(
         &'a self,
         journey: &Journey,
         purpose: &str,
@@ -114,43 +134,43 @@ impl Customer {
         turn: Turn<'a>,
     ) -> CaseFacts<'a> {
         let purpose = if journey.is_service() { &*journey.purpose } else { purpose };
-        let reads_tags = JourneyFacts::for_purpose(purpose, self, None, turn).reads_tags;
+        let may_read_tags = JourneyInputs::for_purpose(purpose, self, None, turn).may_read_tags;
         CaseFacts {
-            basis: if reads_tags { Basis::Full } else { Basis::ContextOnly },
+            basis: if may_read_tags { Basis::Full } else { Basis::ContextOnly },
             ..self.facts_at(request, turn)
         }
     }
 }
 
-fn check_while(message: &MessageStep, facts: &CaseFacts<'_>) -> Result<(), Unwritten> {
-    let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(facts) != Some(true)) else {
+fn check_only_while(message: &MessageStep, inputs: &CaseFacts<'_>) -> Result<(), StepTextError> {
+    let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(inputs) != Some(true)) else {
         return Ok(());
     };
     // A tag may have become private since this version of the journey was published.
     let text = rule.public_text();
-    let mut tags = rule.reads_tags().filter_map(|number| facts.playbook.tags.get(&number));
+    let mut tags = rule.reads_tags().filter_map(|number| inputs.playbook.tags.get(&number));
     let names_private_tag = tags.any(|tag| tag.private && text.contains(&format!("t.{}", tag.id)));
-    Err(Unwritten::Pointless(if names_private_tag { "its condition holds" } else { text }.to_owned()))
+    Err(StepTextError::Obsolete(if names_private_tag { "its condition holds" } else { text }.to_owned()))
 }
 
-fn arm_of<'a>(facts: &CaseFacts<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
-    assign(facts, &Vec::from_iter(turn.left.iter().cloned().chain(experiment_states(turn.active))))
+fn assigned_arm<'a>(inputs: &CaseFacts<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
+    assign(inputs, &Vec::from_iter(turn.left.iter().cloned().chain(experiment_states(turn.active))))
 }
 
 fn renderer<'a>(
     message: &'a MessageStep,
-    facts: &'a CaseFacts<'a>,
+    inputs: &'a CaseFacts<'a>,
     event: &'a [(Name, Value)],
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let voice = Voice::of(facts);
+    let localiser = Voice::of(inputs);
     let fields = move |name: &str| {
         let field = name.strip_prefix("event.").unwrap_or(name);
-        Operand::of_event(&event.iter().find(|(known, _)| **known == *field)?.1, &voice)
+        Operand::of_event(&event.iter().find(|(key, _)| **key == *field)?.1, &localiser)
     };
     Renderer {
-        facts: *facts,
+        facts: *inputs,
         event,
-        voice,
+        voice: localiser,
         conditions: &message.conditions,
         fields,
         gaps: GapPolicy::RenderNothing,
@@ -158,15 +178,17 @@ fn renderer<'a>(
 }
 
 /// The step from the active playbook or, if removed there, from the customer's version.
-fn writing_step<'a>(
+fn find_message_step<'a>(
     journey: &Name,
-    writer: &WritingStep,
+    step_ref: &WritingStep,
     turn: Turn<'a>,
 ) -> Option<(&'a Journey, &'a MessageStep)> {
-    let in_force = turn.active.playbook.journeys.get(journey);
-    let of_version = turn.active.journey(journey, &writer.version);
-    in_force.into_iter().chain(of_version).find_map(|journey| match &journey.step(&writer.step)?.action {
-        Action::Message(message) => Some((&**journey, message)),
-        _ => None,
+    let active_journey = turn.active.playbook.journeys.get(journey);
+    let customer_version = turn.active.journey(journey, &step_ref.version);
+    active_journey.into_iter().chain(customer_version).find_map(|journey| {
+        match &journey.step(&step_ref.step)?.action {
+            Action::Message(message) => Some((&**journey, message)),
+            _ => None,
+        }
     })
 }
