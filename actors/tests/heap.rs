@@ -75,7 +75,9 @@ fn known(active: &Active) -> (Customer, Moment) {
     };
     for command in [Command::PutConsents(vec![profiling]), Command::PatchTags(patch)] {
         assert!(
-            customer.apply(&command, Turn { active, now, before: &[], left: &[], addresses: None }).changed
+            customer
+                .apply(&command, Turn { active, now, before: &[], units_left: &[], addresses: None })
+                .changed
         );
     }
     let moment = Moment {

@@ -391,7 +391,7 @@ fn life() -> Vec<Arc<[u8]>> {
         customer
             .apply(
                 &Command::PatchTags(patch),
-                Turn { active: &active, now: at(0), before: &[], left: &[], addresses: None }
+                Turn { active: &active, now: at(0), before: &[], units_left: &[], addresses: None }
             )
             .changed
     );
@@ -406,7 +406,8 @@ fn life() -> Vec<Arc<[u8]>> {
             at: Some(at(7 * n)),
             data: Value::Map([("mb".to_owned(), Value::Number(n as f64 * 3.7))].into()),
         };
-        let turn = Turn { active: &active, now: at(7 * n), before: &before, left: &[], addresses: None };
+        let turn =
+            Turn { active: &active, now: at(7 * n), before: &before, units_left: &[], addresses: None };
         assert!(customer.apply(&Command::Events(vec![event]), turn).changed);
         snapshots.push(customer.encode().into());
     }

@@ -103,7 +103,7 @@ impl Node {
             zone_shift_ms: 0,
         };
         let id = CustomerId::new(&format!("c{number}")).expect("an id");
-        let turn = Turn { active: &self.active, now, before: &[], left: &[], addresses: None };
+        let turn = Turn { active: &self.active, now, before: &[], units_left: &[], addresses: None };
         let mut customer = Customer::new(&id);
         let patch = TagPatch { source: "bench".into(), as_of: None, set, unset: Vec::new() };
         for command in [

@@ -265,7 +265,7 @@ pub fn remembered(number: u64) -> Op {
             active: &active,
             now: Timestamp::from_ms(0),
             before: &[],
-            left: &[],
+            units_left: &[],
             addresses: None,
         };
         let outcome = customer.apply(&Command::Events(vec![event(number)]), turn);

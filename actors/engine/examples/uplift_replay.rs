@@ -82,7 +82,8 @@ fn main() {
             |text: &str| text.parse().map_or_else(|_| Value::Bool(text == "True"), Value::Number);
         let set = tag_ids.iter().zip(tags).map(|(id, text)| ((*id).to_owned(), parse_value(text))).collect();
         let id = CustomerId::new(&format!("c{number}")).expect("an id");
-        let logged = decide(&id, set, Turn { active: &active, now, before: &[], left: &[], addresses: None });
+        let logged =
+            decide(&id, set, Turn { active: &active, now, before: &[], units_left: &[], addresses: None });
         let offer = logged
             .decision
             .items

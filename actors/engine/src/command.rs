@@ -365,7 +365,7 @@ impl Customer {
             self.settle_targets(turn, &mut outcome);
         }
         if may_send && outcome.changed && !Section::is_untouched(&self.billing) {
-            self.orders_due(turn, &mut outcome);
+            self.process_due_orders(turn, &mut outcome);
         }
         if may_send && outcome.changed && !Section::is_untouched(&self.outbox) {
             self.send_due_messages(turn, &mut outcome);

@@ -64,7 +64,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
                 active: &ann.active,
                 now: ann.now,
                 before: &ann.snapshot,
-                left: &[],
+                units_left: &[],
                 addresses: None,
             };
             let outcome = customer.apply(&command, turn);

@@ -134,7 +134,7 @@ impl Subject {
             active: &self.active,
             now: self.now,
             before: &self.snapshot,
-            left: &self.left,
+            units_left: &self.left,
             addresses: None,
         };
         let outcome = customer.apply(command, turn);
@@ -152,7 +152,7 @@ impl Subject {
             active: &self.active,
             now: self.now,
             before: &self.snapshot,
-            left: &self.left,
+            units_left: &self.left,
             addresses: None,
         };
         let mut sent = customer.send_message(message, turn)?;

@@ -252,7 +252,7 @@ fn a_journey_missed_at_the_instance_limit_is_reported() {
             at: Some(ann.now),
             data: map(&[("id", Value::Text(format!("t{n}")))]),
         }]));
-        (outcome.turned_away, ann.customer().journeys.turned_away().map(|one| one.journey.to_string()))
+        (outcome.refused_journeys, ann.customer().journeys.turned_away().map(|one| one.journey.to_string()))
     };
     for n in 0..INSTANCES_MAX {
         assert_eq!(trip(&mut ann, n), (0, None));

@@ -146,7 +146,7 @@ fn a_decision_is_believed_when_it_is_remembered_or_found() {
     let says = |response: Response| {
         let mut customer = ann.customer();
         let active = ann.active.clone();
-        let turn = Turn { active: &active, now: ann.now, before: &before, left: &[], addresses: None };
+        let turn = Turn { active: &active, now: ann.now, before: &before, units_left: &[], addresses: None };
         let outcome = customer.apply(&Command::Respond(response), turn);
         match outcome.reply {
             Reply::Refused(refusal) => refusal.code,

@@ -247,7 +247,9 @@ fn snapshot(id: &CustomerId, active: &Active, now: Timestamp, law: TagLaw, who: 
         [Command::PutConsents(vec![consent("marketing"), consent("profiling")]), Command::PatchTags(patch)]
     {
         assert!(
-            customer.apply(&command, Turn { active, now, before: &[], left: &[], addresses: None }).changed
+            customer
+                .apply(&command, Turn { active, now, before: &[], units_left: &[], addresses: None })
+                .changed
         );
     }
     customer.snapshot()

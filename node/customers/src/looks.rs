@@ -146,7 +146,7 @@ async fn look_by_draft(
             None => Snapshot::none(),
         };
         let active = as_if_active(draft, in_force, now);
-        let turn = Turn { active: &active, now, before: snapshot.bytes(), left: &[], addresses: None };
+        let turn = Turn { active: &active, now, before: snapshot.bytes(), units_left: &[], addresses: None };
         let command = Command::DryRun(Box::new(question));
         let mut entry = StoredEntry::open(&customer, &snapshot);
         if let StoredEntry::Customer(copy) = &mut entry {

@@ -4,7 +4,7 @@
 //! ledger, by the same function.
 
 use actix_web::web;
-use engine::command::plans::entries_due;
+use engine::command::plans::expected_ledger_entries;
 use engine::command::{Command, Reply};
 use engine::customer::plans::{IssuedPlans, issued_by, rates};
 use node_api::cursor::{read_scan_cursor, write_scan_cursor};
@@ -110,7 +110,7 @@ fn count_customer(
     stored: &StoredCustomer,
 ) {
     page.customers += 1;
-    match CustomerId::new(id).map(|id| (entries_due(&id, &stored.snapshot), id)) {
+    match CustomerId::new(id).map(|id| (expected_ledger_entries(&id, &stored.snapshot), id)) {
         Some((Ok(0), _)) => {}
         Some((Ok(due), id)) => with_plans.push((id, due)),
         _ => page.unreadable += 1,

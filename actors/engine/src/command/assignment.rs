@@ -134,7 +134,7 @@ impl Customer {
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> bool {
-        let inputs = CaseFacts { basis: decision.basis, ..self.facts_at(request, turn) };
+        let inputs = CaseFacts { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
         let localiser = Voice::of(&inputs);
         let is_tested = |offer: &Offer| {
             experiment.arms.iter().any(|arm| {

@@ -44,7 +44,7 @@ impl Customer {
     /// Evaluates a run's request without recording a decision. Ignores blocklists and totals.
     pub fn forecast(&self, request: &DecisionRequest, active: &Active, now: Timestamp) -> Forecast {
         let decide = |request: &DecisionRequest, now| {
-            let turn = Turn { active, now, before: &[], left: &[], addresses: None };
+            let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
             let mut env = self.decision_env(turn);
             (self.decide_across_channels(request, turn, &mut env).1, env)
         };
@@ -93,7 +93,7 @@ impl Customer {
         let (parts_due, mut units) = (parts.saturating_sub(params.parts_paid), Vec::new());
         for (total, limit) in &params.budgets {
             let unit = Unit { cap: Name::clone(total), from: None, to: None };
-            if turn.left.iter().any(|left| left.units < parts_due && left.name == unit.name()) {
+            if turn.units_left.iter().any(|left| left.units < parts_due && left.name == unit.name()) {
                 let detail = format!("the budget of run {} is used up", params.run);
                 return Err(CommandError { code: OVER_BUDGET, detail });
             }
@@ -132,7 +132,7 @@ impl Customer {
         let Some(params) = &deferred.question.run else { return Some(deferred) };
         let holds = &turn.active.holds;
         if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
-            self.give_up_request(&deferred.question, RUN_ENDED, RUN_ENDED_DETAIL, turn, outcome);
+            self.abandon_request(&deferred.question, RUN_ENDED, RUN_ENDED_DETAIL, turn, outcome);
             return None;
         }
         let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {

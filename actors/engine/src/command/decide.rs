@@ -24,8 +24,10 @@ use std::sync::Arc;
 
 impl Customer {
     pub(crate) fn on_decide(&mut self, request: &DecisionRequest, turn: Turn<'_>) -> Outcome {
-        let dedupe_key =
-            request.request_id.as_deref().map(|id| (id, IdHash::request(id), repeats::question(request)));
+        let dedupe_key = request
+            .request_id
+            .as_deref()
+            .map(|id| (id, IdHash::request(id), repeats::request_fingerprint(request)));
         if let Some((id, hash, fingerprint)) = dedupe_key
             && let Some(decision_id) = self.recent.answer(hash)
         {
@@ -85,7 +87,7 @@ impl Customer {
             decision_id: self.next_decision_id(turn.now),
             learning_since: turn.active.learning_since,
             left: turn
-                .left
+                .units_left
                 .iter()
                 .cloned()
                 .chain(no_capacity)
@@ -116,7 +118,7 @@ impl Customer {
             Err(refusal) if params.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
                 let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
-                self.give_up_request(pending.question, refusal.code, &refusal.detail, turn, &mut outcome);
+                self.abandon_request(pending.question, refusal.code, &refusal.detail, turn, &mut outcome);
                 return outcome;
             }
         };

@@ -105,7 +105,7 @@ impl Customer {
             }
             _ => Vec::new(),
         };
-        let unsent = UnsentMessage::of_message(message, contact, code, detail, turn.now);
+        let unsent = UnsentMessage::from_message(message, contact, code, detail, turn.now);
         if !unsent.doubtful {
             let kind = match code {
                 "expired" => ResponseKind::Expired,

@@ -61,7 +61,7 @@ impl StoredEntry {
                 let scheduled = customer.agenda();
                 let (mut outcome, update) = apply_to_customer(&mut customer, command, via, turn);
                 outcome.has_new_unsent = scheduled.lacks_unsent_of(&customer);
-                outcome.due = match &update {
+                outcome.timers = match &update {
                     EntryUpdate::Delete => DueMoves::between(scheduled.next_at(), None),
                     EntryUpdate::Save(_) if !customer.waits_as_before() => {
                         DueMoves::between(scheduled.next_at(), customer.next_due())
@@ -70,7 +70,7 @@ impl StoredEntry {
                 };
                 if let Command::Timer(fired_at) = command {
                     let next_at = if outcome.changed { customer.next_due() } else { scheduled.next_at() };
-                    outcome.due = outcome.due.fired_by(*fired_at, next_at);
+                    outcome.timers = outcome.timers.fired_by(*fired_at, next_at);
                 }
                 (outcome, update)
             }
@@ -86,9 +86,9 @@ impl StoredEntry {
                     }
                     EntryUpdate::Delete => None,
                 };
-                outcome.due = DueMoves::between(before, next_at);
+                outcome.timers = DueMoves::between(before, next_at);
                 if let Command::Timer(fired_at) = command {
-                    outcome.due = outcome.due.fired_by(*fired_at, next_at);
+                    outcome.timers = outcome.timers.fired_by(*fired_at, next_at);
                 }
                 (outcome, update)
             }

@@ -55,7 +55,7 @@ impl Customer {
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
         self.recent.record_event(hash, turn.now);
-        self.count_event(event, &applied_event, turn, outcome);
+        self.attribute_event(event, &applied_event, turn, outcome);
         self.count_for_targets(event, &applied_event, turn);
         self.advance_journeys_on_event(&event.kind, &applied_event, turn, outcome);
         EventOutcome::Accepted

@@ -72,7 +72,8 @@ impl Customer {
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let inputs =
             CaseFacts { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
-        let units_left: Vec<_> = turn.left.iter().cloned().chain(experiment_states(turn.active)).collect();
+        let units_left: Vec<_> =
+            turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
         let Some(assignment) = assign(&inputs, &units_left) else { return };
         let (id, arm) =
             (turn.active.phases.report_id(&assignment.experiment.id), Name::clone(&assignment.arm.id));

@@ -55,7 +55,7 @@ impl Customer {
         let request = DecisionRequest::plain("", Direction::Inbound);
         // A customer without consent to profiling is in no segment.
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
-        let inputs = CaseFacts { basis, ..self.facts_at(&request, turn) };
+        let inputs = CaseFacts { basis, ..self.decision_rule_inputs(&request, turn) };
         let matching = rules.iter().filter(|segment| segment.matches.holds(&inputs) == Some(true));
         matching.map(|segment| Name::clone(&segment.id)).collect()
     }

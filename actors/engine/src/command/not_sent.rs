@@ -27,33 +27,34 @@ impl Customer {
     }
 
     /// Abandons a request that has no contact.
-    pub(super) fn give_up_request(
+    pub(super) fn abandon_request(
         &mut self,
-        question: &DecisionRequest,
+        request: &DecisionRequest,
         code: &str,
-        why: &str,
+        detail: &str,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        self.record_not_sent(UnsentMessage::of_request(question, code, why, turn.now), outcome);
+        self.record_not_sent(UnsentMessage::from_request(request, code, detail, turn.now), outcome);
     }
 
     /// Corrects the entry of an abandoned message after a receipt. An undelivered message stays listed and can be resent.
     pub(super) fn revise_not_sent(&mut self, contact: &Contact, now: Timestamp, outcome: &mut Outcome) {
-        let is_outdated = |listed: &UnsentMessage| contact.sent_at.is_some() || listed.doubtful;
+        let is_outdated = |unsent: &UnsentMessage| contact.sent_at.is_some() || unsent.doubtful;
         if !self.outbox.abandoned(&contact.id).is_some_and(is_outdated) {
             return;
         }
-        let Some(listed) = self.outbox.take_unsent(&contact.id) else { return };
-        outcome.emit(listed.retraction(now));
+        let Some(unsent) = self.outbox.take_unsent(&contact.id) else { return };
+        outcome.emit(unsent.retraction(now));
         if contact.sent_at.is_none() {
             let detail = format!("it was in doubt, and then reported as {}", contact.state(now));
-            let failed = UnsentMessage { code: "failed".into(), detail, doubtful: false, ..listed };
+            let failed = UnsentMessage { code: "failed".into(), detail, doubtful: false, ..unsent };
             self.record_not_sent(failed, outcome);
         }
     }
 
-    /// Replaces the result of an offer step's earlier attempt, so that a visit to the step counts once. `None`: it has sent.
+    /// Replaces the result of an offer step's earlier attempt, so that each visit to the step counts once. `latest` is `None` if the offer
+    /// was sent.
     pub(super) fn revise_withheld(
         &mut self,
         instance: &JourneyInstance,
@@ -62,8 +63,8 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let earlier = self.outbox.take_withheld(&instance.origin(), instance.since);
-        if earlier.as_ref().map(|one| &one.code) != latest.as_ref().map(|one| &one.code) {
-            outcome.facts.extend(earlier.map(|one| one.retraction(now)));
+        if earlier.as_ref().map(|unsent| &unsent.code) != latest.as_ref().map(|unsent| &unsent.code) {
+            outcome.facts.extend(earlier.map(|unsent| unsent.retraction(now)));
             outcome.facts.extend(latest.as_ref().map(UnsentMessage::fact));
         }
         if let Some(latest) = latest {
@@ -74,11 +75,14 @@ impl Customer {
     /// Empties the queue before an erasure. Only the facts remain, without their customer.
     pub(super) fn abandon_queue(&mut self, now: Timestamp, outcome: &mut Outcome) {
         let before = self.queue_state();
-        let requests =
-            self.outbox.deferred().map(|one| UnsentMessage::of_request(&one.question, ERASED, "", now));
+        let requests = self
+            .outbox
+            .deferred()
+            .map(|deferred| UnsentMessage::from_request(&deferred.question, ERASED, "", now));
         let messages = self.outbox.waiting().filter_map(|message| {
-            let contact = self.contacts.get(&message.contact_id).filter(|one| one.sent_at.is_none())?;
-            Some(UnsentMessage::of_message(message.clone(), contact, ERASED, String::new(), now))
+            let contact =
+                self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
+            Some(UnsentMessage::from_message(message.clone(), contact, ERASED, String::new(), now))
         });
         requests.chain(messages).for_each(|unsent| outcome.emit(unsent.fact()));
         self.outbox.leave_to_other();
@@ -87,12 +91,12 @@ impl Customer {
 }
 
 impl UnsentMessage {
-    /// The code under which it is counted. Doubt takes precedence over why it was abandoned.
+    /// The code used in reports. `doubtful` takes precedence over the reason for abandoning the message.
     pub fn counted_code(&self) -> &str {
         if self.doubtful { DOUBTFUL } else { &self.code }
     }
 
-    pub(super) fn of_message(
+    pub(super) fn from_message(
         message: WaitingMessage,
         contact: &Contact,
         code: &str,
@@ -108,7 +112,7 @@ impl UnsentMessage {
             attempts: message.attempts,
             doubtful: message.is_doubtful(),
             letter: Some(Box::new(match message.question {
-                Some(question) => OutboundContent::Answer(*question),
+                Some(request) => OutboundContent::Answer(*request),
                 None => OutboundContent::Message {
                     content: message.content,
                     purpose: Name::clone(&contact.purpose),
@@ -134,11 +138,11 @@ impl UnsentMessage {
         }
     }
 
-    fn of_request(question: &DecisionRequest, code: &str, detail: &str, at: Timestamp) -> Self {
-        let letter = Some(Box::new(OutboundContent::Answer(question.clone())));
+    fn from_request(request: &DecisionRequest, code: &str, detail: &str, at: Timestamp) -> Self {
+        let payload = Some(Box::new(OutboundContent::Answer(request.clone())));
         UnsentMessage {
-            letter,
-            ..UnsentMessage::withheld(question.origin(), &question.channel, code, detail, at)
+            letter: payload,
+            ..UnsentMessage::withheld(request.origin(), &request.channel, code, detail, at)
         }
     }
 

@@ -26,21 +26,21 @@ use playbook::{Adapter, Facts, Scalar, TagNumber, TagValue};
 
 /// The purpose of an outbound message that carries an order.
 pub const ORDER: &str = "order";
-/// An order that fails may lead a journey to the next one: so often in one turn, the rest in the next.
+/// Maximum rounds per turn in which a failed order makes a journey place another. The rest run in the next turn.
 const ROUNDS_MAX: usize = 4;
 
-/// What a system reports of an order.
+/// A fulfilment system's report of an order's result.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct OrderReport {
     /// The order's key.
     pub order_id: String,
-    /// Whether it is done; else it failed.
+    /// True if the order succeeded, false if it failed.
     pub is_done: bool,
-    /// Why it failed, in the system's words.
+    /// The system's failure message.
     pub reason: Option<String>,
-    /// When; the time of arrival when the system gave none.
+    /// The time of the result. Defaults to the time of arrival.
     pub at: Option<Timestamp>,
-    /// What the customer gets by it and needs to know: a voucher's code, an activation key.
+    /// A code for the customer, such as a voucher code or an activation key.
     #[serde(default)]
     pub code: Option<String>,
 }
@@ -48,15 +48,14 @@ pub struct OrderReport {
 /// An order, as returned to the caller who reported the acceptance.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct OrderReceipt {
-    /// Its key.
+    /// The order's key.
     pub order_id: Name,
-    /// What was ordered.
+    /// The id of the order's template in the playbook.
     pub order: Name,
-    /// How far it has come.
     pub state: OrderState,
-    /// Why it failed, or why it has not left yet.
+    /// The reason why the order failed or has not been sent yet.
     pub reason: Option<Name>,
-    /// What the customer gets by it and needs to know.
+    /// A code for the customer, such as a voucher code.
     #[serde(default)]
     pub code: Option<Name>,
 }
@@ -73,35 +72,35 @@ impl From<&Order> for OrderReceipt {
     }
 }
 
-/// What makes an order.
+/// The acceptance or journey step that places an order.
 #[derive(Default)]
 pub(super) struct OrderCause<'a> {
-    /// Makes the key: the same one orders nothing twice.
+    /// The seed of the order's idempotency key.
     pub key: String,
     /// The offer that was accepted.
     pub offer: Option<&'a Offer>,
     /// The decision that made the offer.
     pub decision_id: Option<&'a str>,
-    /// The channel by which it was accepted.
+    /// The channel in which the offer was accepted.
     pub channel: Option<Name>,
     pub line: Option<Name>,
     /// The price presented to the customer.
     pub price: Option<f64>,
-    /// The journey that orders.
+    /// The journey that places the order.
     pub journey: Option<JourneyRef>,
-    /// The data of the events that led to it.
+    /// Data from the events that triggered the order.
     pub event: &'a [(Name, Value)],
-    /// The target, where events accepted the offer.
+    /// The target reached, if the offer was accepted through events.
     pub target: Option<&'a Target>,
 }
 
 impl Customer {
     /// Places an accepted offer's order, once per offer and decision.
-    pub(super) fn order_accepted(
+    pub(super) fn place_accepted_order(
         &mut self,
         target: &ResponseTarget,
         decision_id: &str,
-        reached: Option<&Target>,
+        reached_target: Option<&Target>,
         turn: Turn<'_>,
     ) -> Option<Order> {
         let offer = turn.active.offer_or_removed(&target.subject.offer)?;
@@ -110,24 +109,24 @@ impl Customer {
             return None;
         }
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-        let shown_by = || self.exposures.only_channel(&offer.id).cloned();
-        let told = self.standing.presented(turn.now).find(|one| one.first.offer == offer.id);
+        let impression_channel = || self.exposures.only_channel(&offer.id).cloned();
+        let presented = self.standing.presented(turn.now).find(|presented| presented.first.offer == offer.id);
         let cause = OrderCause {
             key: format!("{decision_id}\n{}", offer.id),
             offer: Some(offer),
             decision_id: Some(decision_id),
-            channel: contact.map(|contact| Name::clone(&contact.channel)).or_else(shown_by),
+            channel: contact.map(|contact| Name::clone(&contact.channel)).or_else(impression_channel),
             line: contact.and_then(|contact| contact.line.clone()),
-            price: told.and_then(|told| told.price).or(offer.price),
+            price: presented.and_then(|presented| presented.price).or(offer.price),
             journey: None,
-            event: reached.map_or(&[], |target| &target.event),
-            target: reached,
+            event: reached_target.map_or(&[], |target| &target.event),
+            target: reached_target,
         };
-        self.make_order(order, cause, turn)
+        self.place_order(order, cause, turn)
     }
 
-    /// Adds an order, to be sent at the end of the turn. `None`: there is no such order.
-    pub(super) fn make_order(
+    /// Adds an order, to be sent at the end of the turn. Returns `None` if its template is unknown.
+    pub(super) fn place_order(
         &mut self,
         order: &Name,
         cause: OrderCause<'_>,
@@ -136,16 +135,16 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let from_removed_offer = || turn.active.definitions.offer(&cause.offer?.id)?.orders.get(order);
         let template = playbook.orders.get(order).or_else(from_removed_offer)?;
-        let known = JourneyInputs::for_purpose("service", self, None, turn);
-        let facts = OrderFacts { known, cause: &cause };
+        let customer_inputs = JourneyInputs::for_purpose("service", self, None, turn);
+        let inputs = OrderInputs { customer_inputs, cause: &cause };
         let field = |(field, formula): &(Name, _)| {
             let formula: &playbook::Formula = formula;
-            Some((Name::clone(field), to_value(formula.scalar(&facts)?)))
+            Some((Name::clone(field), to_value(formula.scalar(&inputs)?)))
         };
-        // What is not known is left out: the system says whether it can do without.
+        // Omit missing values; the fulfilment system decides whether they are required.
         let data = template.data.iter().filter_map(field).collect();
         let adapter = playbook.adapter(&template.to);
-        let patience_ms = adapter.map_or(CONTACT_LIVES_MS, |adapter| adapter.give_up_after_ms);
+        let timeout_ms = adapter.map_or(CONTACT_LIVES_MS, |adapter| adapter.give_up_after_ms);
         let key = xxhash_rust::xxh3::xxh3_128(format!("{}\n{order}", cause.key).as_bytes());
         let mut order = Order {
             key: format!("o-{key:032x}").into(),
@@ -163,7 +162,7 @@ impl Customer {
             code: None,
             attempts: 0,
             next_at: Some(turn.now),
-            give_up_at: turn.now.plus_ms(patience_ms),
+            give_up_at: turn.now.plus_ms(timeout_ms),
             report_within_ms: match template.done_when {
                 DoneWhen::Taken => None,
                 DoneWhen::Reported { within_ms } => Some(within_ms),
@@ -172,15 +171,15 @@ impl Customer {
             is_doubtful: false,
         };
         if self.orders().are_full() {
-            let why = "too many orders of this customer have no result yet";
-            order.settle(OrderState::Failed, Some(why.into()), turn.now);
+            let reason = "too many orders of this customer have no result yet";
+            order.settle(OrderState::Failed, Some(reason.into()), turn.now);
         }
         self.billing.orders.add(order.clone());
         Some(order)
     }
 
     /// Dispatches due orders and ends expired ones.
-    pub(super) fn orders_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn process_due_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         for _ in 0..ROUNDS_MAX {
             let is_due = |order: &&Order| order.next_at.is_some_and(|at| at <= turn.now);
             let due: Vec<Name> =
@@ -190,13 +189,13 @@ impl Customer {
             }
             outcome.changed = true;
             for key in due {
-                self.order_due(&key, turn, outcome);
+                self.process_due_order(&key, turn, outcome);
             }
             self.advance_journeys_on_orders(turn, outcome);
         }
     }
 
-    fn order_due(&mut self, key: &Name, turn: Turn<'_>, outcome: &mut Outcome) {
+    fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, outcome: &mut Outcome) {
         let customer = self.id.clone();
         let address = self
             .orders()
@@ -205,52 +204,52 @@ impl Customer {
         let Some(order) = self.billing.orders.get_mut(key) else { return };
         let needs_address = turn.active.playbook.address_source(&order.channel).is_some();
         let adapter = turn.active.playbook.adapter(&order.channel);
-        let why = match (order.state, adapter) {
+        let reason = match (order.state, adapter) {
             (OrderState::Taken, _) => "no result was reported in time".to_owned(),
             (_, Some(adapter)) if order.is_doubtful && adapter.is_at_most_once() => {
                 return self.end_doubtful_order(key, turn, outcome);
             }
             (_, None) => format!("channel {} has no adapter any more", order.channel),
             (_, Some(adapter)) if turn.now < order.give_up_at => {
-                let message = order.hand_out(customer, adapter, turn.now);
+                let message = order.start_attempt(customer, adapter, turn.now);
                 match address {
-                    // It is tried again: the address may yet come.
+                    // Retry later, since the address may still be supplied.
                     None if needs_address => order.reason = Some(NO_ADDRESS.into()),
                     _ => outcome
                         .dispatches
-                        .push(OutboundMessage { to: address.map(|it| it.written), ..message }),
+                        .push(OutboundMessage { to: address.map(|address| address.written), ..message }),
                 }
                 return;
             }
             _ => {
-                let last = order.reason.as_deref().unwrap_or("no response was received");
-                format!("it was not accepted in time; {last}")
+                let last_error = order.reason.as_deref().unwrap_or("no response was received");
+                format!("it was not accepted in time; {last_error}")
             }
         };
-        order.settle(OrderState::Failed, Some(why.into()), turn.now);
+        order.settle(OrderState::Failed, Some(reason.into()), turn.now);
         outcome.orders.push(order.clone());
     }
 
-    /// Records the result of an attempt to send an order; `None`: the report is about something else.
+    /// Records the result of an attempt to send an order. Returns `None` if the report is not for an order.
     pub(super) fn on_order_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
-        let known = self.orders().get(&report.contact_id)?;
+        let existing = self.orders().get(&report.contact_id)?;
         let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
-        let is_about_last = report.attempt == known.attempts || report.result == DispatchResult::Sent;
-        if known.state != OrderState::Waiting || !is_about_last {
+        let is_current = report.attempt == existing.attempts || report.result == DispatchResult::Sent;
+        if existing.state != OrderState::Waiting || !is_current {
             return Some(outcome);
         }
         let order = self.billing.orders.get_mut(&report.contact_id)?;
         let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
-        // The result replaces the doubt that its claim recorded.
+        // The claim marked the order as doubtful; the actual result replaces that.
         order.is_doubtful &= !is_at_most_once;
-        let has_moved = order.note_result(&report.result, turn.now);
+        let has_changed_state = order.record_result(&report.result, turn.now);
         if is_at_most_once && order.is_doubtful {
-            // It ends in this turn.
+            // Fail the order in this turn.
             order.next_at = Some(turn.now);
         }
         outcome.changed = true;
         outcome.reply = Reply::Dispatched { recorded: true };
-        if has_moved {
+        if has_changed_state {
             outcome.orders.push(order.clone());
             self.advance_journeys_on_orders(turn, &mut outcome);
         }
@@ -264,16 +263,17 @@ impl Customer {
         if let Err(refusal) = plausible_time("at", at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let Some(known) = self.orders().get(&report.order_id) else {
+        let Some(existing) = self.orders().get(&report.order_id) else {
             return Outcome::refused(
                 "unknown_order",
                 format!("this customer has no order {}", report.order_id),
             );
         };
-        let is_newer = known.reported_at.is_none_or(|known| report.at.is_some_and(|at| at > known));
+        let is_newer =
+            existing.reported_at.is_none_or(|previous_at| report.at.is_some_and(|at| at > previous_at));
         let state = if report.is_done { OrderState::Done } else { OrderState::Failed };
-        let applied = is_newer && known.state != state;
-        let mut outcome = Outcome::unchanged(Reply::OrderReported { applied, order: known.into() });
+        let applied = is_newer && existing.state != state;
+        let mut outcome = Outcome::unchanged(Reply::OrderReported { applied, order: existing.into() });
         if !is_newer {
             return outcome;
         }
@@ -294,17 +294,17 @@ impl Customer {
 
 impl Order {
     /// Starts an attempt, and schedules a retry in case no result arrives.
-    fn hand_out(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
+    fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         self.attempts += 1;
         self.next_at = Some(now.plus_ms(patience_ms(&self.key, self.attempts, adapter)));
-        let about = self.offer.as_ref().or(self.journey.as_ref().map(|way| &way.journey));
+        let subject = self.offer.as_ref().or(self.journey.as_ref().map(|journey_ref| &journey_ref.journey));
         OutboundMessage {
             customer,
             contact_id: self.key.to_string(),
             attempt: self.attempts,
             channel: Name::clone(&self.channel),
             purpose: ORDER.into(),
-            offer: Name::clone(about.unwrap_or(&self.order)),
+            offer: Name::clone(subject.unwrap_or(&self.order)),
             line: self.line.clone(),
             content: Value::Null,
             script: String::new(),
@@ -320,8 +320,8 @@ impl Order {
         }
     }
 
-    /// Whether it has come further, or to its end.
-    fn note_result(&mut self, result: &DispatchResult, now: Timestamp) -> bool {
+    /// Records an attempt's result, and returns whether the order's state changed.
+    fn record_result(&mut self, result: &DispatchResult, now: Timestamp) -> bool {
         match result {
             DispatchResult::Sent => match self.report_within_ms {
                 None => self.settle(OrderState::Done, None, now),
@@ -341,23 +341,23 @@ impl Order {
                 return false;
             }
             DispatchResult::Refused { reason } => {
-                let why = truncate_error(&format!("it was refused: {reason}"));
-                self.settle(OrderState::Failed, Some(why), now);
+                let reason = truncate_error(&format!("it was refused: {reason}"));
+                self.settle(OrderState::Failed, Some(reason), now);
             }
         }
         true
     }
 }
 
-/// What the data of an order may read: the customer, the offer that was accepted, and the events of the journey.
-struct OrderFacts<'a> {
-    known: JourneyInputs<'a>,
+/// The inputs of an order's data formulas: the customer, the accepted offer, and the journey's events.
+struct OrderInputs<'a> {
+    customer_inputs: JourneyInputs<'a>,
     cause: &'a OrderCause<'a>,
 }
 
-impl Facts for OrderFacts<'_> {
+impl Facts for OrderInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.known.tag(tag)
+        self.customer_inputs.tag(tag)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
@@ -368,7 +368,7 @@ impl Facts for OrderFacts<'_> {
             "price" => cause.price.map(Scalar::Number),
             "sum" => cause.target.map(|target| Scalar::Number(target.sum())),
             "target" => cause.target.map(|target| Scalar::Number(target.at_least)),
-            "journey" => cause.journey.as_ref().map(|way| Scalar::Text(&way.journey)),
+            "journey" => cause.journey.as_ref().map(|journey_ref| Scalar::Text(&journey_ref.journey)),
             _ => {
                 let offer = cause.offer?;
                 match path {
@@ -390,15 +390,15 @@ impl Facts for OrderFacts<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.known.owns(product)
+        self.customer_inputs.owns(product)
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.known.responded(past)
+        self.customer_inputs.responded(past)
     }
 
     fn now(&self) -> Timestamp {
-        self.known.now()
+        self.customer_inputs.now()
     }
 }
 

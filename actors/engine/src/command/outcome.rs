@@ -22,54 +22,54 @@ use playbook::base::timestamp::Timestamp;
 pub struct Turn<'a> {
     pub active: &'a Active,
     pub now: Timestamp,
-    /// The customer as encoded before the turn; empty for one never seen.
+    /// The customer's encoded state before the turn; empty for a new customer.
     pub before: &'a [u8],
-    /// Totals that have little or nothing left for this turn; of all others there is enough.
-    pub left: &'a [UnitsLeft],
-    /// What the blocklists say of the customer's addresses; `None` where nothing is sent, and they are taken as empty.
+    /// Totals that are nearly or fully exhausted. All others are assumed to suffice.
+    pub units_left: &'a [UnitsLeft],
+    /// Blocklist lookups for the customer's addresses. `None` where nothing is sent; the blocklists then count as empty.
     pub addresses: Option<&'a AddressLookups>,
 }
 
-/// What a command did.
+/// The reply and side effects of a command.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The answer; to be given only after what changed is saved.
+    /// Must not be sent before the changes are saved.
     pub reply: Reply,
     /// Whether the customer has to be saved.
     pub changed: bool,
     /// Contacts made or changed.
     pub contacts: Vec<Contact>,
-    /// The steps of those contacts, as far as some are known; filled in when the command is done.
+    /// The known delivery steps of those contacts; filled in when the command is done.
     pub traces: Vec<ContactTrace>,
     /// Decisions taken.
     pub decisions: Vec<LoggedDecision>,
-    /// The same as they are stored; filled in when the command is done.
+    /// The decisions in their stored form; filled in when the command is done.
     pub frames: Vec<Frame>,
-    /// What the turn adds to the outcome counts. It is saved with the facts.
+    /// Changes to the outcome counts, saved with the facts.
     pub evidence: Vec<OutcomeChange>,
-    /// Units of totals taken and given back.
+    /// Units of totals taken and released.
     pub units: UnitMoves,
     /// Timer changes; filled in when the command is done.
-    pub due: DueMoves,
+    pub timers: DueMoves,
     /// Whether the customer has gained an unsent message; filled in when the command is done.
     pub has_new_unsent: bool,
-    /// Plans issued and cancelled: for the ledger.
+    /// Ledger entries for plans issued and cancelled.
     pub plans: Vec<LedgerEntry>,
-    /// What leaves for the channels' adapters once the turn is saved.
+    /// Messages to dispatch to channel adapters once the turn is saved.
     pub dispatches: Vec<OutboundMessage>,
-    /// To be written to the address index before anything leaves.
+    /// Updates to the address index, written before any message is dispatched.
     pub recipients: Vec<RecipientChange>,
     /// Entries for the outbound event log.
     pub facts: Vec<Fact>,
-    /// Each change of an order to another system, as the order was then: made, taken, done or failed.
+    /// A copy of an order for each state change: created, accepted, done or failed.
     pub orders: Vec<Order>,
-    /// Journeys that found no room.
-    pub turned_away: usize,
-    /// The tag that refused a value.
-    pub refused_by: Option<TagNumber>,
+    /// The number of journey entries refused for lack of capacity.
+    pub refused_journeys: usize,
+    /// The tag for which a value was rejected.
+    pub rejected_tag: Option<TagNumber>,
 }
 
-/// What became of one contact, step by step.
+/// The delivery history of one contact.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ContactTrace {
     pub contact_id: String,
@@ -87,15 +87,15 @@ impl Outcome {
             frames: Vec::new(),
             evidence: Vec::new(),
             units: UnitMoves::default(),
-            due: DueMoves::default(),
+            timers: DueMoves::default(),
             has_new_unsent: false,
             plans: Vec::new(),
             dispatches: Vec::new(),
             recipients: Vec::new(),
             facts: Vec::new(),
             orders: Vec::new(),
-            turned_away: 0,
-            refused_by: None,
+            refused_journeys: 0,
+            rejected_tag: None,
         }
     }
 
@@ -103,12 +103,12 @@ impl Outcome {
         Outcome { changed: true, ..Outcome::unchanged(reply) }
     }
 
-    /// Adds what another did in the same turn; the reply stays.
+    /// Merges in the effects of another outcome of the same turn, keeping this reply.
     pub(crate) fn absorb(&mut self, other: Outcome) {
         self.changed |= other.changed;
         for contact in other.contacts {
-            // The row of a contact that was moved on twice holds what it is now.
-            self.contacts.retain(|known| known.id != contact.id);
+            // Keep only the latest state of a contact that changed twice.
+            self.contacts.retain(|existing| existing.id != contact.id);
             self.contacts.push(contact);
         }
         self.decisions.extend(other.decisions);
@@ -119,7 +119,7 @@ impl Outcome {
         self.recipients.extend(other.recipients);
         self.facts.extend(other.facts);
         self.orders.extend(other.orders);
-        self.turned_away += other.turned_away;
+        self.refused_journeys += other.refused_journeys;
     }
 
     /// A refusal that changes nothing.

@@ -6,22 +6,22 @@ use crate::customer::Customer;
 use crate::customer::overrides::{OVERRIDE_LASTS_MS_MAX, OVERRIDES_MAX, Override};
 
 impl Customer {
-    pub(super) fn on_override(&mut self, wanted: &Override, turn: Turn<'_>) -> Outcome {
-        if turn.active.playbook.offer(&wanted.offer).is_none() {
-            let detail = format!("the active playbook has no offer {}", wanted.offer);
+    pub(super) fn on_override(&mut self, requested: &Override, turn: Turn<'_>) -> Outcome {
+        if turn.active.playbook.offer(&requested.offer).is_none() {
+            let detail = format!("the active playbook has no offer {}", requested.offer);
             return Outcome::refused("unknown_offer", detail);
         }
-        let lasts_ms = wanted.expires_at.since_ms(turn.now);
-        if !(1..=OVERRIDE_LASTS_MS_MAX).contains(&lasts_ms) {
+        let duration_ms = requested.expires_at.since_ms(turn.now);
+        if !(1..=OVERRIDE_LASTS_MS_MAX).contains(&duration_ms) {
             let detail =
-                format!("expires_at is {}; an override lasts up to 90 days from now", wanted.expires_at);
+                format!("expires_at is {}; an override lasts up to 90 days from now", requested.expires_at);
             return Outcome::refused("bad_override", detail);
         }
-        let one = Override { at: turn.now, ..wanted.clone() };
+        let new_override = Override { at: turn.now, ..requested.clone() };
         let mut overrides = (*self.overrides).clone();
         overrides.forget_old(turn.now);
-        let told = facts::from_override(&one);
-        overrides.put(one);
+        let fact = facts::from_override(&new_override);
+        overrides.put(new_override);
         if overrides.all().len() > OVERRIDES_MAX {
             let detail = format!("a customer has at most {OVERRIDES_MAX} overrides; remove one");
             return Outcome::refused("too_many_overrides", detail);
@@ -29,12 +29,12 @@ impl Customer {
         *self.overrides = overrides;
         self.changed_for_decisions();
         let mut outcome = Outcome::changed(Reply::Overridden { applied: true });
-        outcome.emit(told);
+        outcome.emit(fact);
         outcome
     }
 
     pub(super) fn on_override_removed(&mut self, offer: &str, turn: Turn<'_>) -> Outcome {
-        if !self.overrides.all().iter().any(|one| *one.offer == *offer) {
+        if !self.overrides.all().iter().any(|existing| *existing.offer == *offer) {
             return Outcome::unchanged(Reply::Overridden { applied: false });
         }
         self.overrides.remove(offer);

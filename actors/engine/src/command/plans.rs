@@ -1,4 +1,4 @@
-//! Plans of a customer: issued by an acceptance, cancelled, shown.
+//! Issues, cancels and lists a customer's price plans.
 
 use crate::command::Reply;
 use crate::command::entry::StoredEntry;
@@ -21,20 +21,20 @@ use std::sync::Arc;
 /// A plan to be cancelled.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct PlanCancel {
-    /// The plan, as its terms name it.
+    /// The instance id from the plan's terms.
     pub instance: Name,
-    /// From when on; the time of arrival when left out.
+    /// The effective time. Defaults to the time of arrival.
     pub at: Option<Timestamp>,
-    /// Why, as a code or in words.
+    /// A code or free text.
     pub reason: Option<Name>,
     pub by: ResponseBy,
 }
 
 impl Customer {
     pub(super) fn on_plans(&self) -> Outcome {
-        let mine = self.plans.issued().iter().filter(|plan| self.answers_for(&plan.holder));
+        let own_plans = self.plans.issued().iter().filter(|plan| self.answers_for(&plan.holder));
         let view = IssuedPlans {
-            issued: mine.cloned().collect(),
+            issued: own_plans.cloned().collect(),
             complete_since: self.plans.complete_since(),
             billing: self.billing.state(),
         };
@@ -46,8 +46,8 @@ impl Customer {
         if let Err(refusal) = plausible_time("at", at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let mine = self.plans.issued().iter().find(|plan| plan.terms.instance == cancel.instance);
-        if !mine.is_some_and(|plan| self.answers_for(&plan.holder)) {
+        let issued = self.plans.issued().iter().find(|plan| plan.terms.instance == cancel.instance);
+        if !issued.is_some_and(|plan| self.answers_for(&plan.holder)) {
             let detail = format!("no plan {} was issued to this customer", cancel.instance);
             return Outcome::refused("unknown_plan", detail);
         }
@@ -74,27 +74,30 @@ impl Customer {
         if decision.items.iter().all(|item| item.plan.is_none()) {
             return;
         }
-        // The best last: of one list the lowest is the oldest.
+        // Insert in reverse, so that the lowest-ranked plan counts as the oldest.
         for item in decision.items.iter().rev() {
             if let Some(terms) = &item.plan {
                 self.plans.mark_presented(terms, &decision.decision_id, &item.offer);
             }
         }
-        let (standing, contacts) = (&self.standing, &self.contacts);
-        let stands = |told: &OfferedPlan| {
-            let heard = standing.presented(decision.at).map(|one| &one.first);
-            let mut plans = standing.iter().chain(heard).filter_map(|one| one.plan.as_ref());
-            plans.any(|plan| plan.instance == told.terms.instance)
+        let (recommendations, contacts) = (&self.standing, &self.contacts);
+        let is_current = |offered: &OfferedPlan| {
+            let presented = recommendations.presented(decision.at).map(|offer| &offer.first);
+            let mut plans = recommendations
+                .iter()
+                .chain(presented)
+                .filter_map(|recommendation| recommendation.plan.as_ref());
+            plans.any(|plan| plan.instance == offered.terms.instance)
         };
-        let was_sent = |told: &OfferedPlan| {
-            let is_ours = |one: &Contact| {
-                one.direction == Direction::Outbound
-                    && told.presentations().any(|(_, offer)| *one.offer == *offer)
+        let was_sent = |offered: &OfferedPlan| {
+            let presents_plan = |contact: &Contact| {
+                contact.direction == Direction::Outbound
+                    && offered.presentations().any(|(_, offer)| *contact.offer == *offer)
             };
-            let mut sent = contacts.about(is_ours).filter(|one| one.progress.holds_slot());
-            sent.any(|one| told.presentations().any(|(decision_id, _)| one.is_of(decision_id)))
+            let mut sent = contacts.about(presents_plan).filter(|contact| contact.progress.holds_slot());
+            sent.any(|contact| offered.presentations().any(|(decision_id, _)| contact.is_of(decision_id)))
         };
-        self.plans.evict_surplus(|told| stands(told) || was_sent(told));
+        self.plans.evict_surplus(|offered| is_current(offered) || was_sent(offered));
     }
 
     /// Applies an acceptance to the plan presented with the offer, if any.
@@ -105,8 +108,8 @@ impl Customer {
         (at, by): (Timestamp, ResponseBy),
         playbook: &Playbook,
     ) -> (Option<Acceptance>, Option<LedgerEntry>) {
-        let makes_plan = playbook.offer(offer).is_some_and(|offer| offer.price_plan().is_some());
-        if !makes_plan && self.plans.acceptance(decision_id, offer).is_none() {
+        let has_price_plan = playbook.offer(offer).is_some_and(|offer| offer.price_plan().is_some());
+        if !has_price_plan && self.plans.acceptance(decision_id, offer).is_none() {
             return (None, None);
         }
         let mut plans = (*self.plans).clone();
@@ -122,13 +125,13 @@ impl Customer {
     }
 }
 
-/// How many entries the ledger must hold under an id, by what is kept there: a customer, or one that was merged in.
+/// The number of ledger entries expected under an id, according to the live or merged customer stored there.
 ///
 /// # Errors
-/// [`Unreadable`] when it is damaged or of a newer version.
-pub fn entries_due(id: &CustomerId, kept: &Arc<[u8]>) -> Result<u64, Unreadable> {
-    let kept = Snapshot::check_entry(Arc::clone(kept))?;
-    match StoredEntry::open(id, &kept) {
+/// [`Unreadable`] if the entry is corrupt or from a newer version.
+pub fn expected_ledger_entries(id: &CustomerId, stored: &Arc<[u8]>) -> Result<u64, Unreadable> {
+    let snapshot = Snapshot::check_entry(Arc::clone(stored))?;
+    match StoredEntry::open(id, &snapshot) {
         StoredEntry::Customer(customer) => Ok(customer.plans.entered()),
         StoredEntry::Alias(alias) => match alias.kept_customer() {
             Some(bytes) => Ok(Customer::decode(id, bytes)?.plans.entered()),

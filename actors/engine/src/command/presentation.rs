@@ -17,7 +17,7 @@ use playbook::base::value::Name;
 /// The presentation that a response refers to.
 struct PresentationSource {
     decision_id: String,
-    telling: ChannelPresentation,
+    presentation: ChannelPresentation,
     was_sent: bool,
     holds_unit: bool,
 }
@@ -37,34 +37,36 @@ impl Customer {
         let offer = &target.subject.offer;
         match response.kind {
             Accepted | Rejected | Ignored => {
-                let answered = self.decision_answered(response, target);
-                let plan = answered.and_then(|decision| self.plans.presented_by(decision, offer));
+                let decision_id = self.response_decision_id(response, target);
+                let plan = decision_id.and_then(|decision| self.plans.presented_by(decision, offer));
                 let plan = plan.map(|plan| Name::clone(&plan.instance));
-                let is_same_plan = |one: &PresentedOffer| {
-                    one.first.plan.as_ref().is_some_and(|told| Some(&told.instance) == plan.as_ref())
+                let is_same_plan = |presented: &PresentedOffer| {
+                    presented.first.plan.as_ref().is_some_and(|terms| Some(&terms.instance) == plan.as_ref())
                 };
-                let is_answered = |one: &PresentedOffer| one.first.offer == *offer || is_same_plan(one);
+                let is_answered =
+                    |presented: &PresentedOffer| presented.first.offer == *offer || is_same_plan(presented);
                 if self.standing.presented(turn.now).any(is_answered) {
                     self.standing.end(is_answered);
                 }
             }
             Failed | Expired | Cancelled => {
                 let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-                let gone =
-                    contact.filter(|contact| !contact.holds_slot()).map(|one| Name::clone(&one.channel));
-                if let Some(channel) = gone.filter(|_| self.standing.has_presented(offer)) {
+                let failed_channel = contact
+                    .filter(|contact| !contact.holds_slot())
+                    .map(|contact| Name::clone(&contact.channel));
+                if let Some(channel) = failed_channel.filter(|_| self.standing.has_presented(offer)) {
                     self.standing.take_back(offer, &channel);
                 }
             }
             Sent | Delivered | Seen | Clicked => {
-                if let Some((told, was_sent)) = self.presented_by(response, target, turn) {
-                    self.standing.mark_presented(told, was_sent, turn.now);
+                if let Some((presented, was_sent)) = self.newly_presented_offer(response, target, turn) {
+                    self.standing.mark_presented(presented, was_sent, turn.now);
                 }
             }
         }
     }
 
-    /// A message may have reached its gateway, though nobody knows: the customer may have it.
+    /// Counts a message whose send result is unknown as presented, since the customer may have received it.
     pub(super) fn record_maybe_presented(&mut self, contact_id: &str, at: Timestamp, turn: Turn<'_>) {
         let Some(contact) = self.contacts.get(contact_id) else { return };
         let subject = Subject::from(contact);
@@ -73,37 +75,46 @@ impl Customer {
     }
 
     /// The offer as presented; `None`: not presented, already recorded, answered or expired.
-    fn presented_by(
+    fn newly_presented_offer(
         &self,
         response: &Response,
         target: &ResponseTarget,
         turn: Turn<'_>,
     ) -> Option<(PresentedOffer, bool)> {
         let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
-        let by = self.channel_presentation(response, target, turn)?;
-        let mut known = self.standing.presented(turn.now).filter(|one| one.first.offer == *offer);
-        if known.any(|one| one.presented_by(&by.telling.channel).is_some_and(|at| at >= by.telling.at)) {
+        let source = self.channel_presentation(response, target, turn)?;
+        let mut existing =
+            self.standing.presented(turn.now).filter(|presented| presented.first.offer == *offer);
+        if existing.any(|presented| {
+            presented
+                .presented_by(&source.presentation.channel)
+                .is_some_and(|at| at >= source.presentation.at)
+        }) {
             return None;
         }
-        let time = self.response_window(response, target, playbook)?;
-        let plan = self.plans.presented_by(&by.decision_id, offer).cloned();
-        let until = plan.as_ref().map_or(time.until, |plan| time.until.min(plan.accept_until));
-        if turn.now >= until || self.has_answered(offer, time.from) {
+        let window = self.response_window(response, target, playbook)?;
+        let plan = self.plans.presented_by(&source.decision_id, offer).cloned();
+        let until = plan.as_ref().map_or(window.until, |plan| window.until.min(plan.accept_until));
+        if turn.now >= until || self.has_responded(offer, window.from) {
             return None;
         }
-        let instance = |one: &StandingOffer| one.plan.as_ref().map(|plan| Name::clone(&plan.instance));
-        let told_instance = plan.as_ref().map(|plan| Name::clone(&plan.instance));
-        let is_repeated = |one: &&StandingOffer| {
-            one.offer == *offer && one.at <= time.from && instance(one) == told_instance
+        let instance = |recommendation: &StandingOffer| {
+            recommendation.plan.as_ref().map(|plan| Name::clone(&plan.instance))
         };
-        let first = match self.standing.iter().find(is_repeated) {
-            Some(first) => StandingOffer { expires_at: until, ..first.clone() },
+        let presented_instance = plan.as_ref().map(|plan| Name::clone(&plan.instance));
+        let is_repeated = |recommendation: &&StandingOffer| {
+            recommendation.offer == *offer
+                && recommendation.at <= window.from
+                && instance(recommendation) == presented_instance
+        };
+        let original = match self.standing.iter().find(is_repeated) {
+            Some(original) => StandingOffer { expires_at: until, ..original.clone() },
             None => StandingOffer {
-                decision_id: by.decision_id,
+                decision_id: source.decision_id,
                 offer: Name::clone(offer),
-                at: time.from,
+                at: window.from,
                 expires_at: until,
-                channel: Name::clone(&by.telling.channel),
+                channel: Name::clone(&source.presentation.channel),
                 playbook: Name::clone(&playbook.id),
                 asked_purpose: None,
                 moment_mark: 0,
@@ -112,28 +123,32 @@ impl Customer {
                 plan,
             },
         };
-        let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| first.plan.is_none());
-        let told =
-            PresentedOffer { first, presentations: vec![by.telling], price, holds_unit: by.holds_unit };
-        Some((told, by.was_sent))
+        let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| original.plan.is_none());
+        let presented = PresentedOffer {
+            first: original,
+            presentations: vec![source.presentation],
+            price,
+            holds_unit: source.holds_unit,
+        };
+        Some((presented, source.was_sent))
     }
 
-    /// Who presented it, when and where.
+    /// The decision, channel and time of the presentation that a response proves.
     fn channel_presentation(
         &self,
         response: &Response,
         target: &ResponseTarget,
         turn: Turn<'_>,
     ) -> Option<PresentationSource> {
-        let read_out =
+        let is_read_out =
             |channel: &Name| response.kind == ResponseKind::Seen && matches!(&**channel, "desk" | "ivr");
         let at = response.at.unwrap_or(turn.now).min(turn.now);
         let Some(contact) = target.contact.as_ref().and_then(|id| self.contacts.get(id)) else {
             let channel = self.presentation(response)?.channel;
             let decision_id = response.decision_id.clone()?;
-            return read_out(&channel).then_some(PresentationSource {
+            return is_read_out(&channel).then_some(PresentationSource {
                 decision_id,
-                telling: ChannelPresentation { channel, at },
+                presentation: ChannelPresentation { channel, at },
                 was_sent: false,
                 holds_unit: false,
             });
@@ -142,10 +157,10 @@ impl Customer {
         let is_presented = !contact.decision_id.is_empty()
             && contact.holds_slot()
             && contact.answer().is_none()
-            && (was_sent || read_out(&contact.channel));
+            && (was_sent || is_read_out(&contact.channel));
         is_presented.then(|| PresentationSource {
             decision_id: contact.decision_id.clone(),
-            telling: ChannelPresentation {
+            presentation: ChannelPresentation {
                 channel: Name::clone(&contact.channel),
                 at: contact.sent_at.filter(|_| was_sent).unwrap_or(at),
             },
@@ -154,12 +169,12 @@ impl Customer {
         })
     }
 
-    /// Whether the customer, or an agent for them, answered the offer after this moment, wherever that was.
-    fn has_answered(&self, offer: &str, after: Timestamp) -> bool {
-        let answers = [ResponseKind::Accepted, ResponseKind::Rejected, ResponseKind::Ignored];
-        let by = [ResponseBy::Customer, ResponseBy::Agent];
-        answers
+    /// Whether the customer, or an agent on their behalf, responded to the offer in any channel after this time.
+    fn has_responded(&self, offer: &str, after: Timestamp) -> bool {
+        let kinds = [ResponseKind::Accepted, ResponseKind::Rejected, ResponseKind::Ignored];
+        let responders = [ResponseBy::Customer, ResponseBy::Agent];
+        kinds
             .iter()
-            .any(|kind| by.iter().any(|by| self.refusals.received_after(after, (*kind, *by), offer)))
+            .any(|kind| responders.iter().any(|by| self.refusals.received_after(after, (*kind, *by), offer)))
     }
 }

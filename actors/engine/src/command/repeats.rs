@@ -13,70 +13,69 @@ use playbook::base::spelling::word_key;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 
-/// The refusal of an id that names something else already.
+/// The refusal for an idempotency key that was already used with other content.
 pub(super) fn id_taken(field: &str, id: &str) -> Outcome {
     let detail = format!("{field} {id} was used before, with other contents; send a new one");
     Outcome::refused("id_taken", detail)
 }
 
-pub(super) fn question(asked: &DecisionRequest) -> CallContents {
-    let delivery = match asked.delivery {
+pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallContents {
+    let delivery = match request.delivery {
         Delivery::Caller => "caller",
         Delivery::Outbox | Delivery::OutboxNow => "outbox",
         Delivery::Later => "later",
     };
     let mut context = String::new();
-    write_value(&asked.context, &mut context);
+    write_value(&request.context, &mut context);
     let (channel, purpose) =
-        (word_key(&asked.channel), word_key(asked.purpose.as_deref().unwrap_or_default()));
-    let limit = asked.limit.to_string();
-    let mut said = vec![
+        (word_key(&request.channel), word_key(request.purpose.as_deref().unwrap_or_default()));
+    let limit = request.limit.to_string();
+    let mut parts = vec![
         &*channel,
-        asked.placement.as_deref().unwrap_or_default(),
-        asked.direction.word(),
+        request.placement.as_deref().unwrap_or_default(),
+        request.direction.word(),
         &*purpose,
         &*context,
         &*limit,
-        asked.line.as_deref().unwrap_or_default(),
+        request.line.as_deref().unwrap_or_default(),
         delivery,
     ];
-    match &asked.about {
+    match &request.about {
         None => {}
-        Some(OfferChoice::Offers(ids)) => said.extend(ids.iter().map(|id| &**id)),
-        Some(OfferChoice::UseCase(id)) => said.extend(["use case", id]),
+        Some(OfferChoice::Offers(ids)) => parts.extend(ids.iter().map(|id| &**id)),
+        Some(OfferChoice::UseCase(id)) => parts.extend(["use case", id]),
     }
-    CallContents::of(&said)
+    CallContents::of(&parts)
 }
 
-/// What a response says of what it is about. The same contact may be named in several ways.
-pub(super) fn response(said: &Response, about: &ResponseTarget) -> CallContents {
-    let decision = said.decision_id.as_deref().unwrap_or_default();
+/// Uses the resolved target, because a response can identify the same contact in several ways.
+pub(super) fn response_fingerprint(response: &Response, target: &ResponseTarget) -> CallContents {
+    let decision = response.decision_id.as_deref().unwrap_or_default();
     CallContents::of(&[
-        about.contact.as_deref().unwrap_or(decision),
-        &about.subject.offer,
-        said.kind.word(),
-        if said.by == ResponseBy::Agent { "agent" } else { "customer" },
-        said.reason.as_deref().unwrap_or_default(),
+        target.contact.as_deref().unwrap_or(decision),
+        &target.subject.offer,
+        response.kind.word(),
+        if response.by == ResponseBy::Agent { "agent" } else { "customer" },
+        response.reason.as_deref().unwrap_or_default(),
     ])
 }
 
-/// What a customer wrote, and what to.
-pub(super) fn text(written: &TextReply) -> CallContents {
+pub(super) fn text_fingerprint(reply: &TextReply) -> CallContents {
     CallContents::of(&[
-        &word_key(&written.channel),
-        written.text.trim(),
-        written.contact_id.as_deref().unwrap_or_default(),
-        written.language.as_deref().unwrap_or_default(),
-        written.line.as_deref().unwrap_or_default(),
+        &word_key(&reply.channel),
+        reply.text.trim(),
+        reply.contact_id.as_deref().unwrap_or_default(),
+        reply.language.as_deref().unwrap_or_default(),
+        reply.line.as_deref().unwrap_or_default(),
     ])
 }
 
-/// A value as text, the same for 2 and 2.0, and for all times.
+/// Writes a canonical form, in which 2 equals 2.0 and all timestamps are equal.
 fn write_value(value: &Value, out: &mut String) {
     match value {
         Value::Null => out.push('~'),
-        Value::Bool(truth) => *out += if *truth { "yes" } else { "no" },
-        Value::Int(whole) => *out += &(*whole as f64).to_string(),
+        Value::Bool(flag) => *out += if *flag { "yes" } else { "no" },
+        Value::Int(int) => *out += &(*int as f64).to_string(),
         Value::Number(number) => *out += &number.to_string(),
         Value::Text(text) if Timestamp::parse(text).is_some() => out.push('@'),
         Value::Text(text) => *out += &format!("{text:?}"),
@@ -107,27 +106,39 @@ mod tests {
 
     #[test]
     fn a_request_fingerprint_ignores_timestamps() {
-        let ask = |key: &str, value: Value| DecisionRequest {
+        let with_context = |key: &str, value: Value| DecisionRequest {
             context: Value::Map([(key.to_owned(), value)].into()),
             ..DecisionRequest::plain("app", Direction::Inbound)
         };
         let text = |text: &str| Value::Text(text.to_owned());
-        let check = |one: DecisionRequest, other: DecisionRequest, expected: bool| {
-            assert_eq!(question(&one) == question(&other), expected, "{one:?} and {other:?}");
+        let check = |request: DecisionRequest, other: DecisionRequest, expected: bool| {
+            assert_eq!(
+                request_fingerprint(&request) == request_fingerprint(&other),
+                expected,
+                "{request:?} and {other:?}"
+            );
         };
-        check(ask("n", Value::Int(2)), ask("n", Value::Number(2.0)), true);
-        check(ask("now", text("2026-03-01T09:00:00Z")), ask("now", text("2026-03-01T09:00:07Z")), true);
-        check(ask("page", text("home")), ask("page", text("bill")), false);
-        check(ask("a", text("1")), ask("a", Value::Int(1)), false);
-        let spelt = DecisionRequest { channel: "App".into(), ..ask("n", Value::Null) };
-        check(ask("n", Value::Null), spelt, true);
-        check(ask("n", Value::Null), DecisionRequest { limit: 1, ..ask("n", Value::Null) }, false);
-        let about = |ids: &[&str]| DecisionRequest {
+        check(with_context("n", Value::Int(2)), with_context("n", Value::Number(2.0)), true);
+        check(
+            with_context("now", text("2026-03-01T09:00:00Z")),
+            with_context("now", text("2026-03-01T09:00:07Z")),
+            true,
+        );
+        check(with_context("page", text("home")), with_context("page", text("bill")), false);
+        check(with_context("a", text("1")), with_context("a", Value::Int(1)), false);
+        let capitalised = DecisionRequest { channel: "App".into(), ..with_context("n", Value::Null) };
+        check(with_context("n", Value::Null), capitalised, true);
+        check(
+            with_context("n", Value::Null),
+            DecisionRequest { limit: 1, ..with_context("n", Value::Null) },
+            false,
+        );
+        let with_offers = |ids: &[&str]| DecisionRequest {
             about: Some(OfferChoice::Offers(ids.iter().map(|id| (*id).into()).collect())),
-            ..ask("n", Value::Null)
+            ..with_context("n", Value::Null)
         };
-        check(about(&["a"]), about(&["a"]), true);
-        check(about(&["a"]), about(&["b"]), false);
-        check(about(&["a"]), ask("n", Value::Null), false);
+        check(with_offers(&["a"]), with_offers(&["a"]), true);
+        check(with_offers(&["a"]), with_offers(&["b"]), false);
+        check(with_offers(&["a"]), with_context("n", Value::Null), false);
     }
 }

@@ -36,11 +36,11 @@ impl Customer {
         self.respond(response, None, turn)
     }
 
-    /// Applies a response. `reached` is the target whose events make it an acceptance.
+    /// Applies a response. `reached_target` is set if events have accepted the offer.
     pub(super) fn respond(
         &mut self,
         response: &Response,
-        reached: Option<&Target>,
+        reached_target: Option<&Target>,
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
@@ -48,26 +48,26 @@ impl Customer {
         if let Err(refusal) = plausible_time("at", at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let target = match self.target(response, playbook) {
+        let target = match self.resolve_response_target(response, playbook) {
             Ok(target) => target,
             Err(reply) => return Outcome::unchanged(*reply),
         };
-        let (by_id, by_content) = identities(response, &target);
-        let said = repeats::response(response, &target);
+        let (by_id, by_content) = dedupe_keys(response, &target);
+        let fingerprint = repeats::response_fingerprint(response, &target);
         if let (Some(hash), Some(id)) = (by_id, &response.response_id)
             && self.recent.knows_response(hash)
-            && self.recent.used_for(hash, said) == UsedFor::Other
+            && self.recent.used_for(hash, fingerprint) == UsedFor::Other
         {
             return repeats::id_taken("response_id", id);
         }
-        let knows = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.knows_response(hash));
-        if knows(&by_id) || knows(&by_content) {
+        let is_seen = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.knows_response(hash));
+        if is_seen(&by_id) || is_seen(&by_content) {
             return Outcome::unchanged(Reply::Response(ResponseOutcome {
-                contact_state: self.state_of(&target, turn),
+                contact_state: self.contact_state(&target, turn),
                 code: Some(REPEATED),
-                detail: Some(why_not(REPEATED)),
-                plan: self.accepted_before(response, &target),
-                order: self.ordered_before(response, &target),
+                detail: Some(not_applied_detail(REPEATED)),
+                plan: self.previous_acceptance(response, &target),
+                order: self.previous_order(response, &target),
                 ..ResponseOutcome::default()
             }));
         }
@@ -76,116 +76,129 @@ impl Customer {
                 .active
                 .offer_or_removed(&target.subject.offer)
                 .is_some_and(|offer| offer.accepted_by().is_some());
-        let flaw = match reached {
+        let void_reason = match reached_target {
             Some(_) => None,
             None if needs_event => Some(NEEDS_EVENT),
             None => self.ignored_response_reason(response, &target, at, playbook),
         };
-        let stock = if flaw.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
-        // Its id is not recorded: a repetition must not be answered `repeated`, which would pass for a success.
-        if stock
-            .iter()
-            .any(|one| turn.left.iter().any(|told| told.units == 0 && told.name == one.unit.name()))
-        {
+        let stock =
+            if void_reason.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
+        // Do not record the id: a retry must not get `repeated`, which would look like a success.
+        if stock.iter().any(|taken| {
+            turn.units_left.iter().any(|total| total.units == 0 && total.name == taken.unit.name())
+        }) {
             return self.on_void_acceptance(response, &target, at, OUT_OF_STOCK, turn);
         }
         if let Some(hash) = by_id {
             self.recent.record_response(hash, turn.now);
-            self.recent.record_contents(hash, said, turn.now);
+            self.recent.record_contents(hash, fingerprint, turn.now);
         }
-        if let Some(flaw) = flaw.filter(|_| response.kind == ResponseKind::Accepted) {
-            return self.on_void_acceptance(response, &target, at, flaw, turn);
+        if let Some(void_reason) = void_reason.filter(|_| response.kind == ResponseKind::Accepted) {
+            return self.on_void_acceptance(response, &target, at, void_reason, turn);
         }
         if let Some(hash) = by_content {
             self.recent.record_response(hash, turn.now);
         }
-        // An answer ends the standing offer that knows the channel.
-        let shown_in = self.presentation(response).map(|shown| shown.channel).unwrap_or_default();
+        // Read the channel first, because the response ends the top recommendation that holds it.
+        let impression_channel =
+            self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
         let before = contact.as_ref().map(|contact| contact.outcomes());
         let mut units = UnitMoves::default();
-        let (hearing, moved) = match contact {
+        let (effect, updated_contact) = match contact {
             Some(contact) => {
                 let held: Vec<Unit> = contact.units_held().cloned().collect();
-                let hearing = contact.record(response.kind, at);
+                let effect = contact.record(response.kind, at);
                 units.given_back.extend(
-                    held.iter().filter(|unit| !contact.units_held().any(|now| now == *unit)).cloned(),
+                    held.iter()
+                        .filter(|unit| !contact.units_held().any(|still_held| still_held == *unit))
+                        .cloned(),
                 );
                 units.owed.extend(contact.units_held().filter(|unit| !held.contains(unit)).cloned());
-                (hearing, Some(contact.clone()))
+                (effect, Some(contact.clone()))
             }
             None => (ReceiptEffect::First, None),
         };
-        let evidence = self.evidence_of(response, &target, moved.as_ref().zip(before), playbook);
-        let (plan, entered) = self.plan_accepted(response, &target, moved.as_ref(), at, playbook);
-        let is_yes = response.kind == ResponseKind::Accepted && hearing == ReceiptEffect::First;
-        // A plan that was not issued is not carried out either.
-        let is_yes = is_yes && plan.as_ref().is_none_or(|plan| plan.issued);
-        if is_yes {
+        let evidence =
+            self.record_response_evidence(response, &target, updated_contact.as_ref().zip(before), playbook);
+        let (plan, ledger_entry) =
+            self.issue_accepted_plan(response, &target, updated_contact.as_ref(), at, playbook);
+        let is_accepted = response.kind == ResponseKind::Accepted && effect == ReceiptEffect::First;
+        // If the plan was not issued, no order is placed either.
+        let is_accepted = is_accepted && plan.as_ref().is_none_or(|plan| plan.issued);
+        if is_accepted {
             units.taken = stock;
         }
-        let decision_id = self.decision_answered(response, &target).filter(|_| is_yes).map(str::to_owned);
-        let order = decision_id.as_deref().and_then(|id| self.order_accepted(&target, id, reached, turn));
-        let news = hearing != ReceiptEffect::Duplicate;
-        let moved = moved.filter(|_| news);
+        let decision_id =
+            self.response_decision_id(response, &target).filter(|_| is_accepted).map(str::to_owned);
+        let order = decision_id
+            .as_deref()
+            .and_then(|id| self.place_accepted_order(&target, id, reached_target, turn));
+        let is_new = effect != ReceiptEffect::Duplicate;
+        let updated_contact = updated_contact.filter(|_| is_new);
         // The same response to the same contact counts once, whatever its timestamp.
-        let suppressed = match hearing {
+        let suppressed = match effect {
             ReceiptEffect::First => {
-                let said = SuppressionInput { kind: response.kind, by: response.by, at };
-                self.refusals.record(said, &target.subject, &playbook.suppress)
+                let input = SuppressionInput { kind: response.kind, by: response.by, at };
+                self.refusals.record(input, &target.subject, &playbook.suppress)
             }
             ReceiptEffect::EarlierThanKnown | ReceiptEffect::Duplicate => Vec::new(),
         };
-        let looks =
+        let is_engagement =
             matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);
-        if looks
-            && hearing == ReceiptEffect::First
+        if is_engagement
+            && effect == ReceiptEffect::First
             && response.by == ResponseBy::Customer
             && playbook.best_hour.is_some()
         {
             let hour = local_hour(at, &self.zone(playbook, turn.now));
             self.hours.note(hour);
         }
-        if news && (is_an_answer(response.kind) || !suppressed.is_empty()) {
+        if is_new && (is_verdict(response.kind) || !suppressed.is_empty()) {
             self.changed_for_decisions();
         }
-        if news {
+        if is_new {
             self.record_presentation(response, &target, turn);
         }
-        if news && response.by == ResponseBy::Agent {
+        if is_new && response.by == ResponseBy::Agent {
             let offer = Name::clone(&target.subject.offer);
             let reason = response.reason.as_deref().map(Name::from);
             self.feedback.note(AgentFeedback { offer, kind: response.kind, reason, at });
         }
-        let code = if news { flaw } else { Some(REPEATED) };
+        let code = if is_new { void_reason } else { Some(REPEATED) };
         let reply = Reply::Response(ResponseOutcome {
             applied: code.is_none(),
-            contact_state: self.state_of(&target, turn),
+            contact_state: self.contact_state(&target, turn),
             suppressed,
             code,
-            detail: code.map(why_not),
+            detail: code.map(not_applied_detail),
             plan,
             order: order.as_ref().map(OrderReceipt::from),
         });
         let mut outcome = Outcome {
-            changed: news || by_id.or(by_content).is_some() || entered.is_some(),
+            changed: is_new || by_id.or(by_content).is_some() || ledger_entry.is_some(),
             evidence: evidence.into_iter().collect(),
-            plans: entered.into_iter().collect(),
+            plans: ledger_entry.into_iter().collect(),
             orders: order.into_iter().collect(),
             units,
             ..Outcome::unchanged(reply)
         };
-        if let Some(contact) = moved {
+        if let Some(contact) = updated_contact {
             Outbox::await_answer(&mut self.outbox, &contact.id, contact.silent_at());
             self.revise_not_sent(&contact, turn.now, &mut outcome);
             outcome.contacts.push(contact);
         }
         self.enqueue_billing(turn, &mut outcome);
-        if hearing == ReceiptEffect::First {
+        if effect == ReceiptEffect::First {
             let offer = &target.subject.offer;
-            let told =
-                self.count_response(response, (offer, &shown_in), outcome.contacts.first(), code, turn);
-            outcome.emit(told);
+            let fact = self.attribute_response(
+                response,
+                (offer, &impression_channel),
+                outcome.contacts.first(),
+                code,
+                turn,
+            );
+            outcome.emit(fact);
             self.advance_journeys_on_response(&target.subject.offer, response.kind, turn, &mut outcome);
         }
         outcome
@@ -197,7 +210,7 @@ impl Customer {
         response: &Response,
         target: &ResponseTarget,
         at: Timestamp,
-        flaw: Word,
+        void_reason: Word,
         turn: Turn<'_>,
     ) -> Outcome {
         let contact = target.contact.as_ref();
@@ -206,7 +219,7 @@ impl Customer {
                 let seen = Response::to_contact(id, ResponseKind::Seen, at);
                 self.on_response(&Response { by: response.by, ..seen }, turn)
             }
-            None if flaw == NEEDS_EVENT => {
+            None if void_reason == NEEDS_EVENT => {
                 self.present_target(
                     &Response { kind: ResponseKind::Seen, ..response.clone() },
                     target,
@@ -216,36 +229,47 @@ impl Customer {
             }
             None => Outcome::unchanged(Reply::TimerFired { next_at: None }),
         };
-        // That it was seen is no news beside the yes, unless nothing has shown it so far.
-        let is_news = |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
-        outcome.facts.retain(|fact| is_news(fact) || fact.kind == FactKind::Delivery);
-        let late = contact.filter(|_| flaw == EXPIRED).and_then(|id| self.contacts.get_mut(id));
-        if let Some(late) = late
-            && late.record_late_acceptance()
+        // Keep the implied `seen` fact only if it is the first proof of a delivery stage.
+        let proves_new_stage =
+            |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
+        outcome.facts.retain(|fact| proves_new_stage(fact) || fact.kind == FactKind::Delivery);
+        let late_contact =
+            contact.filter(|_| void_reason == EXPIRED).and_then(|id| self.contacts.get_mut(id));
+        if let Some(late_contact) = late_contact
+            && late_contact.record_late_acceptance()
         {
-            let mut told = facts::from_response(response, &target.subject.offer, Some(late), at, Some(flaw));
+            let mut fact = facts::from_response(
+                response,
+                &target.subject.offer,
+                Some(late_contact),
+                at,
+                Some(void_reason),
+            );
             if let Some(seen) = outcome.facts.pop() {
-                told.body = told.body.with_those_of(seen.body, &[REACHED, "counts"]);
+                fact.body = fact.body.with_those_of(seen.body, &[REACHED, "counts"]);
             }
-            outcome.emit(told);
-            outcome.contacts = vec![late.clone()];
+            outcome.emit(fact);
+            outcome.contacts = vec![late_contact.clone()];
         }
-        let plan = self.accepted_before(response, target).filter(|_| flaw != OUT_OF_STOCK);
-        let plan = plan.map(|told| Acceptance { reason: (!told.issued).then_some("too_late"), ..told });
+        let plan = self.previous_acceptance(response, target).filter(|_| void_reason != OUT_OF_STOCK);
+        let plan = plan.map(|acceptance| Acceptance {
+            reason: (!acceptance.issued).then_some("too_late"),
+            ..acceptance
+        });
         outcome.changed |= response.response_id.is_some();
         outcome.reply = Reply::Response(ResponseOutcome {
-            contact_state: self.state_of(target, turn),
-            code: Some(flaw),
-            detail: Some(why_not(flaw)),
+            contact_state: self.contact_state(target, turn),
+            code: Some(void_reason),
+            detail: Some(not_applied_detail(void_reason)),
             plan,
-            order: self.ordered_before(response, target),
+            order: self.previous_order(response, target),
             ..ResponseOutcome::default()
         });
         outcome
     }
 
     /// An acceptance issues the plan presented with the offer.
-    fn plan_accepted(
+    fn issue_accepted_plan(
         &mut self,
         response: &Response,
         target: &ResponseTarget,
@@ -253,8 +277,8 @@ impl Customer {
         at: Timestamp,
         playbook: &Playbook,
     ) -> (Option<Acceptance>, Option<LedgerEntry>) {
-        let of_contact = contact.map(|contact| contact.decision_id.as_str());
-        match response.decision_id.as_deref().or(of_contact) {
+        let contact_decision_id = contact.map(|contact| contact.decision_id.as_str());
+        match response.decision_id.as_deref().or(contact_decision_id) {
             Some(decision_id) if response.kind == ResponseKind::Accepted => {
                 self.accept_plan(decision_id, &target.subject.offer, (at, response.by), playbook)
             }
@@ -263,35 +287,35 @@ impl Customer {
     }
 
     /// The plan's result from the original acceptance.
-    fn accepted_before(&self, response: &Response, target: &ResponseTarget) -> Option<Acceptance> {
+    fn previous_acceptance(&self, response: &Response, target: &ResponseTarget) -> Option<Acceptance> {
         if response.kind != ResponseKind::Accepted {
             return None;
         }
-        self.plans.acceptance(self.decision_answered(response, target)?, &target.subject.offer)
+        self.plans.acceptance(self.response_decision_id(response, target)?, &target.subject.offer)
     }
 
     /// The order's result from the original acceptance.
-    fn ordered_before(&self, response: &Response, target: &ResponseTarget) -> Option<OrderReceipt> {
+    fn previous_order(&self, response: &Response, target: &ResponseTarget) -> Option<OrderReceipt> {
         if response.kind != ResponseKind::Accepted {
             return None;
         }
-        let decision_id = self.decision_answered(response, target)?;
+        let decision_id = self.response_decision_id(response, target)?;
         self.orders().of_acceptance(decision_id, &target.subject.offer).map(OrderReceipt::from)
     }
 
     /// The decision whose offer the response is about.
-    pub(super) fn decision_answered<'a>(
+    pub(super) fn response_decision_id<'a>(
         &'a self,
         response: &'a Response,
         target: &ResponseTarget,
     ) -> Option<&'a str> {
-        let of_contact = || Some(self.contacts.get(target.contact.as_ref()?)?.decision_id.as_str());
-        response.decision_id.as_deref().or_else(of_contact)
+        let contact_decision_id = || Some(self.contacts.get(target.contact.as_ref()?)?.decision_id.as_str());
+        response.decision_id.as_deref().or_else(contact_decision_id)
     }
 
     /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top
     /// recommendation.
-    fn evidence_of(
+    fn record_response_evidence(
         &mut self,
         response: &Response,
         target: &ResponseTarget,
@@ -302,39 +326,49 @@ impl Customer {
             contact.filter(|(contact, _)| contact.direction == Direction::Outbound)
         {
             let outcomes = contact.outcomes().since(before);
-            let learns = is_learning_channel(playbook, &contact.channel);
-            let change = outcome_change(&contact.offer, &contact.channel, outcomes).filter(|_| learns)?;
-            let lean = match outcomes.signed()[0] {
+            let is_learning = is_learning_channel(playbook, &contact.channel);
+            let change =
+                outcome_change(&contact.offer, &contact.channel, outcomes).filter(|_| is_learning)?;
+            let affinity_log_odds = match outcomes.signed()[0] {
                 0 => 0.0,
                 _ => self.affinity_log_odds(&contact.offer, &contact.channel, playbook, contact.reserved_at),
             };
             let impression = Impression {
-                lean,
+                lean: affinity_log_odds,
                 silent_at: None,
                 decided_at: Some(contact.reserved_at),
                 is_outbound: true,
             };
             return Some(OutcomeChange { impression, ..change });
         }
-        let of_contact = contact.map(|(contact, _)| contact.decision_id.as_str());
-        let decision_id = response.decision_id.as_deref().or(of_contact)?;
+        let contact_decision_id = contact.map(|(contact, _)| contact.decision_id.as_str());
+        let decision_id = response.decision_id.as_deref().or(contact_decision_id)?;
         let offer = &target.subject.offer;
-        let tells = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
-        if !tells || !self.exposures.knows(offer) {
+        let is_positive = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
+        if !is_positive || !self.exposures.knows(offer) {
             return None;
         }
         let shown_at = self.exposures.shown_at(offer, decision_id)?;
         let (channel, outcomes) = self.exposures.record(offer, decision_id, response.kind)?;
-        let silent_at = no_response_at(playbook, offer, &channel, shown_at);
-        let impression = Impression { lean: 0.0, silent_at, decided_at: Some(shown_at), is_outbound: false };
+        let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
+        let impression = Impression {
+            lean: 0.0,
+            silent_at: no_response_time,
+            decided_at: Some(shown_at),
+            is_outbound: false,
+        };
         let change =
             outcome_change(offer, &channel, outcomes).filter(|_| is_learning_channel(playbook, &channel))?;
         Some(OutcomeChange { impression, ..change })
     }
 
-    /// The contact and the offer that a response is about. A decision is believed when the customer remembers it or its log
-    /// was looked at.
-    fn target(&self, response: &Response, playbook: &Playbook) -> Result<ResponseTarget, Box<Reply>> {
+    /// Resolves the contact and offer that a response refers to. A decision id is trusted only if it is in the customer's state or was
+    /// found in the log.
+    fn resolve_response_target(
+        &self,
+        response: &Response,
+        playbook: &Playbook,
+    ) -> Result<ResponseTarget, Box<Reply>> {
         let refused = |code, detail: String| Err(Box::new(Reply::Refused(CommandError { code, detail })));
         let contact = match (&response.contact_id, &response.decision_id) {
             (Some(id), _) => match self.contacts.get(id) {
@@ -347,11 +381,11 @@ impl Customer {
             }
         };
         if let Some(contact) = contact {
-            let named = response.offer.as_deref().unwrap_or(&contact.offer);
-            if *named != *contact.offer {
+            let requested_offer = response.offer.as_deref().unwrap_or(&contact.offer);
+            if *requested_offer != *contact.offer {
                 return refused(
                     "wrong_offer",
-                    format!("contact {} is about {}, not {named}", contact.id, contact.offer),
+                    format!("contact {} is about {}, not {requested_offer}", contact.id, contact.offer),
                 );
             }
             if let Some(other) = response.decision_id.as_ref().filter(|id| **id != contact.decision_id) {
@@ -364,41 +398,43 @@ impl Customer {
             return Ok(ResponseTarget { contact: Some(contact.id.clone()), subject });
         }
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
-        let of_decision = |standing: &&StandingOffer| standing.decision_id == decision_id;
-        let number_one = self.standing.iter().find(of_decision).map(|standing| &standing.offer);
-        let remembered =
-            number_one.filter(|offer| response.offer.as_deref().is_none_or(|named| *named == ***offer));
-        let offer = match (remembered, &response.shown) {
+        let is_same_decision = |recommendation: &&StandingOffer| recommendation.decision_id == decision_id;
+        let top_offer =
+            self.standing.iter().find(is_same_decision).map(|recommendation| &recommendation.offer);
+        let from_state = top_offer.filter(|offer| {
+            response.offer.as_deref().is_none_or(|requested_offer| *requested_offer == ***offer)
+        });
+        let offer = match (from_state, &response.shown) {
             (Some(offer), _) => offer,
             (None, None) => {
-                let taken_in =
+                let merged_ids =
                     self.identity.links(&self.id).filter(|link| link.merged).map(|link| link.alias);
-                let taken_for = std::iter::once(self.id.clone()).chain(taken_in).collect();
-                return Err(Box::new(Reply::DecisionNotRemembered { customer_ids: taken_for }));
+                let customer_ids = std::iter::once(self.id.clone()).chain(merged_ids).collect();
+                return Err(Box::new(Reply::DecisionNotRemembered { customer_ids }));
             }
             (None, Some(shown)) => match (response.offer.as_deref(), &shown[..]) {
                 (None, [only]) => only,
                 (None, [_, _, ..]) => {
                     return refused("offer_needed", "name the offer: the decision had several".to_owned());
                 }
-                (named, _) => match shown.iter().find(|offer| Some(&***offer) == named) {
+                (requested_offer, _) => match shown.iter().find(|offer| Some(&***offer) == requested_offer) {
                     Some(offer) => offer,
                     None => {
-                        let named = named.unwrap_or("offer at all");
+                        let requested_offer = requested_offer.unwrap_or("offer at all");
                         return refused(
                             "wrong_offer",
-                            format!("decision {decision_id} presented no {named}"),
+                            format!("decision {decision_id} presented no {requested_offer}"),
                         );
                     }
                 },
             },
         };
-        // What the playbook has no longer can be answered all the same: the offer may come back, a refusal stays.
+        // Accept responses to removed offers too: the offer may return, and a refusal must persist.
         let subject = playbook.offer(offer).map_or_else(|| Subject::gone(offer), Subject::from);
         Ok(ResponseTarget { contact: None, subject })
     }
 
-    fn state_of(&self, target: &ResponseTarget, turn: Turn<'_>) -> Option<&'static str> {
+    fn contact_state(&self, target: &ResponseTarget, turn: Turn<'_>) -> Option<&'static str> {
         let id = target.contact.as_ref()?;
         let contact = self.contacts.get(id)?;
         Some(contact.state(turn.now))
@@ -407,58 +443,56 @@ impl Customer {
 
 /// Whether the response gives the customer's verdict, so that the top recommendation may change. Receipts only report delivery,
 /// and a customer who clicks expects the same offer behind the link.
-fn is_an_answer(kind: ResponseKind) -> bool {
+fn is_verdict(kind: ResponseKind) -> bool {
     matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
 }
 
 /// A response's deduplication keys: its id and, without a contact, its kind, offer and decision. A receipt with an id uses only
 /// the id.
-fn identities(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, Option<IdHash>) {
+fn dedupe_keys(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, Option<IdHash>) {
     let by_id = response.response_id.as_deref().map(IdHash::response);
     let decision = response.decision_id.as_deref().filter(|_| target.contact.is_none());
-    let by_content = decision.filter(|_| by_id.is_none() || is_an_answer(response.kind)).map(|decision| {
-        let word = match response.by {
+    let by_content = decision.filter(|_| by_id.is_none() || is_verdict(response.kind)).map(|decision| {
+        let kind_label = match response.by {
             ResponseBy::Customer => response.kind.word().to_owned(),
             ResponseBy::Agent => format!("{} by agent", response.kind.word()),
         };
-        IdHash::nameless_response(decision, &target.subject.offer, &word)
+        IdHash::nameless_response(decision, &target.subject.offer, &kind_label)
     });
     (by_id, by_content)
 }
 
-/// Why a response was not applied, for people.
-fn why_not(code: Word) -> String {
-    let words = match code {
+/// A human-readable explanation of why a response was not applied.
+fn not_applied_detail(code: Word) -> String {
+    let detail = match code {
         EXPIRED => "the response window had closed",
         OUT_OF_STOCK => "the offer is out of stock, or a shared cap on its acceptances is used up",
         NEEDS_EVENT => "this offer is accepted by the event that its accepted_by names, not by a reply",
         _ => "received before",
     };
-    words.to_owned()
+    detail.to_owned()
 }
 
-/// What a response is about.
+/// The contact and offer that a response refers to.
 pub(super) struct ResponseTarget {
-    /// The contact, where there is one.
+    /// The contact's id, if there is one.
     pub contact: Option<String>,
     pub subject: Subject,
 }
 
-/// What became of a contact or an offer.
+/// A delivery receipt for a contact, or a reaction to an offer.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Response {
-    /// The contact it is about.
     pub contact_id: Option<String>,
-    /// The decision it is about.
     pub decision_id: Option<String>,
-    /// The offer it is about; the contact's offer when left out.
+    /// Defaults to the contact's offer.
     pub offer: Option<String>,
     pub kind: ResponseKind,
-    /// When; the time of arrival when the sender gave none.
+    /// Defaults to the time of arrival.
     pub at: Option<Timestamp>,
     /// The idempotency key.
     pub response_id: Option<String>,
-    /// Why, in the customer's or agent's words.
+    /// The reason given by the customer or agent.
     pub reason: Option<String>,
     pub by: ResponseBy,
     /// The decision's offers from the log, best first; `None`: not looked up yet.
@@ -469,7 +503,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// What became of a contact, or what its customer says to it, where the node itself found that out.
+    /// A response to a contact that the node itself observed.
     pub fn to_contact(contact_id: &str, kind: ResponseKind, at: Timestamp) -> Response {
         Response {
             contact_id: Some(contact_id.to_owned()),
@@ -493,14 +527,14 @@ pub struct ResponseOutcome {
     /// The contact's state afterwards.
     #[serde(deserialize_with = "playbook::base::word::known_if_any")]
     pub contact_state: Option<Word>,
-    /// What is suppressed from now on, as `scope:id`.
+    /// New suppressions, as `scope:id`.
     pub suppressed: Vec<String>,
     /// For an acceptance: the result for the plan presented with the offer.
     pub plan: Option<Acceptance>,
     /// Why it was not applied: `expired`, `repeated`, `out_of_stock` or `needs_event`.
     #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
     pub code: Option<Word>,
-    /// The same, for people.
+    /// A human-readable form of `code`.
     pub detail: Option<String>,
     /// For an acceptance: the order that it placed.
     #[serde(default)]

@@ -32,30 +32,30 @@ use playbook::phases::parse_report_id;
 pub const OFFERED: &str = "offered";
 /// The field of a fact that lists the stages of a message (`sent`, `delivered`, `opened`) that this fact is the first to prove.
 pub const REACHED: &str = "reached";
-/// Its amount is the cost that arose after the outcome window: part of a report's cost, but not of its net value.
+/// The metric for costs incurred after the outcome window. They count in a report's cost, but not in its net value.
 pub const LATE_COST: &str = "cost:late";
 
 /// Larger amounts are input errors, and would dominate the sums of squares.
 const AMOUNT_MAX: f64 = 1e9;
 
-/// What a response is about.
+/// The offer, contact and origin to which a response is attributed.
 #[derive(Clone, Copy)]
-struct Responded<'a> {
+struct ResponseContext<'a> {
     /// The offer, or the journey of a message.
     id: &'a Name,
     offer: Option<&'a Offer>,
     contact: Option<&'a Contact>,
-    /// `None` for a contact that has none.
+    /// `None` for a contact without an origin.
     origin: Option<&'a Origin>,
     at: Timestamp,
 }
 
 impl Customer {
-    /// The fact of a response that is received for the first time, with what it adds to the counts. `code` says why it had no effect.
-    pub(super) fn count_response(
+    /// Builds the fact for a new response, with its changes to report counts. `code` is the reason if it had no effect.
+    pub(super) fn attribute_response(
         &mut self,
         response: &Response,
-        (id, shown_in): (&Name, &Name),
+        (id, impression_channel): (&Name, &Name),
         contact: Option<&Contact>,
         code: Option<Word>,
         turn: Turn<'_>,
@@ -70,7 +70,7 @@ impl Customer {
         };
         match contact {
             None => {
-                fact = fact.in_channel(shown_in);
+                fact = fact.in_channel(impression_channel);
                 fact.body = facts::with_origin(fact.body, origin.as_ref());
             }
             Some(_) if message.is_some() => fact.body = fact.body.with(REACHED, stages.clone()),
@@ -82,40 +82,41 @@ impl Customer {
         if !is_counted && stages.is_empty() || !has_outcomes && self.trials.results.is_empty() {
             return fact;
         }
-        let channel = contact.map_or(shown_in, |contact| &contact.channel);
+        let channel = contact.map_or(impression_channel, |contact| &contact.channel);
         let is_offer = contact.is_none_or(|contact| *contact.kind != *MESSAGE);
         let offer = playbook.offer(id).filter(|_| is_offer);
-        let about = Responded { id, offer, contact, origin: origin.as_ref(), at };
+        let context = ResponseContext { id, offer, contact, origin: origin.as_ref(), at };
         let mut counts = Vec::new();
         if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
-            let dealt = self.offer_groups(offer, Some(LISTED), turn);
-            counts = self.record_exposures(&dealt, channel, at, turn);
+            let groups = self.offer_groups(offer, Some(LISTED), turn);
+            counts = self.record_exposures(&groups, channel, at, turn);
         }
         for stage in &stages {
             let sent = message.filter(|_| **stage == *"sent");
             let cost = sent.map_or(0.0, |message| Charge::from_contact(message, playbook).cost);
-            let happening = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::of(stage) };
-            counts.extend(self.credit_response(about, happening, turn));
+            let report_outcome = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::of(stage) };
+            counts.extend(self.credit_response(context, report_outcome, turn));
         }
         if is_counted {
             let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
-            let terms = || if is_offer { turn.active.offer_or_removed(id) } else { None };
+            let costed_offer = || if is_offer { turn.active.offer_or_removed(id) } else { None };
             let cost = (response.kind == ResponseKind::Accepted)
-                .then(|| acceptance_cost(terms(), contact))
+                .then(|| acceptance_cost(costed_offer(), contact))
                 .flatten();
             let worth = cost.map_or(0.0, |cost| -cost);
-            let what = response.kind.word().into();
+            let metric = response.kind.word().into();
             counts.extend(self.credit_response(
-                about,
-                ReportOutcome { worth, ..ReportOutcome::of(&what) },
+                context,
+                ReportOutcome { worth, ..ReportOutcome::of(&metric) },
                 turn,
             ));
-            let amount = accepted.and_then(|offer| self.value_of(offer, channel, turn)).filter(is_plausible);
+            let amount =
+                accepted.and_then(|offer| self.offer_value(offer, channel, turn)).filter(is_plausible);
             if amount.is_some() {
-                let what = format!("kpi:{}", playbook.kpi).into();
+                let metric = format!("kpi:{}", playbook.kpi).into();
                 counts.extend(self.credit_response(
-                    about,
-                    ReportOutcome { amount, ..ReportOutcome::of(&what) },
+                    context,
+                    ReportOutcome { amount, ..ReportOutcome::of(&metric) },
                     turn,
                 ));
             }
@@ -125,117 +126,135 @@ impl Customer {
 
     fn credit_response(
         &mut self,
-        about: Responded<'_>,
-        happening: ReportOutcome<'_>,
+        context: ResponseContext<'_>,
+        report_outcome: ReportOutcome<'_>,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let marketing = match about.contact {
+        let marketing = match context.contact {
             Some(contact) => Marketing::of_contact(contact, playbook, turn.now),
-            None => about.offer.map(|offer| Marketing::offer(offer, playbook, turn.now)),
+            None => context.offer.map(|offer| Marketing::offer(offer, playbook, turn.now)),
         };
         let holdouts: Vec<&Name> =
-            marketing.into_iter().flat_map(Marketing::holdouts).map(|one| &one.id).collect();
-        let journey = match (about.origin, about.offer) {
+            marketing.into_iter().flat_map(Marketing::holdouts).map(|holdout| &holdout.id).collect();
+        let journey = match (context.origin, context.offer) {
             (Some(origin), _) => origin.step().map(|(journey, _)| Name::clone(journey)),
-            (None, Some(_)) => self.journeys.offering(about.id).map(|way| Name::clone(&way.journey)),
-            (None, None) => marketing.map(|_| Name::clone(about.id)),
+            (None, Some(_)) => {
+                self.journeys.offering(context.id).map(|instance| Name::clone(&instance.journey))
+            }
+            (None, None) => marketing.map(|_| Name::clone(context.id)),
         };
         let use_case = journey.as_ref().and_then(|id| playbook.results.use_case_of_journey.get(id));
         let mut reports: Vec<_> =
-            about.offer.into_iter().flat_map(|offer| offer_reports(offer, playbook)).collect();
+            context.offer.into_iter().flat_map(|offer| offer_reports(offer, playbook)).collect();
         reports.extend(journey.as_ref().map(|id| (ReportKind::Journey, id)));
         reports.extend(use_case.map(|id| (ReportKind::UseCase, id)));
         let window_ms = playbook.results.response_window_ms();
-        let presented_at = about.contact.map_or(about.at, |contact| contact.reserved_at);
-        let run = about.origin.and_then(Origin::run);
-        let step = about.origin.and_then(Origin::step).filter(|_| about.offer.is_none());
+        let presented_at = context.contact.map_or(context.at, |contact| contact.reserved_at);
+        let run = context.origin.and_then(Origin::run);
+        let step = context.origin.and_then(Origin::step).filter(|_| context.offer.is_none());
         let subject =
-            step.map_or_else(|| Name::clone(about.id), |(journey, step)| step_key(journey, step).into());
-        let is_meant = |place: &&mut CountedPlace| match place.kind {
-            // All that a customer does is its arm's. A holdout and a test of texts are about some offers alone.
-            ReportKind::Experiment if playbook.holdouts.iter().any(|one| one.id == place.id) => {
-                holdouts.contains(&&place.id)
+            step.map_or_else(|| Name::clone(context.id), |(journey, step)| step_key(journey, step).into());
+        let is_credited = |membership: &&mut CountedPlace| match membership.kind {
+            // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
+            ReportKind::Experiment if playbook.holdouts.iter().any(|holdout| holdout.id == membership.id) => {
+                holdouts.contains(&&membership.id)
             }
             ReportKind::Experiment => {
-                let (experiment, _) = parse_report_id(&place.id);
-                let tested =
-                    playbook.experiments.iter().find(|one| *one.id == *experiment && one.is_content_test());
-                place.observes(about.at, window_ms)
-                    && [presented_at, about.at].into_iter().all(|at| is_in_phase(place, at, turn))
-                    && tested.is_none_or(|one| one.arms.iter().any(|arm| arm.content.contains_key(&subject)))
+                let (experiment, _) = parse_report_id(&membership.id);
+                let content_test = playbook
+                    .experiments
+                    .iter()
+                    .find(|candidate| *candidate.id == *experiment && candidate.is_content_test());
+                membership.observes(context.at, window_ms)
+                    && [presented_at, context.at].into_iter().all(|at| is_in_phase(membership, at, turn))
+                    && content_test
+                        .is_none_or(|test| test.arms.iter().any(|arm| arm.content.contains_key(&subject)))
             }
-            ReportKind::Campaign if run.is_some_and(|of| of.run == place.id) => false,
-            ReportKind::Campaign if place.offer.is_some() => {
-                about.origin.is_none()
-                    && place.offer.as_ref() == Some(about.id)
-                    && place.observes(presented_at, i64::MAX)
+            ReportKind::Campaign if run.is_some_and(|run_round| run_round.run == membership.id) => false,
+            ReportKind::Campaign if membership.offer.is_some() => {
+                context.origin.is_none()
+                    && membership.offer.as_ref() == Some(context.id)
+                    && membership.observes(presented_at, i64::MAX)
             }
-            kind => reports.contains(&(kind, &place.id)),
+            kind => reports.contains(&(kind, &membership.id)),
         };
         let mut counts = Vec::new();
-        let mut credit = |place: &mut CountedPlace| {
-            // Costs are set against the gains of the same window.
-            if happening.worth == 0.0 || about.at.since_ms(place.since) <= window_ms {
-                return counts.push(place.credit(happening));
-            }
-            counts.push(place.credit(ReportOutcome { worth: 0.0, ..happening }));
-            let late = LATE_COST.into();
-            counts.push(
-                place.credit(ReportOutcome { amount: Some(-happening.worth), ..ReportOutcome::of(&late) }),
-            );
-        };
-        if let Some(place) = run.and_then(|of| self.trials.results.place_in_run(of)) {
-            credit(place);
+        let mut credit =
+            |membership: &mut CountedPlace| {
+                // Costs are set against the gains of the same window.
+                if report_outcome.worth == 0.0 || context.at.since_ms(membership.since) <= window_ms {
+                    return counts.push(membership.credit(report_outcome));
+                }
+                counts.push(membership.credit(ReportOutcome { worth: 0.0, ..report_outcome }));
+                let late = LATE_COST.into();
+                counts.push(membership.credit(ReportOutcome {
+                    amount: Some(-report_outcome.worth),
+                    ..ReportOutcome::of(&late)
+                }));
+            };
+        if let Some(membership) = run.and_then(|run_round| self.trials.results.place_in_run(run_round)) {
+            credit(membership);
         }
-        self.trials.results.places_mut().filter(is_meant).for_each(credit);
-        counts.extend(self.trials.results.credit_programme(&holdouts, days(about.at, turn), happening));
+        self.trials.results.places_mut().filter(is_credited).for_each(credit);
+        counts.extend(self.trials.results.credit_programme(
+            &holdouts,
+            days(context.at, turn),
+            report_outcome,
+        ));
         counts
     }
 
     /// An outcome event is emitted as a fact regardless of attribution.
-    pub(super) fn count_event(
+    pub(super) fn attribute_event(
         &mut self,
         event: &Event,
-        heard: &AppliedEvent<'_>,
+        applied_event: &AppliedEvent<'_>,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
         let playbook = &*turn.active.playbook;
         for rule in playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind) {
-            let facts = heard.rule_inputs(self);
-            if rule.when.as_ref().is_some_and(|when| when.holds(&facts) != Some(true)) {
+            let inputs = applied_event.rule_inputs(self);
+            if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
                 continue;
             }
-            let value = |formula: &Option<Formula>| formula.as_ref()?.value(&facts).filter(is_plausible);
+            let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
             let amount =
                 value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.of(amount)));
             let worth = value(&rule.worth);
-            let named = format!("{}\n{}\n{}", rule.id, event.source, event.id);
-            if !self.trials.results.record_event(xxhash_rust::xxh3::xxh3_64(named.as_bytes())) {
+            let dedupe_key = format!("{}\n{}\n{}", rule.id, event.source, event.id);
+            if !self.trials.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
                 continue;
             }
-            let (what, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
-            let happening = ReportOutcome { what: &what, amount, is_score, worth: worth.unwrap_or(0.0) };
+            let (metric, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
+            let report_outcome =
+                ReportOutcome { what: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
             let mut counts = self.assign_universal_holdouts(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
                 let results = &mut self.trials.results;
-                let observing = results.places_mut().filter(|place| {
-                    place.observes(heard.at, rule.within_ms) && is_in_phase(place, heard.at, turn)
+                let observing = results.places_mut().filter(|membership| {
+                    membership.observes(applied_event.at, rule.within_ms)
+                        && is_in_phase(membership, applied_event.at, turn)
                 });
-                counts.extend(observing.map(|place| place.credit(happening)));
+                counts.extend(observing.map(|membership| membership.credit(report_outcome)));
                 let holdouts: Vec<&Name> = playbook.holdouts.iter().map(|holdout| &holdout.id).collect();
-                counts.extend(results.credit_programme(&holdouts, days(heard.at, turn), happening));
+                counts.extend(results.credit_programme(
+                    &holdouts,
+                    days(applied_event.at, turn),
+                    report_outcome,
+                ));
             }
-            let mut fact = facts::from_outcome(rule, [amount, worth], event, heard.at);
+            let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);
             if worth.is_some() && playbook.objective.window_ms().is_some() {
-                let followed = self.trials.results.open_trials.record_outcome(heard.at, rule.within_ms);
-                if let Some(&(_, last_at)) = followed.last() {
+                let matched_trials =
+                    self.trials.results.open_trials.record_outcome(applied_event.at, rule.within_ms);
+                if let Some(&(_, last_at)) = matched_trials.last() {
                     let fields = |(offer, at): &(Name, Timestamp)| {
                         FactFields::new().with("offer", offer).with("at", *at)
                     };
-                    let trials: Vec<FactFields> = followed.iter().map(fields).collect();
+                    let trials: Vec<FactFields> = matched_trials.iter().map(fields).collect();
                     fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
                 }
             }
@@ -243,24 +262,29 @@ impl Customer {
         }
     }
 
-    /// The customer reaches a goal of a journey.
-    pub(super) fn count_goal(&mut self, journey: &Name, goal: &Name) -> Vec<FactFields> {
+    /// Credits a reached goal to the journey's report.
+    pub(super) fn attribute_goal(&mut self, journey: &Name, goal: &Name) -> Vec<FactFields> {
         if self.trials.results.is_empty() {
             return Vec::new();
         }
-        let what = format!("goal:{goal}").into();
-        let places = self.trials.results.places_mut();
-        let of_journey = places.filter(|place| place.kind == ReportKind::Journey && place.id == *journey);
-        of_journey.map(|place| place.credit(ReportOutcome::of(&what))).collect()
+        let metric = format!("goal:{goal}").into();
+        let memberships = self.trials.results.places_mut();
+        let journey_memberships = memberships
+            .filter(|membership| membership.kind == ReportKind::Journey && membership.id == *journey);
+        journey_memberships.map(|membership| membership.credit(ReportOutcome::of(&metric))).collect()
     }
 
-    /// What an offer is worth in the active KPI.
-    fn value_of(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
+    /// An offer's value in the active KPI.
+    fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
         let request = DecisionRequest::plain(Name::clone(channel), Direction::Inbound);
-        arbitration::value_by(&self.facts_at(&request, turn).with(offer), offer).ok()
+        arbitration::value_by(&self.decision_rule_inputs(&request, turn).with(offer), offer).ok()
     }
 
-    pub(super) fn facts_at<'a>(&'a self, request: &'a DecisionRequest, turn: Turn<'a>) -> CaseFacts<'a> {
+    pub(super) fn decision_rule_inputs<'a>(
+        &'a self,
+        request: &'a DecisionRequest,
+        turn: Turn<'a>,
+    ) -> CaseFacts<'a> {
         let playbook = &turn.active.playbook;
         CaseFacts { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
     }
@@ -269,24 +293,24 @@ impl Customer {
 /// The stages that `kind`, just received, is the first to prove. Receipts may be missing, and come in any order.
 fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
     use ResponseKind::{Accepted, Clicked, Delivered, Ignored, Rejected, Seen, Sent};
-    /// Each stage is proved by itself and by all that follows it here.
+    /// Each kind proves its own stage and all earlier ones in this list.
     const PROOFS: [ResponseKind; 7] = [Sent, Ignored, Delivered, Seen, Clicked, Accepted, Rejected];
-    let is_first_proof = |(_, least): &(&str, ResponseKind)| {
-        let proofs = PROOFS.into_iter().skip_while(|proof| proof != least);
+    let is_first_proof = |(_, weakest_proof): &(&str, ResponseKind)| {
+        let proofs = PROOFS.into_iter().skip_while(|proof| proof != weakest_proof);
         proofs.filter(|proof| message.has_received(*proof)).eq([kind])
     };
     let stages = [("sent", Sent), ("delivered", Delivered), ("opened", Seen)];
     stages.into_iter().filter(is_first_proof).map(|(stage, _)| stage.into()).collect()
 }
 
-/// A phase of an experiment counts nothing from the time of another.
-fn is_in_phase(place: &CountedPlace, at: Timestamp, turn: Turn<'_>) -> bool {
-    place.kind != ReportKind::Experiment
-        || turn.active.phases.includes(&place.id, at)
-        || turn.active.playbook.holdouts.iter().any(|holdout| holdout.id == place.id)
+/// Whether `at` lies in the membership's experiment phase. Always true for other reports.
+fn is_in_phase(membership: &CountedPlace, at: Timestamp, turn: Turn<'_>) -> bool {
+    membership.kind != ReportKind::Experiment
+        || turn.active.phases.includes(&membership.id, at)
+        || turn.active.playbook.holdouts.iter().any(|holdout| holdout.id == membership.id)
 }
 
-/// The tenant's date of a moment, and today's.
+/// The dates of `at` and of now, in the tenant's time zone.
 fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
     [at, turn.now].map(|at| Day::of(at, &turn.active.playbook.tenant.zone))
 }

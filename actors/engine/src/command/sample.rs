@@ -16,44 +16,44 @@ use playbook::base::decision_request::{DecisionRequest, OfferChoice};
 use playbook::base::word::Word;
 use playbook::{Name, Value};
 
-/// A message as it would read, whether or not the customer may get it.
-pub struct Sample {
-    /// Unknown values read `[label]`.
+/// A rendered message, regardless of whether the customer may receive it.
+pub struct MessageSample {
+    /// Missing values appear as `[label]`.
     pub content: Value,
     pub script: String,
-    /// The placeholders of these values.
+    /// The placeholders whose values are missing.
     pub missing: Vec<String>,
 }
 
 impl Customer {
     /// `subject` is an offer or a [step key](playbook::experiments::step_key); `None` if it is neither. `arm` replaces the
     /// customer's own.
-    pub fn write_sample(
+    pub fn render_sample(
         &self,
         subject: &str,
         request: &DecisionRequest,
         arm: Option<AssignedArm<'_>>,
         turn: Turn<'_>,
-    ) -> Option<Sample> {
+    ) -> Option<MessageSample> {
         let playbook = &*turn.active.playbook;
         let Some(ix) = playbook.offer_ix(subject) else {
             return self.preview_step(subject, request, arm, turn);
         };
-        let moment = self.decision_env(turn);
-        let mut case = Case::new(self, playbook, request, &moment);
-        case.dealt = arm.or(case.dealt.filter(|_| self.is_known()));
-        let writer = ItemWriter { case: &case, way: &FullScan, voice: Voice::of(&case.facts) };
+        let env = self.decision_env(turn);
+        let mut cx = Case::new(self, playbook, request, &env);
+        cx.dealt = arm.or(cx.dealt.filter(|_| self.is_known()));
+        let writer = ItemWriter { case: &cx, way: &FullScan, voice: Voice::of(&cx.facts) };
         let scored =
             ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
         let item = writer.item(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);
-        let preview = script::preview(&case, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.voice);
+        let preview = script::preview(&cx, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.voice);
         let (content, missing) =
             preview.filter(|(_, missing)| !missing.is_empty()).unwrap_or((item.content, Vec::new()));
-        Some(Sample { content, script: item.script, missing })
+        Some(MessageSample { content, script: item.script, missing })
     }
 
-    /// The code and the explanation of what keeps the message from the customer now. Competing offers are left out.
-    pub fn find_obstacle(
+    /// The reason code and explanation if the message could not be sent now. Ignores competing offers.
+    pub fn withholding_reason(
         &self,
         subject: &Name,
         request: &DecisionRequest,
@@ -63,24 +63,23 @@ impl Customer {
         if playbook.offer(subject).is_none() {
             return self.step_withholding_reason(subject, request, turn);
         }
-        let about = Some(OfferChoice::Offers([Name::clone(subject)].into_iter().collect()));
-        let request = DecisionRequest { about, ..request.clone() };
-        let moment =
-            Moment { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
-        let decision = decide(self, playbook, &request, &moment).decision;
+        let offer_filter = Some(OfferChoice::Offers([Name::clone(subject)].into_iter().collect()));
+        let request = DecisionRequest { about: offer_filter, ..request.clone() };
+        let env = Moment { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
+        let decision = decide(self, playbook, &request, &env).decision;
         let lacks_profiling = decision.basis == Basis::ContextOnly;
-        let fates = explain(self, playbook, &request, &moment, decision, true).fates;
-        let fate = fates.into_iter().find(|fate| fate.offer == *subject && fate.rank.is_none())?;
-        Some(match (fate.needed, fate.actual) {
+        let results = explain(self, playbook, &request, &env, decision, true).fates;
+        let result = results.into_iter().find(|result| result.offer == *subject && result.rank.is_none())?;
+        Some(match (result.needed, result.actual) {
             (_, Some(actual))
                 if lacks_profiling
-                    && [NO_TEXT, "missing_tag"].contains(&fate.code)
+                    && [NO_TEXT, "missing_tag"].contains(&result.code)
                     && actual.starts_with("t.") =>
             {
                 no_profiling()
             }
-            (Some(needed), Some(actual)) => (fate.code, format!("it needs {needed}: {actual}")),
-            _ => (fate.code, fate.code.replace('_', " ")),
+            (Some(needed), Some(actual)) => (result.code, format!("it needs {needed}: {actual}")),
+            _ => (result.code, result.code.replace('_', " ")),
         })
     }
 }

@@ -113,7 +113,7 @@ impl Customer {
                 // The first decision's caller was told that a message is on its way.
                 let code = main_reason(&decision.withheld, decision.basis);
                 let why = "when it was decided again after waiting, no offer could be sent";
-                self.give_up_request(asked.question, code, why, turn, outcome);
+                self.abandon_request(asked.question, code, why, turn, outcome);
             }
             return;
         };
@@ -153,7 +153,7 @@ impl Customer {
         let question = DecisionRequest { request_id: None, delivery, ..asked.question.clone() };
         let give_up_at = asked.give_up_at.unwrap_or_else(|| turn.now.plus_ms(rest.expire_ms));
         if rest.until >= give_up_at || self.outbox.is_full() {
-            return self.give_up_request(
+            return self.abandon_request(
                 &question,
                 "expired",
                 "quiet hours last longer than it may wait",
@@ -210,7 +210,7 @@ impl Customer {
                 self.address_objection(&contact, turn).filter(|one| retry_after_ms(one.code).is_none()),
             );
             let taken = units_shared(&contact, self, playbook, turn.now);
-            objections.extend(used_up(&taken, turn.left));
+            objections.extend(used_up(&taken, turn.units_left));
             contact.units = taken.iter().map(|one| one.unit.clone()).collect();
             let rests_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
             if objections.is_empty() || rests_until.is_some() {
@@ -326,7 +326,7 @@ impl Customer {
             if let Some(message) = self.outbox.take(contact_id).filter(|_| contact.sent_at.is_none()) {
                 let state = contact.state(turn.now);
                 let detail = format!("it was reported as {state} while it was queued");
-                let unsent = UnsentMessage::of_message(message, contact, state, detail, turn.now);
+                let unsent = UnsentMessage::from_message(message, contact, state, detail, turn.now);
                 self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, outcome);
             }
             return;
@@ -433,10 +433,10 @@ impl Customer {
     pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
         let Deferred { question, since, give_up_at, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.give_up_request(&question, "expired", "it waited too long", turn, outcome);
+            return self.abandon_request(&question, "expired", "it waited too long", turn, outcome);
         }
         if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
-            return self.give_up_request(&question, refusal.code, &refusal.detail, turn, outcome);
+            return self.abandon_request(&question, refusal.code, &refusal.detail, turn, outcome);
         }
         self.free_contact_capacity(turn);
         let before = self.encode();

@@ -37,7 +37,7 @@ impl Customer {
         let is_first =
             contact.is_none_or(|one| one.clone().record(response.kind, at) == ReceiptEffect::First);
         // An agent and the customer may both report the same acceptance.
-        let decision_id = self.decision_answered(response, target);
+        let decision_id = self.response_decision_id(response, target);
         if !is_first || decision_id.is_some_and(|id| self.orders().of_acceptance(id, offer).is_some()) {
             return Vec::new();
         }

@@ -64,7 +64,7 @@ impl Customer {
         }
         if let Some((change, refusal)) = failed {
             let refused_by = change.value.and(change.tag).map(|tag| tag.number);
-            return Outcome { refused_by, ..Outcome::unchanged(Reply::Refused(refusal)) };
+            return Outcome { rejected_tag: refused_by, ..Outcome::unchanged(Reply::Refused(refusal)) };
         }
         let source: Name = source.into();
         let present = self.present(playbook, turn.now);

@@ -215,6 +215,6 @@ impl Customer {
             event: &target.event,
             target: Some(target),
         };
-        outcome.orders.extend(self.make_order(order, cause, turn));
+        outcome.orders.extend(self.place_order(order, cause, turn));
     }
 }

@@ -44,7 +44,8 @@ impl Customer {
             Err(_) if means == Meaning::Stop => turn.now,
             Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
         };
-        let (hash, written) = (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text(text));
+        let (hash, written) =
+            (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text_fingerprint(text));
         let is_known = self.recent.knows_response(hash);
         let used_for = self.recent.used_for(hash, written);
         let is_repeated = match (used_for, means) {

@@ -44,7 +44,7 @@ impl Customer {
     /// Runs all due work. Idempotent.
     pub(super) fn on_timer(&mut self, turn: Turn<'_>) -> Outcome {
         let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
-        self.orders_due(turn, &mut outcome);
+        self.process_due_orders(turn, &mut outcome);
         self.advance_due_journeys(turn, &mut outcome);
         self.settle_due_requests(turn, &mut outcome);
         self.send_due_messages(turn, &mut outcome);

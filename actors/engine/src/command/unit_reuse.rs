@@ -28,11 +28,11 @@ impl Customer {
     ) -> T {
         let mut own = self.units_within_limits(contact_id, &turn.active.playbook);
         own.retain(|unit| outcome.units.given_back.contains(unit));
-        let mut left = turn.left.to_vec();
+        let mut left = turn.units_left.to_vec();
         for total in &mut left {
             total.units += u32::from(own.iter().any(|unit| unit.name() == total.name));
         }
-        let result = replace(self, Turn { left: &left, ..turn }, outcome);
+        let result = replace(self, Turn { units_left: &left, ..turn }, outcome);
         own.iter().for_each(|unit| outcome.units.reuse(unit));
         result
     }

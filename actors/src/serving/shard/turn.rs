@@ -89,7 +89,7 @@ impl Shard {
             return self.erase(call, &customer).await;
         }
         let (mut outcome, update) = self.apply_within_totals(call, &customer).await?;
-        *finished_timers = std::mem::take(&mut outcome.due.done);
+        *finished_timers = std::mem::take(&mut outcome.timers.done);
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
         let revision = match update {
             EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
@@ -112,8 +112,8 @@ impl Shard {
         outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
         metrics::record_ledger_entries(&outcome.plans);
         metrics::record_order_transitions(&outcome.orders);
-        metrics::record_refused_journeys(outcome.turned_away);
-        outcome.refused_by.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
+        metrics::record_refused_journeys(outcome.refused_journeys);
+        outcome.rejected_tag.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
         Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
     }
 
@@ -217,7 +217,7 @@ impl Shard {
             };
             let addresses = self.shared.options.addresses.as_ref().map(|_| lookups);
             let turn =
-                Turn { active: &customer_playbook, now, before: before.bytes(), left: units_left, addresses };
+                Turn { active: &customer_playbook, now, before: before.bytes(), units_left, addresses };
             let applied = entry.apply(id, &call.command, call.via.as_ref(), turn);
             *misses = customer_playbook.definitions.take_misses();
             applied
@@ -260,7 +260,7 @@ impl Shard {
         if outcome.has_new_unsent {
             Box::pin(self.index_unsent(call)).await.inspect_err(|_| self.release_units(&outcome.units))?;
         }
-        let result = match self.store_timer(call, outcome.due.noted).await {
+        let result = match self.store_timer(call, outcome.timers.noted).await {
             Ok(()) => self.save(call, before, snapshot, outcome).await,
             Err(error) => Err(error),
         };

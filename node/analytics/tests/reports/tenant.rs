@@ -148,7 +148,7 @@ impl Tenant {
                 active: &self.active,
                 now: self.now,
                 before: &person.snapshot,
-                left: &[],
+                units_left: &[],
                 addresses: None,
             },
         );

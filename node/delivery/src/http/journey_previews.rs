@@ -365,7 +365,7 @@ fn record_sent(step: &mut PreviewedStep, at: Timestamp, channel: &Name, content:
 }
 
 fn turn<'a>(active: &'a Active, now: Timestamp, before: &'a [u8]) -> Turn<'a> {
-    Turn { active, now, before, left: &[], addresses: None }
+    Turn { active, now, before, units_left: &[], addresses: None }
 }
 
 /// The map that has these values at their dotted paths.

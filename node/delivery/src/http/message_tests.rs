@@ -13,7 +13,7 @@ use actors::serving::address_book::AddressBook;
 use actors::serving::error::TurnError;
 use engine::command::addresses::AddressLookups;
 use engine::command::outcome::Turn;
-use engine::command::sample::Sample;
+use engine::command::sample::MessageSample;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::Customer;
 use engine::links::{has_unsigned_link, parts_sent, with_signed_link};
@@ -116,7 +116,8 @@ fn render_previews(
     let (mut messages, mut warnings) = (Vec::new(), BTreeSet::new());
     for (language, channel) in wanted.into_iter().take(PREVIEWED_MAX) {
         let request = sampler.request(channel, language.as_deref());
-        let Sample { content, missing, .. } = sampler.write(&asked.offer, asked.arm.as_deref(), &request)?;
+        let MessageSample { content, missing, .. } =
+            sampler.write(&asked.offer, asked.arm.as_deref(), &request)?;
         let has_link = has_unsigned_link(content.at("html").unwrap_or(&content));
         let unsigned = (has_link && link_chars == 0).then(|| ("no_links_url", NO_LINKS_URL.to_owned()));
         if unsigned.is_some() {
@@ -131,7 +132,7 @@ fn render_previews(
             );
         }
         let obstacle = asked.customer.as_ref().and_then(|_| {
-            sampler.customer.find_obstacle(&asked.offer, &request, sampler.turn()).or(unsigned)
+            sampler.customer.withholding_reason(&asked.offer, &request, sampler.turn()).or(unsigned)
         });
         let content = with_plain_text(content);
         let parts = parts_sent(channel, &content, offer.id, link_chars, &sampler.active);
@@ -293,7 +294,13 @@ impl Sampler {
     }
 
     fn turn(&self) -> Turn<'_> {
-        Turn { active: &self.active, now: self.now, before: &[], left: &[], addresses: Some(&self.addresses) }
+        Turn {
+            active: &self.active,
+            now: self.now,
+            before: &[],
+            units_left: &[],
+            addresses: Some(&self.addresses),
+        }
     }
 
     fn subject(&self, id: &str) -> Result<Subject<'_>, Problem> {
@@ -314,7 +321,12 @@ impl Sampler {
         Ok(Subject { id: &journey.id, purpose: &step.purpose, channels, variants: &step.variants })
     }
 
-    fn write(&self, subject: &str, arm: Option<&str>, request: &DecisionRequest) -> Result<Sample, Problem> {
+    fn write(
+        &self,
+        subject: &str,
+        arm: Option<&str>,
+        request: &DecisionRequest,
+    ) -> Result<MessageSample, Problem> {
         let find = |name: &str| {
             let experiments = self.active.playbook.experiments.iter();
             let mut arms = experiments.flat_map(|experiment| {
@@ -328,7 +340,7 @@ impl Sampler {
                 )
             })
         };
-        let sample = self.customer.write_sample(subject, request, arm.map(find).transpose()?, self.turn());
+        let sample = self.customer.render_sample(subject, request, arm.map(find).transpose()?, self.turn());
         sample.ok_or_else(|| Problem::ours("internal", "a message of the playbook is not in it"))
     }
 

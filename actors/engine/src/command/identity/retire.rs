@@ -83,7 +83,7 @@ impl Customer {
         if self.outbox.deferred().any(|deferred| may_reach_line(deferred.question.line.as_ref())) {
             outcome.changed = true;
             for deferred in self.outbox.take_requests(|request| may_reach_line(request.line.as_ref())) {
-                self.give_up_request(&deferred.question, CODE, &detail(), turn, outcome);
+                self.abandon_request(&deferred.question, CODE, &detail(), turn, outcome);
             }
         }
     }

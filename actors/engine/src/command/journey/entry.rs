@@ -89,8 +89,12 @@ impl Customer {
         now: Timestamp,
     ) -> Option<&'static str> {
         let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
-        self.check_run_entry(entry, journey, Turn { active, now, before: &[], left: &[], addresses: None })
-            .err()
+        self.check_run_entry(
+            entry,
+            journey,
+            Turn { active, now, before: &[], units_left: &[], addresses: None },
+        )
+        .err()
     }
 
     /// The key of the new instance, or the reason code if entry is refused.
@@ -192,7 +196,7 @@ impl Customer {
                 let journey = Name::clone(&journey.id);
                 self.journeys.turned_away = Some(MissedJourney { journey, at: turn.now });
                 outcome.changed = true;
-                outcome.turned_away += 1;
+                outcome.refused_journeys += 1;
                 continue;
             }
             let mut instance = JourneyInstance::new(journey, key, turn.now);

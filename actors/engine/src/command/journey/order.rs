@@ -49,7 +49,7 @@ impl Customer {
                     event: &instance.event,
                     ..OrderCause::default()
                 };
-                outcome.orders.extend(self.make_order(&step.order, cause, turn));
+                outcome.orders.extend(self.place_order(&step.order, cause, turn));
             }
         }
         self.evaluate_order(instance, step, turn)

@@ -340,7 +340,7 @@ impl Customer {
             Action::Goal { name, then } => {
                 if !instance.goals.contains(name) {
                     instance.goals.push(Name::clone(name));
-                    let counts = self.count_goal(&instance.journey, name);
+                    let counts = self.attribute_goal(&instance.journey, name);
                     outcome.emit(
                         facts::from_journey(instance, JourneyEvent::Goal(name), turn.now).counting(counts),
                     );

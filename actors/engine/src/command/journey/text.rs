@@ -3,7 +3,7 @@
 use super::message::StepTextError;
 use super::steps::JourneyInputs;
 use crate::command::outcome::Turn;
-use crate::command::sample::{Sample, no_profiling};
+use crate::command::sample::{MessageSample, no_profiling};
 use crate::command::send_and_retry::MessageToSend;
 use crate::customer::Customer;
 use crate::customer::outbox::drafts::WritingStep;
@@ -63,7 +63,7 @@ impl Customer {
         request: &DecisionRequest,
         arm: Option<AssignedArm<'_>>,
         turn: Turn<'_>,
-    ) -> Option<Sample> {
+    ) -> Option<MessageSample> {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &message.purpose, request, turn);
         let (renderer, default_contents) =
@@ -71,7 +71,7 @@ impl Customer {
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
             missing.retain(|name| name.starts_with("t."));
-            Sample { content, script: String::new(), missing }
+            MessageSample { content, script: String::new(), missing }
         };
         let default_sample =
             sample(renderer.voice.content(&default_contents, &message.variants, &request.channel)?);
@@ -98,7 +98,7 @@ impl Customer {
     ) -> Option<(Word, String)> {
         let (journey, _, step) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &step.purpose, request, turn);
-        let Sample { content, missing, .. } = self.preview_step(key, request, None, turn)?;
+        let MessageSample { content, missing, .. } = self.preview_step(key, request, None, turn)?;
         let error = match (check_only_while(step, &inputs), missing.into_iter().next()) {
             (Err(error), _) => error,
             (_, Some(_)) if inputs.basis == Basis::ContextOnly => return Some(no_profiling()),
@@ -137,7 +137,7 @@ impl Customer {
         let may_read_tags = JourneyInputs::for_purpose(purpose, self, None, turn).may_read_tags;
         CaseFacts {
             basis: if may_read_tags { Basis::Full } else { Basis::ContextOnly },
-            ..self.facts_at(request, turn)
+            ..self.decision_rule_inputs(request, turn)
         }
     }
 }
@@ -154,7 +154,7 @@ fn check_only_while(message: &MessageStep, inputs: &CaseFacts<'_>) -> Result<(),
 }
 
 fn assigned_arm<'a>(inputs: &CaseFacts<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
-    assign(inputs, &Vec::from_iter(turn.left.iter().cloned().chain(experiment_states(turn.active))))
+    assign(inputs, &Vec::from_iter(turn.units_left.iter().cloned().chain(experiment_states(turn.active))))
 }
 
 fn renderer<'a>(
