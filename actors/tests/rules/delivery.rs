@@ -378,7 +378,7 @@ fn a_message_that_its_channel_refuses_goes_by_the_next() {
         key: "k".into(),
         channel: None,
         purpose: "marketing".into(),
-        about: "welcome".into(),
+        subject: "welcome".into(),
         content: Value::Text("hello".into()),
         origin: None,
     };
@@ -417,7 +417,7 @@ fn a_message_of_a_journey_is_a_contact_like_any_other() {
             key: key.into(),
             channel: None,
             purpose: purpose.into(),
-            about: "welcome".into(),
+            subject: "welcome".into(),
             content: map(&[("text", Value::Text("hello".into()))]),
             origin: None,
         };
@@ -450,7 +450,7 @@ fn a_message_in_quiet_hours_leaves_when_they_end() {
         key: "k".into(),
         channel: Some("sms".into()),
         purpose: "marketing".into(),
-        about: "welcome".into(),
+        subject: "welcome".into(),
         content: Value::Null,
         origin: None,
     };

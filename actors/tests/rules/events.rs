@@ -117,7 +117,9 @@ fn a_patch_is_written_as_a_whole_or_not_at_all() {
                 assert_eq!(refusal.code, expected, "{}", refusal.detail);
                 assert_eq!(ann.snapshot, before);
             }
-            Reply::Tags(outcome) => assert_eq!(format!("{}+{}", outcome.changed, outcome.kept), expected),
+            Reply::Tags(outcome) => {
+                assert_eq!(format!("{}+{}", outcome.changed, outcome.unchanged), expected)
+            }
             other => panic!("{other:?}"),
         }
     };

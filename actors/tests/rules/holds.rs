@@ -197,7 +197,7 @@ fn a_journeys_message_takes_its_slot_and_waits_until_it_is_released() {
         key: "welcome\n1".into(),
         channel: Some("sms".into()),
         purpose: "service".into(),
-        about: "welcome".into(),
+        subject: "welcome".into(),
         content: Value::Text("Hello".into()),
         origin: None,
     };

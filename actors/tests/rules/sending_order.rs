@@ -26,7 +26,7 @@ fn message(text: &str, purpose: &str, channel: &str) -> MessageToSend {
         key: text.into(),
         channel: Some(channel.into()),
         purpose: purpose.into(),
-        about: "notice".into(),
+        subject: "notice".into(),
         content: Value::Text(text.into()),
         origin: None,
     }
@@ -156,7 +156,7 @@ fn what_somebody_holds_lets_the_others_pass() {
         of_recovery: false,
     };
     ann.active.holds = Arc::new(Holds::of(vec![hold]));
-    let other = MessageToSend { about: "welcome".into(), ..message("other", "service", "sms") };
+    let other = MessageToSend { subject: "welcome".into(), ..message("other", "service", "sms") };
     assert_eq!(ann.send(&other).expect("sent").dispatches.len(), 1);
 }
 

@@ -65,16 +65,20 @@ fn yes_and_no_answer_the_last_offer_in_the_customers_language() {
     let mut ann = ann();
     let contact = sent(&mut ann, "sms");
     let unclear = writes(&mut ann, text("t0", "Ja")).expect("heard");
-    assert_eq!((unclear.means, unclear.applied), (Meaning::Unknown, false), "two languages differ about it");
+    assert_eq!(
+        (unclear.meaning, unclear.applied),
+        (Meaning::Unknown, false),
+        "two languages differ about it"
+    );
     ann.tag("lang", Value::Text("de".into()));
     let yes = writes(&mut ann, text("t1", " Ja! ")).expect("heard");
-    assert_eq!((yes.means, yes.applied, yes.contact_id.as_deref()), (Meaning::Yes, true, Some(&*contact)));
+    assert_eq!((yes.meaning, yes.applied, yes.contact_id.as_deref()), (Meaning::Yes, true, Some(&*contact)));
     assert_eq!(ann.customer().contacts.get(&contact).map(|contact| contact.state(ann.now)), Some("clicked"));
     let again = writes(&mut ann, text("t1", " Ja! ")).expect("heard");
     assert_eq!((again.applied, again.detail.as_deref()), (false, Some("received before")));
     let spoken = TextReply { language: Some("xx-YY".into()), ..text("t2", "ja") };
     assert_eq!(
-        writes(&mut ann, spoken).expect("heard").means,
+        writes(&mut ann, spoken).expect("heard").meaning,
         Meaning::No,
         "the text's own language goes first"
     );
@@ -88,7 +92,7 @@ fn stop_withdraws_consent_for_the_channel_with_the_words_as_proof_and_holds_back
     ann.wait(1_000);
     let waits = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).dispatches[0].clone();
     let heard = writes(&mut ann, text("t1", "„STOPP!“")).expect("heard");
-    assert!(heard.applied && heard.kept);
+    assert!(heard.applied && heard.is_event_applied);
     assert_eq!(heard.withdrawn, Some(("marketing".into(), "sms".into())));
     let customer = ann.customer();
     let proof = customer.consents.history().last().expect("a record").clone();
@@ -119,7 +123,7 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
         key: "k".into(),
         channel: Some("sms".into()),
         purpose: "service".into(),
-        about: "notice".into(),
+        subject: "notice".into(),
         content: Value::Text("hello".into()),
         origin: None,
     };
@@ -136,7 +140,7 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
 fn what_answers_nothing_is_kept_and_changes_nothing_else() {
     let mut ann = ann();
     let early = writes(&mut ann, text("t1", "ok")).expect("heard");
-    assert_eq!((early.means, early.applied, early.kept), (Meaning::Yes, false, true));
+    assert_eq!((early.meaning, early.applied, early.is_event_applied), (Meaning::Yes, false, true));
     assert!(early.detail.expect("why").contains("no offer"));
     sent(&mut ann, "sms");
     let elsewhere = TextReply { channel: "push".into(), ..text("t2", "ok") };
@@ -147,7 +151,11 @@ fn what_answers_nothing_is_kept_and_changes_nothing_else() {
     assert_eq!(writes(&mut ann, unknown).expect_err("refused").code, "unknown_contact");
     let mut silent = Subject::consenting(playbook_with(&[]));
     let heard = writes(&mut silent, text("t5", "please stop texting me")).expect("heard");
-    assert_eq!((heard.means, heard.applied, heard.kept), (Meaning::Stop, true, false), "nothing is declared");
+    assert_eq!(
+        (heard.meaning, heard.applied, heard.is_event_applied),
+        (Meaning::Stop, true, false),
+        "nothing is declared"
+    );
     assert!(!silent.customer().consents.permits("marketing", "sms", &DefaultBases::default(), silent.now));
 }
 
@@ -169,8 +177,8 @@ fn start_gives_back_what_stop_took_and_nothing_else() {
     let given_back = |ann: &mut Subject, id: &str| {
         ann.wait(1_000);
         let heard = writes(ann, text(id, "START")).expect("heard");
-        assert_eq!(heard.means, Meaning::Start);
-        heard.given_back.expect("it is a START").len()
+        assert_eq!(heard.meaning, Meaning::Start);
+        heard.restored.expect("it is a START").len()
     };
     let permits = |ann: &Subject| {
         ann.customer().consents.permits("marketing", "sms", &DefaultBases::default(), ann.now)

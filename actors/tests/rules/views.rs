@@ -75,14 +75,14 @@ fn the_view_shows_responses_and_an_acceptance_is_not_a_refusal() {
 
     let view = view(&mut ann);
     let answers: Vec<_> =
-        view.answers.iter().map(|one| (&*one.offer, one.answer, one.contact_id.as_deref())).collect();
+        view.responses.iter().map(|one| (&*one.offer, one.response, one.contact_id.as_deref())).collect();
     assert_eq!(answers, [("coupon", "accepted", None), (&**offer, "rejected", Some(&*contact_id))]);
-    assert_eq!(view.answers[0].title.as_deref(), Some("A coffee"));
+    assert_eq!(view.responses[0].title.as_deref(), Some("A coffee"));
     assert_eq!(
-        (view.answers[0].channel.as_deref(), view.answers[1].channel.as_deref()),
+        (view.responses[0].channel.as_deref(), view.responses[1].channel.as_deref()),
         (Some("app"), Some("sms"))
     );
-    let refusals: Vec<_> = view.refusals.iter().map(|one| (&*one.id, one.after)).collect();
+    let refusals: Vec<_> = view.refusals.iter().map(|one| (&*one.id, one.cause)).collect();
     assert_eq!(
         refusals,
         [("coupon", Some(ResponseKind::Accepted)), (&**offer, Some(ResponseKind::Rejected))]

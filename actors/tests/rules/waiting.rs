@@ -65,7 +65,7 @@ fn what_rests_in_quiet_hours_is_listed_too() {
         key: "k".into(),
         channel: Some("sms".into()),
         purpose: "marketing".into(),
-        about: "welcome".into(),
+        subject: "welcome".into(),
         content: Value::Null,
         origin: None,
     };

@@ -15,7 +15,9 @@ use crate::words::{AnswerWord, ContactStateWord, RefusalScopeWord, Word};
 use crate::{strict, value};
 use engine::command::Receipt;
 use engine::command::tags::{PatchOutcome, TagPatch};
-use engine::command::view::{AnswerView, CustomerView, JourneyView, OpenDecision, RefusalView, TagView};
+use engine::command::view::{
+    CustomerView, JourneyView, OfferResponseView, OpenDecision, RefusalView, TagView,
+};
 use engine::customer::contact_history::ContactView;
 use engine::customer::feedback::AgentFeedback;
 use playbook::base::decision_request::Direction;
@@ -239,11 +241,11 @@ impl CustomerAnswer {
             consents: view.consents.iter().map(ConsentAnswer::of).collect(),
             journeys: view.journeys.iter().map(JourneyAnswer::of).collect(),
             journey_turned_away: view
-                .turned_away
+                .missed_journey
                 .as_ref()
                 .map(|one| RefusedJourneyAnswer { journey: one.journey.clone(), at: Time(one.at) }),
             contacts: view.contacts.iter().map(ContactAnswer::of).collect(),
-            answers: view.answers.iter().map(GivenAnswer::of).collect(),
+            answers: view.responses.iter().map(GivenAnswer::of).collect(),
             caps: view.caps.iter().map(CapAnswer::of).collect(),
             refusals: view.refusals.iter().map(RefusalAnswer::of).collect(),
             overrides: view.overrides.iter().map(OverrideAnswer::of).collect(),
@@ -320,13 +322,13 @@ impl ContactAnswer {
 }
 
 impl GivenAnswer {
-    fn of(answer: &AnswerView) -> Self {
+    fn of(answer: &OfferResponseView) -> Self {
         GivenAnswer {
             offer: answer.offer.clone(),
             title: answer.title.clone(),
             channel: answer.channel.clone(),
             contact_id: answer.contact_id.clone(),
-            answer: answer.answer.into(),
+            answer: answer.response.into(),
             at: Time(answer.at),
         }
     }
@@ -353,7 +355,7 @@ impl RefusalAnswer {
             at: Time(refusal.at),
             until: refusal.until.map(Time),
             title: refusal.title.clone(),
-            after: refusal.after.map(ResponseKind::word).map(Into::into),
+            after: refusal.cause.map(ResponseKind::word).map(Into::into),
         }
     }
 }
@@ -367,7 +369,7 @@ impl OpenDecisionAnswer {
             expires_at: Time(open.expires_at),
             channel: open.channel.clone(),
             title: open.title.clone(),
-            told: open.told.iter().map(EarlierContactAnswer::of).collect(),
+            told: open.presentations.iter().map(EarlierContactAnswer::of).collect(),
         }
     }
 }
@@ -425,7 +427,7 @@ pub struct TagsAnswer {
 
 impl From<PatchOutcome> for TagsAnswer {
     fn from(outcome: PatchOutcome) -> Self {
-        TagsAnswer { changed: outcome.changed, kept: outcome.kept }
+        TagsAnswer { changed: outcome.changed, kept: outcome.unchanged }
     }
 }
 

@@ -59,7 +59,7 @@ impl OrderBody {
             data: order.data.iter().map(field).collect(),
             ordered_at: Time(order.made_at),
             attempt: message.attempt,
-            at: Time(message.handed_at),
+            at: Time(message.dispatched_at),
             expires_at: Time(message.expires_at),
         }
     }

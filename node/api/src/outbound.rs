@@ -67,7 +67,7 @@ impl MessageBody {
             content: value::to_json(&message.content),
             script: message.script.clone(),
             attempt: message.attempt,
-            at: Time(message.handed_at),
+            at: Time(message.dispatched_at),
             expires_at: Time(message.expires_at),
             unsubscribe_url: None,
             test: false,
@@ -106,7 +106,7 @@ impl InstructionBody {
         InstructionBody {
             key: message.contact_id.clone(),
             attempt: message.attempt,
-            at: Time(message.handed_at),
+            at: Time(message.dispatched_at),
             instruction: LedgerEntryAnswer::of(&instruction.holder, &instruction.entry),
         }
     }

@@ -106,22 +106,32 @@ pub struct WithdrawnConsent {
 impl From<TextOutcome> for ReplyAnswer {
     fn from(heard: TextOutcome) -> Self {
         let TextOutcome {
-            means,
+            meaning,
             applied,
             contact_id,
             withdrawn,
-            kept,
+            is_event_applied,
             code,
             detail,
-            given_back,
+            restored,
             matched,
             ..
         } = heard;
-        let matched = (means == Meaning::Stop).then_some(matched);
+        let matched = (meaning == Meaning::Stop).then_some(matched);
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
-        let given_back = given_back.into_iter().flatten().map(consent).collect();
-        let (means, code) = (means.word().into(), code.map(Into::into));
-        ReplyAnswer { means, applied, matched, contact_id, withdrawn, given_back, kept, code, detail }
+        let given_back = restored.into_iter().flatten().map(consent).collect();
+        let (means, code) = (meaning.word().into(), code.map(Into::into));
+        ReplyAnswer {
+            means,
+            applied,
+            matched,
+            contact_id,
+            withdrawn,
+            given_back,
+            kept: is_event_applied,
+            code,
+            detail,
+        }
     }
 }

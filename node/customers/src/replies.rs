@@ -111,7 +111,7 @@ pub(crate) async fn from_address(
             .map(|(origin, heard)| (Some(origin), heard));
     }
     let detail = Some("no customer has this address".into());
-    let mut heard = TextOutcome { address: text.address, detail, ..TextOutcome::nothing(means, false) };
+    let mut heard = TextOutcome { address: text.address, detail, ..TextOutcome::new(means, false) };
     update_suppression(core, playbook, &mut heard).await?;
     Ok((None, heard))
 }
@@ -129,7 +129,7 @@ async fn apply_reply(
         Reply::TextReceived(heard) => heard,
         other => return Err(reply::problem_of(other)),
     };
-    if is_garbled && heard.means == Meaning::Unknown {
+    if is_garbled && heard.meaning == Meaning::Unknown {
         heard.detail = Some(report_undecodable());
     }
     update_suppression(core, playbook, &mut heard).await?;
@@ -144,7 +144,7 @@ async fn update_suppression(
 ) -> Result<(), Problem> {
     let Some(address) = &heard.address else { return Ok(()) };
     let (addresses, is_repeated) = (Addresses::of(core), heard.code.is_some());
-    heard.applied |= match heard.means {
+    heard.applied |= match heard.meaning {
         Meaning::Stop
             if is_repeated
                 && addresses.look_up(address, playbook).await?.blocklist_status.stopped_at.is_some() =>

@@ -91,7 +91,7 @@ impl SmppChannel {
         };
         // A STOP may be waiting at the SMSC. Service texts go on, so this must not open the breaker.
         let needs_consent =
-            !outgoing.is_test() && message.marks.as_ref().is_some_and(|marks| marks.needs_consent);
+            !outgoing.is_test() && message.hold_attributes.as_ref().is_some_and(|marks| marks.needs_consent);
         if let Some(why) = bind.receiver_failure().filter(|_| needs_consent) {
             return Err(Attempt { is_about_recipient: true, ..Attempt::not_sent(why) });
         }

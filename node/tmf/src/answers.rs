@@ -9,7 +9,7 @@ use actix_web::dev::ServiceResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, LINK, LOCATION};
 use bytes::Bytes;
-use engine::command::tags::plausible_time;
+use engine::command::tags::check_timestamp;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult, JsonResponse};
@@ -140,7 +140,7 @@ pub fn event_about(
 ) -> Result<(String, Timestamp, Map<String, Json>), Problem> {
     let (id, at) = event_of(received)?;
     let at = at.unwrap_or(now);
-    plausible_time("eventTime", at.max(now), now)?;
+    check_timestamp("eventTime", at.max(now), now)?;
     match received.get("event").and_then(|event| event.get(kind)?.as_object()) {
         Some(resource) => Ok((id, at, resource.clone())),
         None => Err(Problem::bad("bad_request", format!("event.{kind} is missing: an object"))),

@@ -11,7 +11,7 @@ use super::query::ResourceQuery;
 use super::resource_store::{LATEST_MAX, OF_HOLDER_MAX, PRODUCTS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids, offerings};
 use actix_web::{HttpRequest, web};
-use engine::command::tags::plausible_time;
+use engine::command::tags::check_timestamp;
 use node_api::merge_patch::merged;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -195,7 +195,7 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
         return Err(Problem::bad("bad_request", format!("status must be one of {}", STATES.join(", "))));
     }
     check_size(&product)?;
-    plausible_time("eventTime", at.unwrap_or(now).max(now), now)?;
+    check_timestamp("eventTime", at.unwrap_or(now).max(now), now)?;
     let owner = owner_of(core, &product, known.as_ref()).await?;
     let mut fingerprint = known.as_ref().and_then(|known| known.fingerprint.clone());
     let id = match (&known, product["id"].as_str(), &owner) {

@@ -41,32 +41,32 @@ impl Customer {
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         let mut counts = self.assign_universal_holdouts(turn);
-        counts.extend(self.expose_to_experiment(decision, pending.question, turn));
+        counts.extend(self.expose_to_experiment(decision, pending.request, turn));
         if playbook.results.outcomes.is_empty() {
             return counts;
         }
         // Ignore the address check: a bounce or complaint may result from the treatment, and the check covers only the chosen channel.
         let env = &Moment { address: None, ..env.clone() };
         let first = decision.items.first().and_then(|item| playbook.offer(&item.offer));
-        counts.extend(self.expose_to_run(pending.question, env, turn));
-        if withholding_run(pending.question, self.id()).is_some() {
+        counts.extend(self.expose_to_run(pending.request, env, turn));
+        if withholding_run(pending.request, self.id()).is_some() {
             // It would count as treated in the offer's reports. The group is random, so leaving it out biases nothing.
             return counts;
         }
         // When a journey sends an offer, its step was the exposure, since no decision is made for the control group.
         let sender = first.and_then(|offer| self.journeys.offering(&offer.id));
-        let is_by_journey = pending.question.request_id.is_none()
-            && pending.question.delivery.leaves()
+        let is_by_journey = pending.request.request_id.is_none()
+            && pending.request.delivery.leaves()
             && sender.is_some_and(|instance| instance.asks_at.is_some());
         // The same holds when a run's deferred request, which no longer has an id, is decided again.
-        let is_resumed = pending.question.run.is_some() && pending.question.request_id.is_none();
+        let is_resumed = pending.request.run.is_some() && pending.request.request_id.is_none();
         if !playbook.holdouts.is_empty() && !is_by_journey && !is_resumed {
             // An agent names the offer that the customer responded to. A control group makes no such choice, so it is no exposure.
             let is_narrowed =
-                pending.question.direction == Direction::Inbound && pending.question.about.is_some();
+                pending.request.direction == Direction::Inbound && pending.request.about.is_some();
             let unrestricted =
-                is_narrowed.then(|| DecisionRequest { about: None, ..pending.question.clone() });
-            counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(pending.question), env, turn));
+                is_narrowed.then(|| DecisionRequest { about: None, ..pending.request.clone() });
+            counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(pending.request), env, turn));
         }
         if let Some(offer) = first {
             let has_holdout = Marketing::offer(offer, playbook, turn.now).holdouts().next().is_some();

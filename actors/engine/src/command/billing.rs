@@ -94,10 +94,10 @@ impl PendingInstruction {
             to: None,
             instruction: Some(Box::new(self.instruction.clone())),
             order: None,
-            marks: None,
+            hold_attributes: None,
             traceparent: None,
             is_at_most_once: false,
-            handed_at: now,
+            dispatched_at: now,
             begin_by: now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms),
             expires_at: self.next_at,
         }

@@ -57,7 +57,7 @@ impl Customer {
         if let Some(origin) = self.run_from_request_id(&request) {
             request.to_mut().made_by = Some(Box::new(origin));
         }
-        let pending = PendingRequest { question: &request, since: turn.now, give_up_at: None };
+        let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
         let outcome = self.decide_and_reserve(&pending, turn.before, turn);
         if let Some((_, hash, fingerprint)) = dedupe_key {
             self.recent.record_contents(hash, fingerprint, turn.now);
@@ -74,7 +74,7 @@ impl Customer {
     ) -> Outcome {
         self.free_contact_capacity(turn);
         let mut env = self.decision_env(turn);
-        let (request, effects) = self.decide_across_channels(pending.question, turn, &mut env);
+        let (request, effects) = self.decide_across_channels(pending.request, turn, &mut env);
         self.record_decision(pending, request, effects, env, before, turn)
     }
 
@@ -110,21 +110,21 @@ impl Customer {
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
-        let Some(params) = &pending.question.run else {
+        let Some(params) = &pending.request.run else {
             return self.record_effects(pending, request, effects, env, before, turn);
         };
-        let (params, units) = match self.charge_run(pending.question, params, &effects, turn) {
+        let (params, units) = match self.charge_run(pending.request, params, &effects, turn) {
             Ok(charged) => charged,
             Err(refusal) if params.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
                 let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
-                self.abandon_request(pending.question, refusal.code, &refusal.detail, turn, &mut outcome);
+                self.abandon_request(pending.request, refusal.code, &refusal.detail, turn, &mut outcome);
                 return outcome;
             }
         };
         let (parts, run) = (params.parts_paid, Some(Box::new(params)));
-        let charged_request = DecisionRequest { run: run.clone(), ..pending.question.clone() };
-        let pending = PendingRequest { question: &charged_request, ..*pending };
+        let charged_request = DecisionRequest { run: run.clone(), ..pending.request.clone() };
+        let pending = PendingRequest { request: &charged_request, ..*pending };
         let mut outcome =
             self.record_effects(&pending, DecisionRequest { run, ..request }, effects, env, before, turn);
         outcome.units.taken.extend(units);
@@ -184,7 +184,7 @@ impl Customer {
         }
         let new_facts = std::iter::once(decision_fact.counting(counts)).chain(reserved).collect();
         let required =
-            decision.items.iter().flat_map(|item| self.stock_of(&item.offer, &request, turn)).collect();
+            decision.items.iter().flat_map(|item| self.stock_units(&item.offer, &request, turn)).collect();
         let logged = LoggedDecision {
             decision: Arc::clone(&decision),
             request,
@@ -208,8 +208,8 @@ impl Customer {
             units: UnitMoves { taken: effects.taken, required, ..UnitMoves::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
-        if pending.question.delivery.leaves() {
-            self.put_into_outbox(pending, &decision, effects.rest, turn, &mut outcome);
+        if pending.request.delivery.leaves() {
+            self.enqueue_decision(pending, &decision, effects.rest, turn, &mut outcome);
         } else if let Some(contact) =
             outcome.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
         {

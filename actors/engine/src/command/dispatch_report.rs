@@ -42,7 +42,7 @@ impl Customer {
         } else {
             return outcome;
         }
-        self.move_up(turn.now);
+        self.recheck_blocked_messages(turn.now);
         outcome.changed = true;
         outcome.reply = Reply::Dispatched { recorded: true };
         outcome
@@ -95,7 +95,7 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let Some(message) = self.outbox.take(contact_id) else { return };
-        self.move_up(turn.now);
+        self.recheck_blocked_messages(turn.now);
         let Some(contact) = self.contacts.get(contact_id).filter(|contact| contact.sent_at.is_none()) else {
             return;
         };
@@ -114,7 +114,7 @@ impl Customer {
             };
             self.record_contact_status(contact_id, kind, turn.now, turn, outcome);
         }
-        let is_replaced = self.reusing_units_of(contact_id, turn, outcome, |customer, turn, outcome| {
+        let is_replaced = self.with_released_units(contact_id, turn, outcome, |customer, turn, outcome| {
             customer.send_on_fallback_channel(&unsent, &fallback_channels, turn, outcome)
         });
         if !is_replaced {
@@ -173,7 +173,7 @@ impl Customer {
                     return None;
                 }
                 let before = self.encode();
-                let pending = PendingRequest { question: &rerouted, since: turn.now, give_up_at: None };
+                let pending = PendingRequest { request: &rerouted, since: turn.now, give_up_at: None };
                 Some(self.record_decision(&pending, request, effects, env, &before, turn))
             }
             OutboundContent::Message { content, purpose, about } => {
@@ -182,7 +182,7 @@ impl Customer {
                     key: format!("instead\n{failed_id}"),
                     channel: Some(Name::clone(channel)),
                     purpose: Name::clone(purpose),
-                    about: Name::clone(about),
+                    subject: Name::clone(about),
                     content: content.clone(),
                     origin: self.contacts.get(failed_id)?.origin.clone(),
                 };

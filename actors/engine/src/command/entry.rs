@@ -4,7 +4,7 @@
 //! distinguishes it from a snapshot. For a customer's list of aliases, see `crate::customer::identity`.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::timer::DueMoves;
+use crate::command::timer::TimerChanges;
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias, Merged};
@@ -62,15 +62,15 @@ impl StoredEntry {
                 let (mut outcome, update) = apply_to_customer(&mut customer, command, via, turn);
                 outcome.has_new_unsent = scheduled.lacks_unsent_of(&customer);
                 outcome.timers = match &update {
-                    EntryUpdate::Delete => DueMoves::between(scheduled.next_at(), None),
+                    EntryUpdate::Delete => TimerChanges::between(scheduled.next_at(), None),
                     EntryUpdate::Save(_) if !customer.waits_as_before() => {
-                        DueMoves::between(scheduled.next_at(), customer.next_due())
+                        TimerChanges::between(scheduled.next_at(), customer.next_due())
                     }
-                    EntryUpdate::Save(_) | EntryUpdate::Unchanged => DueMoves::default(),
+                    EntryUpdate::Save(_) | EntryUpdate::Unchanged => TimerChanges::default(),
                 };
                 if let Command::Timer(fired_at) = command {
                     let next_at = if outcome.changed { customer.next_due() } else { scheduled.next_at() };
-                    outcome.timers = outcome.timers.fired_by(*fired_at, next_at);
+                    outcome.timers = outcome.timers.with_fired(*fired_at, next_at);
                 }
                 (outcome, update)
             }
@@ -86,9 +86,9 @@ impl StoredEntry {
                     }
                     EntryUpdate::Delete => None,
                 };
-                outcome.timers = DueMoves::between(before, next_at);
+                outcome.timers = TimerChanges::between(before, next_at);
                 if let Command::Timer(fired_at) = command {
-                    outcome.timers = outcome.timers.fired_by(*fired_at, next_at);
+                    outcome.timers = outcome.timers.with_fired(*fired_at, next_at);
                 }
                 (outcome, update)
             }

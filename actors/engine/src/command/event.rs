@@ -1,7 +1,7 @@
 //! Applies an event: the updates that its type declares, in order and atomically.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::tags::plausible_time;
+use crate::command::tags::check_timestamp;
 use crate::customer::Customer;
 use crate::customer::dedupe::IdHash;
 use crate::customer::derived_tags::dwell::{FENCES_MAX, Sighting};
@@ -39,7 +39,7 @@ impl Customer {
             return EventOutcome::Duplicate;
         }
         let at = event.at.unwrap_or(turn.now);
-        let checked = plausible_time("time", at, turn.now).and_then(|()| checked_type(playbook, event));
+        let checked = check_timestamp("time", at, turn.now).and_then(|()| checked_type(playbook, event));
         let (source, event_type) = match checked {
             Ok(declared) => declared,
             Err(refusal) => return EventOutcome::Rejected(refusal),
@@ -56,7 +56,7 @@ impl Customer {
         self.advance_lifecycle(Some(&event.kind), &applied_event);
         self.recent.record_event(hash, turn.now);
         self.attribute_event(event, &applied_event, turn, outcome);
-        self.count_for_targets(event, &applied_event, turn);
+        self.add_event_to_targets(event, &applied_event, turn);
         self.advance_journeys_on_event(&event.kind, &applied_event, turn, outcome);
         EventOutcome::Accepted
     }

@@ -2,7 +2,7 @@
 //! module computes how long our own contacts keep a customer engaged.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::tags::plausible_time;
+use crate::command::tags::check_timestamp;
 use crate::command::{Reply, facts};
 use crate::customer::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
 use crate::customer::journey::JourneyInstance;
@@ -21,7 +21,7 @@ impl Customer {
     /// Records an external contact at its own time, however late it is reported. Deduplicated by source and id.
     pub(super) fn on_external(&mut self, report: &ExternalContact, turn: Turn<'_>) -> Outcome {
         let playbook = &turn.active.playbook;
-        if let Err(refusal) = plausible_time("at", report.at, turn.now) {
+        if let Err(refusal) = check_timestamp("at", report.at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let id = external_contact_id(&report.source, &report.id);

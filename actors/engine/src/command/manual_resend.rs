@@ -47,7 +47,7 @@ impl Customer {
                 }
                 let before = self.encode();
                 self.decide_and_reserve(
-                    &PendingRequest { question: &request, since: turn.now, give_up_at: None },
+                    &PendingRequest { request: &request, since: turn.now, give_up_at: None },
                     &before,
                     turn,
                 )
@@ -55,8 +55,14 @@ impl Customer {
             Some(OutboundContent::Message { content, purpose, about }) => {
                 let key = format!("again\n{contact_id}");
                 let channel = Some(Name::clone(&unsent.channel));
-                let message =
-                    MessageToSend { key, channel, purpose, about, content, origin: Some(Origin::Resend) };
+                let message = MessageToSend {
+                    key,
+                    channel,
+                    purpose,
+                    subject: about,
+                    content,
+                    origin: Some(Origin::Resend),
+                };
                 let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
                 match self.send_step_message(&message, step.as_ref(), turn) {
                     Ok(sent) => sent,

@@ -45,8 +45,8 @@ impl Customer {
             if draft.playbook == turn.active.playbook.id {
                 return true;
             }
-            if let Some(deferred) = self.take_request_back(contact_id, turn.now, turn, outcome) {
-                self.reusing_units_of(contact_id, turn, outcome, |customer, turn, outcome| {
+            if let Some(deferred) = self.cancel_and_recover_request(contact_id, turn.now, turn, outcome) {
+                self.with_released_units(contact_id, turn, outcome, |customer, turn, outcome| {
                     customer.decide_again(deferred, turn, outcome);
                 });
             }

@@ -8,7 +8,7 @@ use crate::command::journey::steps::JourneyInputs;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::ResponseTarget;
 use crate::command::send_and_retry::OutboundMessage;
-use crate::command::tags::plausible_time;
+use crate::command::tags::check_timestamp;
 use crate::command::{Reply, at_most_once};
 use crate::customer::Customer;
 use crate::customer::orders::{JourneyRef, Order, OrderState};
@@ -260,7 +260,7 @@ impl Customer {
     /// none is known.
     pub(super) fn on_order_reported(&mut self, report: &OrderReport, turn: Turn<'_>) -> Outcome {
         let at = report.at.unwrap_or(turn.now);
-        if let Err(refusal) = plausible_time("at", at, turn.now) {
+        if let Err(refusal) = check_timestamp("at", at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let Some(existing) = self.orders().get(&report.order_id) else {
@@ -311,10 +311,10 @@ impl Order {
             to: None,
             instruction: None,
             order: Some(Box::new(self.clone())),
-            marks: None,
+            hold_attributes: None,
             traceparent: None,
             is_at_most_once: adapter.is_at_most_once(),
-            handed_at: now,
+            dispatched_at: now,
             begin_by: now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms),
             expires_at: self.give_up_at,
         }

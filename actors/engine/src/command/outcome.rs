@@ -3,7 +3,7 @@
 use crate::command::Reply;
 use crate::command::addresses::{AddressLookups, RecipientChange};
 use crate::command::send_and_retry::OutboundMessage;
-use crate::command::timer::DueMoves;
+use crate::command::timer::TimerChanges;
 use crate::customer::contact_history::Contact;
 use crate::customer::fact::Fact;
 use crate::customer::orders::Order;
@@ -50,7 +50,7 @@ pub struct Outcome {
     /// Units of totals taken and released.
     pub units: UnitMoves,
     /// Timer changes; filled in when the command is done.
-    pub timers: DueMoves,
+    pub timers: TimerChanges,
     /// Whether the customer has gained an unsent message; filled in when the command is done.
     pub has_new_unsent: bool,
     /// Ledger entries for plans issued and cancelled.
@@ -87,7 +87,7 @@ impl Outcome {
             frames: Vec::new(),
             evidence: Vec::new(),
             units: UnitMoves::default(),
-            timers: DueMoves::default(),
+            timers: TimerChanges::default(),
             has_new_unsent: false,
             plans: Vec::new(),
             dispatches: Vec::new(),

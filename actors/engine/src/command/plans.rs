@@ -3,7 +3,7 @@
 use crate::command::Reply;
 use crate::command::entry::StoredEntry;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::tags::plausible_time;
+use crate::command::tags::check_timestamp;
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::plans::{Acceptance, Cancelled, IssuedPlans, LedgerEntry, OfferedPlan};
@@ -43,7 +43,7 @@ impl Customer {
 
     pub(super) fn on_plan_cancelled(&mut self, cancel: &PlanCancel, turn: Turn<'_>) -> Outcome {
         let at = cancel.at.unwrap_or(turn.now);
-        if let Err(refusal) = plausible_time("at", at, turn.now) {
+        if let Err(refusal) = check_timestamp("at", at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let issued = self.plans.issued().iter().find(|plan| plan.terms.instance == cancel.instance);

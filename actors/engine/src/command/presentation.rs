@@ -33,7 +33,7 @@ impl Customer {
         use ResponseKind::{
             Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Ignored, Rejected, Seen, Sent,
         };
-        self.present_target(response, target, turn.now);
+        self.update_target_windows(response, target, turn.now);
         let offer = &target.subject.offer;
         match response.kind {
             Accepted | Rejected | Ignored => {

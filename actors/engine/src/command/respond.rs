@@ -6,7 +6,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::response_window::{EXPIRED, Presentation, REPEATED};
 use crate::command::results::REACHED;
 use crate::command::stock::OUT_OF_STOCK;
-use crate::command::tags::plausible_time;
+use crate::command::tags::check_timestamp;
 use crate::command::targets::NEEDS_EVENT;
 use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
@@ -45,7 +45,7 @@ impl Customer {
     ) -> Outcome {
         let playbook = &turn.active.playbook;
         let at = response.at.unwrap_or(turn.now);
-        if let Err(refusal) = plausible_time("at", at, turn.now) {
+        if let Err(refusal) = check_timestamp("at", at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let target = match self.resolve_response_target(response, playbook) {
@@ -220,7 +220,7 @@ impl Customer {
                 self.on_response(&Response { by: response.by, ..seen }, turn)
             }
             None if void_reason == NEEDS_EVENT => {
-                self.present_target(
+                self.update_target_windows(
                     &Response { kind: ResponseKind::Seen, ..response.clone() },
                     target,
                     turn.now,

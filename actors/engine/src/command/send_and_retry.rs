@@ -40,80 +40,81 @@ use playbook::base::value::{Name, Value};
 use playbook::contact_rules::OnQuiet;
 use playbook::{Adapter, Destination};
 
-/// One attempt to send a contact, to be handed to its channel's adapter once the turn is saved.
+/// One attempt to send a contact, dispatched to its channel's adapter once the turn is saved.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct OutboundMessage {
     pub customer: CustomerId,
     /// The idempotency key, shared by all attempts.
     pub contact_id: String,
-    /// Which attempt, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
     pub channel: Name,
     pub purpose: Name,
     pub offer: Name,
-    /// To which line; `None`: whichever.
+    /// The target line, or `None` for any line.
     pub line: Option<Name>,
     /// The customer's address, if the channel has `to`.
     pub to: Option<String>,
-    /// What the channel shows, or a [reference](crate::large_content) to it.
+    /// The rendered content, or a [reference](crate::large_content) to it.
     pub content: Value,
-    /// What an agent can say.
+    /// The script for an agent.
     pub script: String,
     /// For billing: the ledger entry.
     pub instruction: Option<Box<Instruction>>,
     /// For a system that carries out orders: the order.
     pub order: Option<Box<Order>>,
     /// The attributes that holds match on; `None`: exempt from holds.
-    pub marks: Option<HoldMarks>,
-    /// Whether the attempt must be [claimed](super::at_most_once) before it leaves.
+    #[serde(rename = "marks")]
+    pub hold_attributes: Option<HoldMarks>,
+    /// Whether the attempt must be [claimed](super::at_most_once) before it is sent.
     pub is_at_most_once: bool,
-    /// When it was handed out.
-    pub handed_at: Timestamp,
+    #[serde(rename = "handed_at")]
+    pub dispatched_at: Timestamp,
     /// The deadline for starting the attempt. After it, the contact must be cleared again.
     pub begin_by: Timestamp,
-    /// It must not be sent at or after this.
+    /// The message must not be sent at or after this time.
     pub expires_at: Timestamp,
-    /// The W3C trace context of the request whose turn hands it out.
+    /// The W3C trace context of the request whose turn dispatched the message.
     pub traceparent: Option<Name>,
 }
 
-/// A message that no decision chose: a step of a journey.
+/// A message sent without a decision, such as by a journey step.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MessageToSend {
-    /// Makes the contact's id: the same key sends nothing twice.
+    /// The idempotency key, from which the contact id is derived.
     pub key: String,
-    /// By which channel; `None`: the preferred one.
+    /// `None` selects the customer's preferred channel.
     pub channel: Option<Name>,
     pub purpose: Name,
-    /// What stands as the contact's offer.
-    pub about: Name,
-    /// What the channel shows.
+    /// The id recorded as the contact's offer, such as the journey's.
+    pub subject: Name,
+    /// The rendered content.
     pub content: Value,
-    /// `None` in place of a contact that has none.
+    /// `None` when replacing a contact that has no origin.
     pub origin: Option<Origin>,
 }
 
 impl Customer {
     /// Queues a decision's message. It is sent at the end of the turn if it is next in line. If quiet hours block everything, the
     /// request is deferred until they end.
-    pub(super) fn put_into_outbox(
+    pub(super) fn enqueue_decision(
         &mut self,
-        asked: &PendingRequest<'_>,
+        pending: &PendingRequest<'_>,
         decision: &Decision,
-        rest: Option<QuietHold>,
+        quiet_hold: Option<QuietHold>,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
         let playbook = &turn.active.playbook;
         let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
         let Some((item, contact_id)) = first else {
-            if let Some(rest) = rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
-                self.defer(asked, rest, QuietHold::for_blocklist(decision).is_some(), turn, outcome);
-            } else if asked.give_up_at.is_some() {
-                // The first decision's caller was told that a message is on its way.
+            if let Some(quiet_hold) = quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer) {
+                self.defer(pending, quiet_hold, QuietHold::for_blocklist(decision).is_some(), turn, outcome);
+            } else if pending.give_up_at.is_some() {
+                // The caller of the first decision expects a message, so record that none is sent.
                 let code = main_reason(&decision.withheld, decision.basis);
-                let why = "when it was decided again after waiting, no offer could be sent";
-                self.abandon_request(asked.question, code, why, turn, outcome);
+                let detail = "when it was decided again after waiting, no offer could be sent";
+                self.abandon_request(pending.request, code, detail, turn, outcome);
             }
             return;
         };
@@ -134,8 +135,8 @@ impl Customer {
             next_at: turn.now,
             standing: DeliveryState::NotSent,
             last_error: None,
-            question: Some(Box::new(asked.question.clone())),
-            others: self.channels_after(&decision.channel, asked.question, playbook),
+            question: Some(Box::new(pending.request.clone())),
+            others: self.channels_after(&decision.channel, pending.request, playbook),
         };
         self.outbox.wait(message);
         self.outbox.keep_draft(draft);
@@ -143,18 +144,18 @@ impl Customer {
 
     fn defer(
         &mut self,
-        asked: &PendingRequest<'_>,
-        rest: QuietHold,
+        pending: &PendingRequest<'_>,
+        quiet_hold: QuietHold,
         awaits_blocklist: bool,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
         let delivery = Delivery::OutboxNow;
-        let question = DecisionRequest { request_id: None, delivery, ..asked.question.clone() };
-        let give_up_at = asked.give_up_at.unwrap_or_else(|| turn.now.plus_ms(rest.expire_ms));
-        if rest.until >= give_up_at || self.outbox.is_full() {
+        let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
+        let give_up_at = pending.give_up_at.unwrap_or_else(|| turn.now.plus_ms(quiet_hold.expire_ms));
+        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
             return self.abandon_request(
-                &question,
+                &request,
                 "expired",
                 "quiet hours last longer than it may wait",
                 turn,
@@ -162,19 +163,19 @@ impl Customer {
             );
         }
         self.outbox.defer(Deferred {
-            question,
-            since: asked.since,
-            next_at: rest.until,
+            question: request,
+            since: pending.since,
+            next_at: quiet_hold.until,
             give_up_at,
             awaits_blocklist,
         });
     }
 
-    /// Puts a message that no decision chose into the outbox. The contact takes its slot now; when it rests in quiet hours that defer,
-    /// it leaves when they end, if nothing speaks against it then. Takes units of what customers share, and none of other totals.
+    /// Queues a message without a decision, and reserves its cap slot now. During deferring quiet hours, it is checked again and sent when
+    /// they end. Takes units of shared caps, but of no other totals.
     ///
     /// # Errors
-    /// What speaks against it; nothing was changed.
+    /// The objection that prevents sending. Nothing is changed.
     pub fn send_message(&mut self, message: &MessageToSend, turn: Turn<'_>) -> Result<Outcome, Objection> {
         let playbook = &turn.active.playbook;
         let id = self.message_id(&message.key);
@@ -199,42 +200,52 @@ impl Customer {
                 "too many contacts of this customer are still needed".into(),
             ));
         }
-        let mut against = objection("no_adapter", "none of its candidate channels has an adapter".into());
+        let mut last_objection =
+            objection("no_adapter", "none of its candidate channels has an adapter".into());
         let mut held = None;
-        for (place, channel) in channels.iter().enumerate() {
+        for (ix, channel) in channels.iter().enumerate() {
             let Some(adapter) = playbook.adapter(channel) else { continue };
             let mut contact = self.contact_for(&id, message, channel, turn);
             let mut objections = may_send(&contact, self, playbook, turn.now);
-            // One that only has to wait for a blocklist does so in the outbox.
+            // A message that only awaits a blocklist is queued anyway.
             objections.extend(
-                self.address_objection(&contact, turn).filter(|one| retry_after_ms(one.code).is_none()),
+                self.address_objection(&contact, turn)
+                    .filter(|objection| retry_after_ms(objection.code).is_none()),
             );
             let taken = units_shared(&contact, self, playbook, turn.now);
-            objections.extend(used_up(&taken, turn.units_left));
-            contact.units = taken.iter().map(|one| one.unit.clone()).collect();
-            let rests_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
-            if objections.is_empty() || rests_until.is_some() {
-                let others = channels[place + 1..].to_vec();
+            objections.extend(shared_cap_objection(&taken, turn.units_left));
+            contact.units = taken.iter().map(|taken_unit| taken_unit.unit.clone()).collect();
+            let quiet_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
+            if objections.is_empty() || quiet_until.is_some() {
+                let fallback_channels = channels[ix + 1..].to_vec();
                 if let Some(hold) = hold_against(&contact, self, playbook, &turn.active.holds) {
                     let next_evaluation_at =
-                        hold.next_check_at(&id, turn.now).max(rests_until.unwrap_or(turn.now));
-                    held.get_or_insert((contact, adapter, next_evaluation_at, others, taken));
+                        hold.next_check_at(&id, turn.now).max(quiet_until.unwrap_or(turn.now));
+                    held.get_or_insert((contact, adapter, next_evaluation_at, fallback_channels, taken));
                     continue;
                 }
-                let mut sent = self.let_wait(contact, message, adapter, rests_until, others, turn);
-                sent.units.taken = taken;
-                return Ok(sent);
+                let mut outcome =
+                    self.enqueue_message(contact, message, adapter, quiet_until, fallback_channels, turn);
+                outcome.units.taken = taken;
+                return Ok(outcome);
             }
-            against = objections.swap_remove(0);
+            last_objection = objections.swap_remove(0);
         }
-        // Another channel would do; where all are held, it waits for the first.
-        let (contact, adapter, next_evaluation_at, others, taken) = held.ok_or(against)?;
-        let mut waits = self.let_wait(contact, message, adapter, Some(next_evaluation_at), others, turn);
-        waits.units.taken = taken;
-        Ok(waits)
+        // Every usable channel is on hold, so queue the message for the first.
+        let (contact, adapter, next_evaluation_at, fallback_channels, taken) = held.ok_or(last_objection)?;
+        let mut outcome = self.enqueue_message(
+            contact,
+            message,
+            adapter,
+            Some(next_evaluation_at),
+            fallback_channels,
+            turn,
+        );
+        outcome.units.taken = taken;
+        Ok(outcome)
     }
 
-    /// The contact of a message with this key.
+    /// The contact id for a message key.
     pub(super) fn message_id(&self, key: &str) -> String {
         format!("m-{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{}\n{key}", self.id()).as_bytes()))
     }
@@ -254,28 +265,28 @@ impl Customer {
             units: Vec::new(),
             answer_within_ms: None,
         };
-        let about = ContactSubject {
-            offer: Name::clone(&message.about),
+        let subject = ContactSubject {
+            offer: Name::clone(&message.subject),
             family: "".into(),
             group: "".into(),
             owner: "own".into(),
             kind: MESSAGE.into(),
             purpose: Name::clone(&message.purpose),
         };
-        let mut contact = Contact::reserve(reservation, about);
+        let mut contact = Contact::reserve(reservation, subject);
         contact.origin.clone_from(&message.origin);
         contact.charge = Some(self.charge_for(&contact, &message.content, turn));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact
     }
 
-    fn let_wait(
+    fn enqueue_message(
         &mut self,
         contact: Contact,
         message: &MessageToSend,
         adapter: &Adapter,
-        rests_until: Option<Timestamp>,
-        others: Vec<Name>,
+        quiet_until: Option<Timestamp>,
+        fallback_channels: Vec<Name>,
         turn: Turn<'_>,
     ) -> Outcome {
         self.outbox.wait(WaitingMessage {
@@ -283,12 +294,12 @@ impl Customer {
             content: message.content.clone(),
             script: String::new(),
             attempts: 0,
-            next_at: rests_until.unwrap_or(turn.now),
+            next_at: quiet_until.unwrap_or(turn.now),
             give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
             standing: DeliveryState::NotSent,
             last_error: None,
             question: None,
-            others,
+            others: fallback_channels,
         });
         self.contacts.add(contact.clone());
         let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
@@ -314,7 +325,7 @@ impl Customer {
     }
 
     /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared.
-    pub(super) fn clear_and_send(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn check_and_send(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) {
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox.message(contact_id) else { return };
         let Some(contact) = self.contacts.get(contact_id) else {
@@ -322,7 +333,7 @@ impl Customer {
             return;
         };
         if !matches!(contact.state(turn.now), "reserved" | "expired") {
-            // A receipt came before the adapter's word.
+            // A receipt arrived before the adapter's result.
             if let Some(message) = self.outbox.take(contact_id).filter(|_| contact.sent_at.is_none()) {
                 let state = contact.state(turn.now);
                 let detail = format!("it was reported as {state} while it was queued");
@@ -341,22 +352,22 @@ impl Customer {
             return self.end_message(contact_id, RUN_ENDED, cancellation.reason.to_string(), turn, outcome);
         }
         if turn.now >= message.give_up_at {
-            let why = message.last_error.as_deref().unwrap_or("no response was received");
-            let detail = format!("it was not sent in time; {why}");
+            let last_error = message.last_error.as_deref().unwrap_or("no response was received");
+            let detail = format!("it was not sent in time; {last_error}");
             return self.end_message(contact_id, "expired", detail, turn, outcome);
         }
         let is_decided_now =
-            message.question.is_some() && outcome.contacts.iter().any(|one| one.id == *contact_id);
+            message.question.is_some() && outcome.contacts.iter().any(|other| other.id == *contact_id);
         let mut objections = Vec::new();
         if !is_decided_now {
             objections = may_send(contact, self, playbook, turn.now);
-            let of_address = self.address_objection(contact, turn);
-            match of_address.as_ref().and_then(|one| retry_after_ms(one.code)) {
+            let address_objection = self.address_objection(contact, turn);
+            match address_objection.as_ref().and_then(|objection| retry_after_ms(objection.code)) {
                 Some(after_ms) if objections.is_empty() => {
                     return self.await_blocklist(contact_id, turn.now.plus_ms(after_ms));
                 }
                 Some(_) => {}
-                None => objections.extend(of_address),
+                None => objections.extend(address_objection),
             }
         }
         let hold = hold_against(contact, self, playbook, &turn.active.holds);
@@ -394,8 +405,8 @@ impl Customer {
         }
     }
 
-    /// Quiet hours have come before it left. What was certainly not sent gives its slot back and is decided again; what
-    /// may have been sent waits under its key.
+    /// Handles quiet hours that began before the message was sent. A definitely unsent message releases its slot and is decided again; one
+    /// that may have been sent waits, keeping its key.
     fn defer_for_quiet_hours(
         &mut self,
         contact_id: &str,
@@ -405,7 +416,7 @@ impl Customer {
     ) {
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
         if message.question.is_some() && !message.is_doubtful() && until < message.give_up_at {
-            if let Some(deferred) = self.take_request_back(contact_id, until, turn, outcome) {
+            if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, outcome) {
                 self.outbox.defer(deferred);
             }
             return;
@@ -414,7 +425,7 @@ impl Customer {
     }
 
     /// Releases the slot of a message that was certainly not sent, and recovers its request for a later decision.
-    pub(super) fn take_request_back(
+    pub(super) fn cancel_and_recover_request(
         &mut self,
         contact_id: &str,
         next_at: Timestamp,
@@ -426,8 +437,14 @@ impl Customer {
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
         let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
         self.feedback.trace.note(contact_id, TraceEvent::GivenUp, turn.now, Some(&note));
-        let question = *message.question?;
-        Some(Deferred { question, since, next_at, give_up_at: message.give_up_at, awaits_blocklist: false })
+        let request = *message.question?;
+        Some(Deferred {
+            question: request,
+            since,
+            next_at,
+            give_up_at: message.give_up_at,
+            awaits_blocklist: false,
+        })
     }
 
     pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
@@ -440,9 +457,9 @@ impl Customer {
         }
         self.free_contact_capacity(turn);
         let before = self.encode();
-        let mut moment = self.decision_env(turn);
-        let (request, decided) = self.decide_across_channels(&question, turn, &mut moment);
-        if let Some(hold) = decided.decision.held.first().filter(|_| decided.decision.items.is_empty()) {
+        let mut env = self.decision_env(turn);
+        let (effective_request, effects) = self.decide_across_channels(&question, turn, &mut env);
+        if let Some(hold) = effects.decision.held.first().filter(|_| effects.decision.items.is_empty()) {
             let next_at = hold.next_check_at(self.id(), turn.now).min(give_up_at);
             return self.outbox.defer(Deferred {
                 question,
@@ -452,7 +469,7 @@ impl Customer {
                 awaits_blocklist: false,
             });
         }
-        if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
+        if let Some(wait) = QuietHold::for_blocklist(&effects.decision) {
             let next_at = wait.until.min(give_up_at);
             return self.outbox.defer(Deferred {
                 question,
@@ -462,8 +479,8 @@ impl Customer {
                 awaits_blocklist: true,
             });
         }
-        let asked = PendingRequest { question: &question, since, give_up_at: Some(give_up_at) };
-        outcome.absorb(self.record_decision(&asked, request, decided, moment, &before, turn));
+        let pending = PendingRequest { request: &question, since, give_up_at: Some(give_up_at) };
+        outcome.absorb(self.record_decision(&pending, effective_request, effects, env, &before, turn));
     }
 
     fn send_to_adapter(
@@ -476,12 +493,15 @@ impl Customer {
         let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
         let (customer, to) = (self.id.clone(), self.use_address(&contact, turn, outcome));
         let playbook = &turn.active.playbook;
-        let marks = marks_of_contact(&contact, self, playbook);
-        let marks = HoldMarks { customer: keys_of(self, playbook), ..marks };
+        let hold_attributes = marks_of_contact(&contact, self, playbook);
+        let hold_attributes = HoldMarks { customer: keys_of(self, playbook), ..hold_attributes };
         // An SMSC keeps a text until the phone is switched on, which may be at night.
-        let is_kept = matches!(adapter.reach, Some(Destination::Smpp(_)));
-        let expires_at =
-            if is_kept { arrives_by(&contact, self, playbook, turn.now) } else { contact.expires_at };
+        let is_store_and_forward = matches!(adapter.reach, Some(Destination::Smpp(_)));
+        let expires_at = if is_store_and_forward {
+            arrives_by(&contact, self, playbook, turn.now)
+        } else {
+            contact.expires_at
+        };
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
         message.hand_out(adapter, turn.now);
         outcome.changed = true;
@@ -498,16 +518,16 @@ impl Customer {
             script: message.script.clone(),
             instruction: None,
             order: None,
-            marks: Some(marks),
+            hold_attributes: Some(hold_attributes),
             traceparent: None,
             is_at_most_once: adapter.is_at_most_once(),
-            handed_at: turn.now,
+            dispatched_at: turn.now,
             begin_by: turn.now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms).min(message.give_up_at),
             expires_at,
         });
     }
 
-    /// Moves the contact on as a receipt would.
+    /// Updates the contact's status as a receipt would.
     pub(crate) fn record_contact_status(
         &mut self,
         contact_id: &str,
@@ -522,17 +542,19 @@ impl Customer {
 
 /// A decision request in progress.
 pub(crate) struct PendingRequest<'a> {
-    /// As it was asked.
-    pub question: &'a DecisionRequest,
-    /// When it was first asked.
+    /// The request as received.
+    pub request: &'a DecisionRequest,
+    /// When the request was first received.
     pub since: Timestamp,
     /// Until when it may wait; `None`: the first quiet hours that delay it set the limit.
     pub give_up_at: Option<Timestamp>,
 }
 
-/// The cap that others who share something with the customer have filled.
-fn used_up(taken: &[TakenUnit], left: &[UnitsLeft]) -> Option<Objection> {
-    let is_full = |one: &&TakenUnit| left.iter().any(|told| told.units == 0 && told.name == one.unit.name());
+/// An objection if other customers have exhausted a shared cap.
+fn shared_cap_objection(taken: &[TakenUnit], units_left: &[UnitsLeft]) -> Option<Objection> {
+    let is_full = |taken_unit: &&TakenUnit| {
+        units_left.iter().any(|total| total.units == 0 && total.name == taken_unit.unit.name())
+    };
     let full = taken.iter().find(is_full)?;
     let cap = full.unit.cap.split('/').next().unwrap_or_default();
     let detail = format!("the shared cap {cap} is used up by other customers");
@@ -541,7 +563,8 @@ fn used_up(taken: &[TakenUnit], left: &[UnitsLeft]) -> Option<Objection> {
 
 /// When all objections end, if they are all quiet hours that defer.
 fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
-    let rests = |one: &Objection| one.until.filter(|_| one.on_hit == Some(OnQuiet::Defer));
-    let until: Option<Vec<Timestamp>> = objections.iter().map(rests).collect();
+    let deferral_end =
+        |objection: &Objection| objection.until.filter(|_| objection.on_hit == Some(OnQuiet::Defer));
+    let until: Option<Vec<Timestamp>> = objections.iter().map(deferral_end).collect();
     until?.into_iter().max()
 }

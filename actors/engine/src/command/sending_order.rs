@@ -14,34 +14,34 @@ use crate::decision::protection::is_service;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::timestamp::Timestamp;
 
-/// A message that may have been sent holds up those behind it for so many attempts: a gateway that chokes on one message must not
-/// silence the channel for its customer.
+/// The number of attempts for which a message with an unknown result blocks those behind it. A gateway that fails on one message must not
+/// block the customer's whole channel.
 const DOUBTFUL_ATTEMPTS_MAX: u32 = 5;
 /// Bounds the checks in one turn: each message may trigger a recheck of all others.
 const CHECKS_MAX: usize = OUTBOX_MAX * OUTBOX_MAX;
 
-/// Where a message stands in its channel: marketing or not, when it was decided, its place in the outbox.
+/// A message's sort key within its channel: whether it is marketing, its decision time, and its index in the outbox.
 type SendingRank = (bool, Timestamp, usize);
 
 impl Customer {
-    /// Hands out every message whose time and turn have come. With nothing due it does nothing.
+    /// Dispatches every message that is due and not blocked by an earlier one.
     pub fn send_due_messages(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         for _ in 0..CHECKS_MAX {
             let Some(contact_id) = self.first_due(turn.now) else { return };
             outcome.changed = true;
-            match self.waits_in_line_until(&contact_id, turn) {
-                Some(until) => self.line_up(&contact_id, until),
+            match self.blocked_until(&contact_id, turn) {
+                Some(until) => self.mark_blocked(&contact_id, until),
                 None => {
-                    self.leave_line(&contact_id);
-                    self.clear_and_send(&contact_id, turn, outcome);
+                    self.clear_blocked(&contact_id);
+                    self.check_and_send(&contact_id, turn, outcome);
                 }
             }
         }
     }
 
     /// Rechecks the messages queued behind one that has a result.
-    pub(super) fn move_up(&mut self, now: Timestamp) {
-        for message in self.outbox.waiting_mut().filter(|message| is_in_line(message)) {
+    pub(super) fn recheck_blocked_messages(&mut self, now: Timestamp) {
+        for message in self.outbox.waiting_mut().filter(|message| is_blocked(message)) {
             message.next_at = message.next_at.min(now);
         }
     }
@@ -51,44 +51,45 @@ impl Customer {
             return None;
         }
         let due = self.outbox.waiting().enumerate().filter(|(_, message)| message.next_at <= now);
-        let first = due.min_by_key(|(place, message)| self.rank(*place, message))?;
+        let first = due.min_by_key(|(ix, message)| self.rank(*ix, message))?;
         Some(first.1.contact_id.clone())
     }
 
-    fn rank(&self, place: usize, message: &WaitingMessage) -> SendingRank {
+    fn rank(&self, ix: usize, message: &WaitingMessage) -> SendingRank {
         match self.contacts.get(&message.contact_id) {
-            Some(contact) => (!is_service(&contact.purpose), contact.reserved_at, place),
-            None => (false, message.next_at, place),
+            Some(contact) => (!is_service(&contact.purpose), contact.reserved_at, ix),
+            None => (false, message.next_at, ix),
         }
     }
 
-    /// When to look again, for a message that comes behind another one of its channel; `None`: it is its turn, or its time is over.
-    fn waits_in_line_until(&self, contact_id: &str, turn: Turn<'_>) -> Option<Timestamp> {
+    /// When to recheck a message that is blocked by another in its channel. `None` if it is next, or has expired.
+    fn blocked_until(&self, contact_id: &str, turn: Turn<'_>) -> Option<Timestamp> {
         let contact = self.contacts.get(contact_id)?;
-        let (place, message) =
+        let (ix, message) =
             self.outbox.waiting().enumerate().find(|(_, message)| message.contact_id == contact_id)?;
         if turn.now >= message.give_up_at || !is_to_be_sent(contact, turn.now) {
             return None;
         }
-        let rank = self.rank(place, message);
-        let before = self.outbox.waiting().enumerate().filter(|(place, other)| {
-            let same_channel =
-                |one: &&Contact| one.channel == contact.channel && is_to_be_sent(one, turn.now);
+        let rank = self.rank(ix, message);
+        let blockers = self.outbox.waiting().enumerate().filter(|(ix, other)| {
+            let same_channel = |other_contact: &&Contact| {
+                other_contact.channel == contact.channel && is_to_be_sent(other_contact, turn.now)
+            };
             other.attempts > 0
                 && other.next_at > turn.now
-                && self.rank(*place, other) < rank
+                && self.rank(*ix, other) < rank
                 && self
                     .contacts
                     .get(&other.contact_id)
                     .filter(same_channel)
-                    .is_some_and(|one| self.holds_up_others(other, one, turn))
+                    .is_some_and(|other_contact| self.blocks_later_messages(other, other_contact, turn))
         });
-        let next_evaluation_at = before.map(|(_, other)| other.next_at).min()?;
+        let next_evaluation_at = blockers.map(|(_, other)| other.next_at).min()?;
         Some(next_evaluation_at.min(message.give_up_at))
     }
 
-    /// Whether those behind a message that was handed out before have to wait for it.
-    fn holds_up_others(&self, message: &WaitingMessage, contact: &Contact, turn: Turn<'_>) -> bool {
+    /// Whether an already dispatched message blocks those behind it.
+    fn blocks_later_messages(&self, message: &WaitingMessage, contact: &Contact, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
         match message.standing {
             DeliveryState::InFlight => true,
@@ -101,21 +102,21 @@ impl Customer {
         }
     }
 
-    fn line_up(&mut self, contact_id: &str, until: Timestamp) {
+    fn mark_blocked(&mut self, contact_id: &str, until: Timestamp) {
         if let Some(message) = self.outbox.message_mut(contact_id) {
             message.next_at = until;
             message.last_error = Some(KeptBack::InOrder.sentence().into());
         }
     }
 
-    fn leave_line(&mut self, contact_id: &str) {
-        if let Some(message) = self.outbox.message_mut(contact_id).filter(|message| is_in_line(message)) {
+    fn clear_blocked(&mut self, contact_id: &str) {
+        if let Some(message) = self.outbox.message_mut(contact_id).filter(|message| is_blocked(message)) {
             message.last_error = None;
         }
     }
 }
 
-fn is_in_line(message: &WaitingMessage) -> bool {
+fn is_blocked(message: &WaitingMessage) -> bool {
     message.last_error.as_deref().map(KeptBack::of) == Some(Some(KeptBack::InOrder))
 }
 

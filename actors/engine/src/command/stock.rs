@@ -1,5 +1,5 @@
-//! Caps with `counts: accepted`: a stock, of all customers or of a household, of which each acceptance takes a unit. Presenting the
-//! offer takes none, and stops when the stock is exhausted.
+//! Caps with `counts: accepted`: a global or household stock from which each acceptance takes a unit. Presenting the offer takes none, and
+//! stops when the stock is exhausted.
 
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
@@ -18,7 +18,7 @@ use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::rules::PastResponse;
 use playbook::{Facts, Scalar, TagNumber, TagValue};
 
-/// An acceptance came when its stock was used up.
+/// The acceptance arrived after the stock was exhausted.
 pub const OUT_OF_STOCK: Word = "out_of_stock";
 
 impl Customer {
@@ -35,7 +35,7 @@ impl Customer {
         let (offer, at) = (&target.subject.offer, response.at.unwrap_or(turn.now));
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let is_first =
-            contact.is_none_or(|one| one.clone().record(response.kind, at) == ReceiptEffect::First);
+            contact.is_none_or(|contact| contact.clone().record(response.kind, at) == ReceiptEffect::First);
         // An agent and the customer may both report the same acceptance.
         let decision_id = self.response_decision_id(response, target);
         if !is_first || decision_id.is_some_and(|id| self.orders().of_acceptance(id, offer).is_some()) {
@@ -46,20 +46,27 @@ impl Customer {
                 line: contact.line.clone(),
                 ..DecisionRequest::plain(Name::clone(&contact.channel), contact.direction)
             },
-            (None, Some(shown)) => DecisionRequest::plain(shown.channel, shown.direction),
+            (None, Some(presentation)) => {
+                DecisionRequest::plain(presentation.channel, presentation.direction)
+            }
             (None, None) => DecisionRequest::plain("", Direction::Inbound),
         };
-        self.stock_of(offer, &request, turn)
+        self.stock_units(offer, &request, turn)
     }
 
     /// The units that an acceptance of this offer would take now.
-    pub(super) fn stock_of(&self, offer: &Name, request: &DecisionRequest, turn: Turn<'_>) -> Vec<TakenUnit> {
+    pub(super) fn stock_units(
+        &self,
+        offer: &Name,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> Vec<TakenUnit> {
         let (playbook, now) = (&*turn.active.playbook, turn.now);
         let mut taken = Vec::new();
         for cap in playbook.caps.iter().filter(|cap| is_stock(cap)) {
             let may_profile = self.consents.permits_profiling(&request.channel, &playbook.default_bases, now);
             let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
-            let case = CaseFacts {
+            let inputs = CaseFacts {
                 customer: self,
                 playbook,
                 request,
@@ -67,13 +74,13 @@ impl Customer {
                 now,
                 offer: turn.active.offer_or_removed(offer),
             };
-            // As for every cap, a rule that needs tags which may not be used applies.
-            let is_blind = !may_profile && cap.matches.is_profiling();
-            if case.offer.is_none_or(|offer| is_capped(&offer.purpose))
-                && cap.matches.holds(&AcceptanceFacts { case, offer }).unwrap_or(is_blind)
+            // As for every cap, a rule counts as matching if it needs tags that may not be read.
+            let lacks_tag_access = !may_profile && cap.matches.is_profiling();
+            if inputs.offer.is_none_or(|offer| is_capped(&offer.purpose))
+                && cap.matches.holds(&AcceptanceInputs { inputs, offer }).unwrap_or(lacks_tag_access)
             {
-                let moment = SendingSpan { from: now, until: now.plus_ms(1) };
-                let units = units_of(cap, self, moment, &playbook.tenant.zone);
+                let span = SendingSpan { from: now, until: now.plus_ms(1) };
+                let units = units_of(cap, self, span, &playbook.tenant.zone);
                 taken.extend(units.into_iter().map(|unit| TakenUnit { unit, limit: cap.limit }));
             }
         }
@@ -85,30 +92,30 @@ fn is_stock(cap: &Cap) -> bool {
     cap.counts == CountedContacts::Accepted
 }
 
-/// Knows the offer's id even when the playbook has dropped the offer, which can still be accepted.
-struct AcceptanceFacts<'a> {
-    case: CaseFacts<'a>,
+/// Supplies the offer's id even after its removal from the playbook, since it can still be accepted.
+struct AcceptanceInputs<'a> {
+    inputs: CaseFacts<'a>,
     offer: &'a Name,
 }
 
-impl Facts for AcceptanceFacts<'_> {
+impl Facts for AcceptanceInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.case.tag(tag)
+        self.inputs.tag(tag)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        if path == "offer" { Some(Scalar::Word(self.offer)) } else { self.case.context(path) }
+        if path == "offer" { Some(Scalar::Word(self.offer)) } else { self.inputs.context(path) }
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.case.owns(product)
+        self.inputs.owns(product)
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.case.responded(past)
+        self.inputs.responded(past)
     }
 
     fn now(&self) -> Timestamp {
-        self.case.now
+        self.inputs.now
     }
 }

@@ -14,13 +14,13 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TagRow {
     pub columns: Arc<TagColumns>,
-    /// When it was true; the time of arrival when left out.
+    /// The time at which the values were valid. Defaults to the time of arrival.
     pub as_of: Option<Timestamp>,
     /// One for each column. Null removes the tag, and an empty list leaves it alone.
     pub values: Vec<Value>,
 }
 
-/// What the rows of a table have in common.
+/// The source and columns shared by all rows of a table.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct TagColumns {
     pub source: String,

@@ -35,7 +35,7 @@ impl Customer {
         self.change_tags(&changes, &patch.source, patch.as_of, turn)
     }
 
-    /// Of several errors, reports that of the first tag by id, values before removals, so that the order of columns does not matter.
+    /// Validates and writes tag changes. Reports the first error by tag id, values before removals, so that column order does not matter.
     pub(super) fn change_tags(
         &mut self,
         changes: &[TagChange<'_>],
@@ -45,7 +45,7 @@ impl Customer {
     ) -> Outcome {
         let playbook = &turn.active.playbook;
         let as_of = as_of.unwrap_or(turn.now);
-        if let Err(refusal) = plausible_time("as_of", as_of, turn.now) {
+        if let Err(refusal) = check_timestamp("as_of", as_of, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let (mut plain, mut others) = (Vec::with_capacity(changes.len()), Vec::new());
@@ -63,38 +63,41 @@ impl Customer {
             }
         }
         if let Some((change, refusal)) = failed {
-            let refused_by = change.value.and(change.tag).map(|tag| tag.number);
-            return Outcome { rejected_tag: refused_by, ..Outcome::unchanged(Reply::Refused(refusal)) };
+            let rejected_tag = change.value.and(change.tag).map(|tag| tag.number);
+            return Outcome { rejected_tag, ..Outcome::unchanged(Reply::Refused(refusal)) };
         }
         let source: Name = source.into();
-        let present = self.present(playbook, turn.now);
-        let heard = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now: present };
+        let local_now = self.present(playbook, turn.now);
+        let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
         let mut writes = self.tags.merge(plain, as_of, &source);
         for (tag, value) in others {
-            let written = match value {
-                None => self.unset(tag, as_of, &heard.local_now),
+            let write = match value {
+                None => self.unset(tag, as_of, &applied_event.local_now),
                 Some(value) => {
-                    let staged = if is_stage(playbook, tag) { self.set_stage(&value, &heard) } else { None };
-                    staged.unwrap_or_else(|| self.write_tag(tag, value, as_of, &source, &heard.local_now))
+                    let stage_write =
+                        if is_stage(playbook, tag) { self.set_stage(&value, &applied_event) } else { None };
+                    stage_write.unwrap_or_else(|| {
+                        self.write_tag(tag, value, as_of, &source, &applied_event.local_now)
+                    })
                 }
             };
-            writes.push((tag.number, written));
+            writes.push((tag.number, write));
         }
-        let (mut outcome, mut matters, mut refreshed) = (PatchOutcome::default(), false, false);
-        for (number, written) in writes {
-            if written == TagWrite::Changed {
+        let (mut outcome, mut affects_decisions, mut refreshed) = (PatchOutcome::default(), false, false);
+        for (number, write) in writes {
+            if write == TagWrite::Changed {
                 outcome.changed += 1;
-                matters = matters || playbook.read_tags.contains(&number);
+                affects_decisions = affects_decisions || playbook.read_tags.contains(&number);
                 self.stir(number, playbook);
             } else {
-                outcome.kept += 1;
-                refreshed |= written == TagWrite::Refreshed;
+                outcome.unchanged += 1;
+                refreshed |= write == TagWrite::Refreshed;
             }
         }
         if outcome.changed > 0 {
-            self.advance_lifecycle(None, &heard);
+            self.advance_lifecycle(None, &applied_event);
         }
-        if matters {
+        if affects_decisions {
             self.changed_for_decisions();
         }
         let changed = outcome.changed > 0 || refreshed;
@@ -112,7 +115,7 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let tag = change.tag.ok_or_else(|| unknown_tag(change.id))?;
         let Some(value) = change.value else { return check_removable(playbook, tag).map(|()| (tag, None)) };
-        let value = typed(playbook, tag, value)?;
+        let value = parse_tag_value(playbook, tag, value)?;
         self.lawful(tag, turn.now)?;
         Ok((tag, Some(value)))
     }
@@ -132,14 +135,14 @@ impl Customer {
         value: TagValue,
         as_of: Timestamp,
         source: &Name,
-        present: &LocalNow,
+        local_now: &LocalNow,
     ) -> TagWrite {
         if self.derivations.marks.outdate(tag.number, as_of) {
             return TagWrite::Kept;
         }
         let Some(derived) = &tag.derived else {
-            let written = self.tags.write(tag.number, value, as_of, source);
-            match (written, tag.is_accumulated) {
+            let write = self.tags.write(tag.number, value, as_of, source);
+            match (write, tag.is_accumulated) {
                 (TagWrite::Kept, _) => {}
                 (_, true) => {
                     self.derivations.marks.begin(tag.number, as_of);
@@ -149,7 +152,7 @@ impl Customer {
                 }
                 (_, false) => {}
             }
-            return written;
+            return write;
         };
         let amount = match value {
             TagValue::Int(int) => int as f64,
@@ -162,7 +165,7 @@ impl Customer {
                 tag,
                 TagInput::Entry(LedgerStep::Set(amount)),
                 as_of,
-                present,
+                local_now,
             ) {
                 true => TagWrite::Changed,
                 false if self.derivations.newest(tag.number) != before => TagWrite::Refreshed,
@@ -172,28 +175,28 @@ impl Customer {
         if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {
             return TagWrite::Kept;
         }
-        self.derivations.restart(tag.number, derived, amount, as_of, present);
-        self.refresh_derived(tag, present);
+        self.derivations.restart(tag.number, derived, amount, as_of, local_now);
+        self.refresh_derived(tag, local_now);
         TagWrite::Changed
     }
 
     /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
-    pub(super) fn unset(&mut self, tag: &Tag, at: Timestamp, present: &LocalNow) -> TagWrite {
-        let noted = match &tag.derived {
+    pub(super) fn unset(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
+        let is_recorded = match &tag.derived {
             Some(Derived::Ledger) => {
                 let before = self.derivations.newest(tag.number);
-                if self.update_derived_tag(tag, TagInput::Entry(LedgerStep::Unset), at, present) {
+                if self.update_derived_tag(tag, TagInput::Entry(LedgerStep::Unset), at, local_now) {
                     return TagWrite::Changed;
                 }
                 self.derivations.newest(tag.number) != before
             }
             _ if self.derivations.marks.begun_at(tag.number) >= Some(at) => false,
             Some(derived) => {
-                let noted = self.derivations.begin(tag.number, derived, at, present);
-                if self.refresh_derived(tag, present) {
+                let is_recorded = self.derivations.begin(tag.number, derived, at, local_now);
+                if self.refresh_derived(tag, local_now) {
                     return TagWrite::Changed;
                 }
-                noted
+                is_recorded
             }
             None if self
                 .tags
@@ -203,20 +206,19 @@ impl Customer {
                 false
             }
             None => {
-                let noted = self.derivations.marks.begin(tag.number, at);
+                let is_recorded = self.derivations.marks.begin(tag.number, at);
                 if self.tags.remove(tag.number, at) {
                     return TagWrite::Changed;
                 }
-                noted
+                is_recorded
             }
         };
-        if noted { TagWrite::Refreshed } else { TagWrite::Kept }
+        if is_recorded { TagWrite::Refreshed } else { TagWrite::Kept }
     }
 }
 
-/// Neither so far ahead that clocks can't explain it, nor so old that a unit must have been mistaken. The refusal names
-/// `field`.
-pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
+/// Rejects a time that is further ahead than clock skew explains, or so old that its unit must be wrong. The error names `field`.
+pub fn check_timestamp(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
     if at.since_ms(now) > FUTURE_MAX_MS {
         return Err(CommandError::new(
             "time_in_future",
@@ -243,9 +245,9 @@ fn unknown_tag(id: &str) -> CommandError {
     )
 }
 
-/// The stage of the life cycle is moved, never removed.
+/// Whether the tag holds the lifecycle stage, which can be changed but not removed.
 fn is_stage(playbook: &Playbook, tag: &Tag) -> bool {
-    playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == tag.number)
+    playbook.life_cycle.as_ref().is_some_and(|lifecycle| lifecycle.tag == tag.number)
 }
 
 fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
@@ -257,7 +259,7 @@ fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn typed(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
+fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
     let id = &tag.id;
     if let Some(
         Derived::Distinct { .. } | Derived::Crosses { .. } | Derived::Near { .. } | Derived::Dwell { .. },
@@ -295,12 +297,12 @@ fn describe(value: &Value) -> String {
     }
 }
 
-/// Tags from outside, as of a time.
+/// A timestamped set of tag changes from an external source.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TagPatch {
     /// At most 64 bytes.
     pub source: String,
-    /// When it was true; the time of arrival when left out.
+    /// The time at which the values were valid. Defaults to the time of arrival.
     pub as_of: Option<Timestamp>,
     /// Tags to set by id. An older `as_of` than the tag's own changes nothing.
     pub set: Vec<(String, Value)>,
@@ -308,10 +310,11 @@ pub struct TagPatch {
     pub unset: Vec<String>,
 }
 
-/// What a tag patch did.
+/// The numbers of tags that a patch changed and left unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
 pub struct PatchOutcome {
     pub changed: usize,
     /// Tags left alone because a newer (or the same) value was there.
-    pub kept: usize,
+    #[serde(rename = "kept")]
+    pub unchanged: usize,
 }

@@ -1,4 +1,4 @@
-//! Offers that events accept (`accepted_by`): a decision sets the target, a receipt starts its window, events add to it, and reaching
+//! Offers accepted through events (`accepted_by`): a decision sets the target, a receipt starts its window, events add to it, and reaching
 //! it is an acceptance like any other ([`super::respond`]).
 
 use crate::command::Reply;
@@ -20,13 +20,13 @@ use playbook::base::value::{Name, Value};
 use playbook::base::word::Word;
 use playbook::offer::Offer;
 
-/// A reply tried to accept an offer that only events accept.
+/// A response tried to accept an offer that can only be accepted through events.
 pub const NEEDS_EVENT: Word = "needs_event";
-/// Longer texts of an event are not kept for the order.
+/// Longer string fields of an event are not stored for the order.
 const TEXT_BYTES_MAX: usize = 256;
 
 impl Customer {
-    /// Sets the targets of a decision: of the offer that is sent, or of those that are shown.
+    /// Creates the targets for the offer that a decision sends, or the offers that it shows.
     pub(super) fn set_targets(&mut self, decision: &Decision, request: &DecisionRequest, turn: Turn<'_>) {
         let (playbook, now) = (&*turn.active.playbook, turn.now);
         let is_sent = decision.direction == Direction::Outbound;
@@ -37,16 +37,16 @@ impl Customer {
             if !is_sent && self.targets.running(&offer.id, now).is_some() {
                 continue;
             }
-            let facts =
+            let inputs =
                 CaseFacts { customer: self, playbook, request, basis: decision.basis, now, offer: None };
-            let Some(at_least) = target_of(&facts, offer) else { continue };
+            let Some(at_least) = target_of(&inputs, offer) else { continue };
             let is_shown = !is_sent
                 && item.rank == 1
                 && request.delivery != Delivery::Later
                 && !matches!(&*decision.channel, "desk" | "ivr");
             let is_only_listed =
-                |one: &Target| one.direction == Direction::Inbound && one.presented_at.is_none();
-            self.targets.0.retain(|one| one.offer != offer.id || !is_only_listed(one));
+                |target: &Target| target.direction == Direction::Inbound && target.presented_at.is_none();
+            self.targets.0.retain(|target| target.offer != offer.id || !is_only_listed(target));
             let target = Target {
                 offer: Name::clone(&offer.id),
                 decision_id: decision.decision_id.clone(),
@@ -66,60 +66,66 @@ impl Customer {
         }
     }
 
-    /// Starts the window of the target that a receipt is about. A rejection ends the offer's targets, and a failure that of its message.
-    pub(super) fn present_target(&mut self, response: &Response, about: &ResponseTarget, now: Timestamp) {
+    /// Starts a target's window on a receipt. A rejection closes all of the offer's targets; a delivery failure suspends that message's
+    /// target.
+    pub(super) fn update_target_windows(
+        &mut self,
+        response: &Response,
+        response_target: &ResponseTarget,
+        now: Timestamp,
+    ) {
         use ResponseKind::{
             Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Ignored, Rejected, Seen, Sent,
         };
-        let offer = &about.subject.offer;
-        if !self.targets.0.iter().any(|one| one.offer == *offer) {
+        let offer = &response_target.subject.offer;
+        if !self.targets.0.iter().any(|target| target.offer == *offer) {
             return;
         }
-        let contact = about.contact.as_ref().and_then(|id| self.contacts.get(id));
+        let contact = response_target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let message = contact.filter(|contact| contact.direction == Direction::Outbound);
         let has_failed = message.is_some_and(|message| !message.holds_slot());
         let message = message.map(|message| &message.id);
-        let is_meant = |one: &&mut Target| match one.direction {
-            Direction::Outbound => message.is_some() && one.contact_id.as_ref() == message,
-            Direction::Inbound => message.is_none() && one.offer == *offer,
+        let is_affected = |target: &&mut Target| match target.direction {
+            Direction::Outbound => message.is_some() && target.contact_id.as_ref() == message,
+            Direction::Inbound => message.is_none() && target.offer == *offer,
         };
         let at = response.at.unwrap_or(now).min(now);
         match response.kind {
             Rejected => self.targets.close(offer),
             Accepted | Ignored => {}
-            // The target stays, for a receipt that shows that the message arrived after all.
+            // Keep the target, in case a later receipt shows that the message arrived.
             Sent | Failed | Expired | Cancelled if has_failed => {
-                self.targets.0.iter_mut().filter(is_meant).for_each(|one| one.presented_at = None);
+                self.targets.0.iter_mut().filter(is_affected).for_each(|target| target.presented_at = None);
             }
             Failed | Expired | Cancelled => {}
             Sent | Delivered | Seen | Clicked => {
-                for target in self.targets.0.iter_mut().filter(is_meant) {
+                for target in self.targets.0.iter_mut().filter(is_affected) {
                     let at = at.max(target.decided_at);
                     if target.presented_at.is_none() || response.kind == Delivered && message.is_some() {
                         target.until = target.until.max(at.plus_ms(target.within_ms));
                     }
-                    target.presented_at = Some(target.presented_at.map_or(at, |known| known.min(at)));
+                    target.presented_at = Some(target.presented_at.map_or(at, |previous| previous.min(at)));
                 }
             }
         }
     }
 
     /// Adds an event to the targets that it counts for.
-    pub(super) fn count_for_targets(&mut self, event: &Event, applied: &AppliedEvent<'_>, turn: Turn<'_>) {
+    pub(super) fn add_event_to_targets(&mut self, event: &Event, applied: &AppliedEvent<'_>, turn: Turn<'_>) {
         for ix in 0..self.targets.0.len() {
             let target = &self.targets.0[ix];
             let Some(rule) = turn.active.offer_or_removed(&target.offer).and_then(Offer::accepted_by) else {
                 continue;
             };
             let is_reversal = rule.reversed_by.as_deref() == Some(event.kind.as_str());
-            let facts = applied.rule_inputs(self);
+            let inputs = applied.rule_inputs(self);
             if *rule.event != *event.kind && !is_reversal
-                || rule.when.as_ref().is_some_and(|when| when.holds(&facts) != Some(true))
+                || rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true))
                 || applied.at.plus_ms(1000) <= target.decided_at
             {
                 continue;
             }
-            let amount = rule.sum.as_ref().map_or(Some(1.0), |sum| sum.value(&facts));
+            let amount = rule.sum.as_ref().map_or(Some(1.0), |sum| sum.value(&inputs));
             let Some(amount) = amount.filter(|amount| amount.abs() <= AMOUNT_MAX) else { continue };
             let amount = if is_reversal { -amount.abs() } else { amount };
             let is_in_flight = target.contact_id.as_ref().is_some_and(|id| self.outbox.message(id).is_some());
@@ -146,19 +152,20 @@ impl Customer {
     /// Accepts the offers whose targets are reached, and handles reversals. Runs once per turn, so that a recharge and its reversal in
     /// one batch accept nothing.
     pub(super) fn settle_targets(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        let is_unsent = |one: &Target| one.contact_id.as_ref().is_some_and(|id| self.outbox.holds_back(id));
+        let is_unsent =
+            |target: &Target| target.contact_id.as_ref().is_some_and(|id| self.outbox.holds_back(id));
         let unsent: Vec<usize> = (0..self.targets.0.len())
             .filter(|ix| !self.targets.0[*ix].amounts.is_empty() && is_unsent(&self.targets.0[*ix]))
             .collect();
         for ix in unsent {
             self.targets.0[ix].amounts.clear();
         }
-        let is_due = |one: &Target| match one.state {
-            TargetState::Open => one.presented_at.is_some() && one.reached_at().is_some(),
-            TargetState::Accepted => one.reached_at().is_none(),
+        let is_due = |target: &Target| match target.state {
+            TargetState::Open => target.presented_at.is_some() && target.reached_at().is_some(),
+            TargetState::Accepted => target.reached_at().is_none(),
             TargetState::Reversed => false,
         };
-        // Each round changes the state of one target, and those that it adds have no amounts.
+        // Terminates: each iteration changes one target's state, and any targets it adds have no amounts.
         while let Some(ix) = self.targets.0.iter().position(is_due) {
             let target = self.targets.0[ix].clone();
             match target.reached_at() {
@@ -192,7 +199,9 @@ impl Customer {
         let accepted = self.respond(&response, Some(target), turn);
         if !matches!(&accepted.reply, Reply::Response(reply) if reply.applied) {
             // Out of stock: there is nothing to reverse.
-            self.targets.0.retain(|one| one.decision_id != target.decision_id || one.offer != target.offer);
+            self.targets
+                .0
+                .retain(|other| other.decision_id != target.decision_id || other.offer != target.offer);
         }
         outcome.absorb(accepted);
     }

@@ -8,7 +8,7 @@ use crate::command::event::{Event, EventOutcome};
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::command::response_window::REPEATED;
-use crate::command::tags::plausible_time;
+use crate::command::tags::check_timestamp;
 use crate::command::{Reply, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
@@ -25,11 +25,11 @@ use playbook::{Playbook, TagValue};
 
 /// The event type of replies, if the playbook declares it.
 pub const REPLY_EVENT: &str = "rapport.reply";
-/// Who sends these events, as far as their identity goes.
+/// The event source of replies, which is part of their deduplication key.
 const EVENT_SOURCE: &str = "reply";
-/// STOP is about the last message of its channel that is not older than this: two weeks. A later YES or NO still answers the
-/// last offer: whether it counts is the offer's to say.
-const ANSWERS_FOR_MS: i64 = 14 * DAY_MS;
+/// A STOP refers to the channel's last message within this time. YES and NO refer to the last offer however old it is; its response window
+/// decides whether they count.
+const STOP_LOOKBACK_MS: i64 = 14 * DAY_MS;
 
 impl Customer {
     /// Processes a reply, once per id.
@@ -37,184 +37,201 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let text = &TextReply { channel: playbook.vocabulary.channels.spelt(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
-        let means = playbook.replies.meaning(&text.text, language.as_deref());
+        let meaning = playbook.replies.meaning(&text.text, language.as_deref());
         let (at, matched) = (text.at.unwrap_or(turn.now), self.is_known());
-        let at = match plausible_time("at", at, turn.now) {
+        let at = match check_timestamp("at", at, turn.now) {
             Ok(()) => at,
-            Err(_) if means == Meaning::Stop => turn.now,
+            Err(_) if meaning == Meaning::Stop => turn.now,
             Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
         };
-        let (hash, written) =
+        let (hash, fingerprint) =
             (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text_fingerprint(text));
-        let is_known = self.recent.knows_response(hash);
-        let used_for = self.recent.used_for(hash, written);
-        let is_repeated = match (used_for, means) {
+        let is_seen = self.recent.knows_response(hash);
+        let fingerprint_match = self.recent.used_for(hash, fingerprint);
+        let is_repeated = match (fingerprint_match, meaning) {
             (UsedFor::Same, _) => true,
             (UsedFor::Unknown, Meaning::Stop) => self.stopped_at(text).is_some(),
             (UsedFor::Unknown, _) => true,
             (UsedFor::Other, _) => false,
         };
-        let named = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
-        let contact = named.clone().or_else(|| self.answered(text, means, at));
+        let explicit_contact = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
+        let contact = explicit_contact.clone().or_else(|| self.find_replied_contact(text, meaning, at));
         let address = self.sender_address(text, contact.as_ref(), turn);
-        if is_known && is_repeated {
-            // The first call may have failed after its turn, before it listed the address.
-            let stands = self.stopped_at(text).is_some_and(|at| !self.consents.has_start_after(at));
-            let heard = TextOutcome {
-                address: address.filter(|_| means == Meaning::Stop && stands),
+        if is_seen && is_repeated {
+            // The first call may have failed after its turn, before it added the address to the suppression list.
+            let is_still_stopped = self.stopped_at(text).is_some_and(|at| !self.consents.has_start_after(at));
+            let result = TextOutcome {
+                address: address.filter(|_| meaning == Meaning::Stop && is_still_stopped),
                 code: Some(REPEATED),
                 detail: Some("received before".to_owned()),
-                ..TextOutcome::nothing(means, matched)
+                ..TextOutcome::new(meaning, matched)
             };
-            return Outcome::unchanged(Reply::TextReceived(heard));
+            return Outcome::unchanged(Reply::TextReceived(result));
         }
-        // A STOP counts whatever its id was used for.
-        if is_known && means != Meaning::Stop {
+        // A STOP applies even if its id was already used.
+        if is_seen && meaning != Meaning::Stop {
             return repeats::id_taken("reply_id", &text.reply_id);
         }
-        if let Some(id) = text.contact_id.as_ref().filter(|_| named.is_none() && means != Meaning::Stop) {
+        if let Some(id) =
+            text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != Meaning::Stop)
+        {
             return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
         }
-        // A refusal counts for everything that it may have meant.
-        let others = match (&named, &contact) {
-            (None, Some(contact)) => self.others_meant(text, means, at, contact),
+        // A STOP or NO applies to every contact that it could refer to.
+        let others = match (&explicit_contact, &contact) {
+            (None, Some(contact)) => self.other_reply_candidates(text, meaning, at, contact),
             _ => Vec::new(),
         };
         self.recent.record_response(hash, turn.now);
-        self.recent.record_contents(hash, written, turn.now);
+        self.recent.record_contents(hash, fingerprint, turn.now);
         let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail =
-            is_known.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
-        let mut heard = TextOutcome { contact_id, detail, ..TextOutcome::nothing(means, matched) };
-        match means {
+            is_seen.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
+        let mut result = TextOutcome { contact_id, detail, ..TextOutcome::new(meaning, matched) };
+        match meaning {
             Meaning::Stop => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
-                // A reply to a short code can answer a text that another channel sent under a name.
-                heard.contact_id =
-                    heard.contact_id.take().or_else(|| self.last_contact_on(&channels, text, at));
+                // A reply to a short code may answer a message that another channel sent with an alphanumeric sender id.
+                result.contact_id =
+                    result.contact_id.take().or_else(|| self.last_contact_on(&channels, text, at));
                 let purpose = contact.as_ref().map(|contact| &contact.purpose);
                 let others = others.iter().filter(|other| Some(&other.purpose) != purpose).map(Some);
-                let own = others.chain([contact.as_ref()]).map(|contact| (&text.channel, contact));
-                for scope in channels.iter().map(|channel| (channel, None)).chain(own) {
-                    self.stop(text, scope, at, turn, &mut heard, &mut outcome);
+                let same_channel = others.chain([contact.as_ref()]).map(|contact| (&text.channel, contact));
+                for scope in channels.iter().map(|channel| (channel, None)).chain(same_channel) {
+                    self.apply_stop(text, scope, at, turn, &mut result, &mut outcome);
                 }
-                heard.address = address.filter(|_| !self.consents.has_start_after(at));
+                result.address = address.filter(|_| !self.consents.has_start_after(at));
             }
             Meaning::Start => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
-                self.start(text, &channels, at, turn, &mut heard, &mut outcome);
-                heard.address = address.filter(|_| !self.consents.has_stop_after(at));
+                self.apply_start(text, &channels, at, turn, &mut result, &mut outcome);
+                result.address = address.filter(|_| !self.consents.has_stop_after(at));
             }
-            Meaning::Yes => self.answer_offer(
+            Meaning::Yes => self.respond_to_offer(
                 ResponseKind::Accepted,
                 contact.as_ref(),
                 at,
                 turn,
-                &mut heard,
+                &mut result,
                 &mut outcome,
             ),
             Meaning::No => {
                 let kind = ResponseKind::Rejected;
-                self.answer_offer(kind, contact.as_ref(), at, turn, &mut heard, &mut outcome);
+                self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, &mut outcome);
                 for other in &others {
-                    let mut also = heard.clone();
-                    self.answer_offer(kind, Some(other), at, turn, &mut also, &mut outcome);
-                    heard = if also.applied { also } else { heard };
+                    let mut other_result = result.clone();
+                    self.respond_to_offer(kind, Some(other), at, turn, &mut other_result, &mut outcome);
+                    result = if other_result.applied { other_result } else { result };
                 }
             }
             Meaning::Unknown => {
-                heard.detail = Some("it contains no known keyword; no response was recorded".into());
+                result.detail = Some("it contains no known keyword; no response was recorded".into());
             }
         }
-        heard.kept = self.keep(text, means, contact.as_ref(), at, turn, &mut outcome);
-        outcome.reply = Reply::TextReceived(heard);
+        result.is_event_applied =
+            self.apply_reply_event(text, meaning, contact.as_ref(), at, turn, &mut outcome);
+        outcome.reply = Reply::TextReceived(result);
         outcome
     }
 
-    /// The last contact of the channel that a text may answer. YES and NO answer an offer. What a gateway has not answered for yet
-    /// may have arrived all the same.
-    fn answered(&self, text: &TextReply, means: Meaning, at: Timestamp) -> Option<Contact> {
-        let found = self.contacts.iter().filter(|contact| self.may_be_meant(contact, text, means, at));
-        // STOP is about what was sent for certain, where there is any.
-        let is_sure = |contact: &Contact| means != Meaning::Stop || contact.sent_at.is_some();
-        found.max_by_key(|contact| (is_sure(contact), self.presented_at(contact), &contact.id)).cloned()
+    /// The channel's latest contact that a reply may refer to. YES and NO need an offer. A message without a gateway result qualifies,
+    /// since it may have arrived.
+    fn find_replied_contact(&self, text: &TextReply, meaning: Meaning, at: Timestamp) -> Option<Contact> {
+        let candidates =
+            self.contacts.iter().filter(|contact| self.is_reply_candidate(contact, text, meaning, at));
+        // For STOP, prefer a message that was definitely sent.
+        let is_preferred = |contact: &Contact| meaning != Meaning::Stop || contact.sent_at.is_some();
+        candidates
+            .max_by_key(|contact| (is_preferred(contact), self.presented_at(contact), &contact.id))
+            .cloned()
     }
 
-    /// Beside the contact that a text is taken to answer: the last one that was certainly sent, and those that may have come
-    /// after it.
-    fn others_meant(
+    /// The other contacts that a reply could refer to: the last one definitely sent, and any that may have been sent after it.
+    fn other_reply_candidates(
         &self,
         text: &TextReply,
-        means: Meaning,
+        meaning: Meaning,
         at: Timestamp,
-        answered: &Contact,
+        replied_contact: &Contact,
     ) -> Vec<Contact> {
-        let meant = |contact: &&Contact| self.may_be_meant(contact, text, means, at);
-        let all: Vec<&Contact> = self.contacts.iter().filter(meant).collect();
-        let last = all.iter().filter_map(|contact| contact.sent_at).max();
+        let is_candidate = |contact: &&Contact| self.is_reply_candidate(contact, text, meaning, at);
+        let candidates: Vec<&Contact> = self.contacts.iter().filter(is_candidate).collect();
+        let last = candidates.iter().filter_map(|contact| contact.sent_at).max();
         let may_be_last = |contact: &&Contact| match contact.sent_at {
             Some(sent_at) => Some(sent_at) == last,
             None => last.is_none_or(|last| contact.span().1 >= last),
         };
-        all.into_iter().filter(may_be_last).filter(|one| one.id != answered.id).cloned().collect()
+        candidates
+            .into_iter()
+            .filter(may_be_last)
+            .filter(|contact| contact.id != replied_contact.id)
+            .cloned()
+            .collect()
     }
 
-    fn may_be_meant(&self, contact: &Contact, text: &TextReply, means: Meaning, at: Timestamp) -> bool {
-        let answers = matches!(means, Meaning::Yes | Meaning::No);
-        let is_said = !answers || !contact.decision_id.is_empty();
+    fn is_reply_candidate(
+        &self,
+        contact: &Contact,
+        text: &TextReply,
+        meaning: Meaning,
+        at: Timestamp,
+    ) -> bool {
+        let needs_offer = matches!(meaning, Meaning::Yes | Meaning::No);
+        let has_required_offer = !needs_offer || !contact.decision_id.is_empty();
         let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
         // Allow for gateway clock skew.
         let presented_at =
             self.presented_at(contact).filter(|presented_at| presented_at.since_ms(at) <= FUTURE_MAX_MS);
-        let is_fresh =
-            presented_at.is_some_and(|presented_at| answers || at.since_ms(presented_at) <= ANSWERS_FOR_MS);
+        let is_fresh = presented_at
+            .is_some_and(|presented_at| needs_offer || at.since_ms(presented_at) <= STOP_LOOKBACK_MS);
         is_same_word(&contact.channel, &text.channel)
             && contact.direction == Direction::Outbound
             && contact.holds_slot()
             && same_line
             && is_fresh
-            && is_said
+            && has_required_offer
     }
 
-    /// Since when the customer may have it; `None`: certainly not yet.
+    /// The time from which the customer may have the message, or `None` if it is definitely unsent.
     fn presented_at(&self, contact: &Contact) -> Option<Timestamp> {
-        let handed_at = || (!self.outbox.holds_back(&contact.id)).then_some(contact.reserved_at);
-        contact.sent_at.or_else(handed_at)
+        let dispatched_at = || (!self.outbox.holds_back(&contact.id)).then_some(contact.reserved_at);
+        contact.sent_at.or_else(dispatched_at)
     }
 
-    fn answer_offer(
+    fn respond_to_offer(
         &mut self,
         kind: ResponseKind,
         contact: Option<&Contact>,
         at: Timestamp,
         turn: Turn<'_>,
-        heard: &mut TextOutcome,
+        result: &mut TextOutcome,
         outcome: &mut Outcome,
     ) {
         let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
-            heard.code = Some("no_offer");
-            heard.detail = Some("no offer was sent by this channel that this could answer".into());
+            result.code = Some("no_offer");
+            result.detail = Some("no offer was sent by this channel that this could answer".into());
             return;
         };
-        let mut answered = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
-        match std::mem::replace(&mut answered.reply, Reply::TimerFired { next_at: None }) {
-            Reply::Response(told) => {
-                (heard.applied, heard.code, heard.detail) = (told.applied, told.code, told.detail);
+        let mut response_outcome = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
+        match std::mem::replace(&mut response_outcome.reply, Reply::TimerFired { next_at: None }) {
+            Reply::Response(response) => {
+                (result.applied, result.code, result.detail) =
+                    (response.applied, response.code, response.detail);
             }
             Reply::Refused(refusal) => {
-                (heard.code, heard.detail) = (Some(refusal.code), Some(refusal.detail));
+                (result.code, result.detail) = (Some(refusal.code), Some(refusal.detail));
             }
             _ => {}
         }
-        outcome.absorb(answered);
+        outcome.absorb(response_outcome);
     }
 
     /// Applies the reply as an event, for journeys and tags. False if the playbook does not declare the type.
-    fn keep(
+    fn apply_reply_event(
         &mut self,
         text: &TextReply,
-        means: Meaning,
+        meaning: Meaning,
         contact: Option<&Contact>,
         at: Timestamp,
         turn: Turn<'_>,
@@ -223,24 +240,27 @@ impl Customer {
         if !turn.active.playbook.events.contains_key(REPLY_EVENT) {
             return false;
         }
-        let said = |text: &str| Value::Text(text.to_owned());
+        let to_value = |text: &str| Value::Text(text.to_owned());
         let offer = contact.map_or("", |contact| &contact.offer);
         let fields =
-            [("channel", &*text.channel), ("text", &text.text), ("means", means.word()), ("offer", offer)];
-        // A STOP under a used id is news.
+            [("channel", &*text.channel), ("text", &text.text), ("means", meaning.word()), ("offer", offer)];
+        // A STOP that reuses an id must not be dropped as a duplicate.
         let is_used = self.recent.knows_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
-        let id = if is_used { format!("{} {}", text.reply_id, means.word()) } else { text.reply_id.clone() };
+        let id =
+            if is_used { format!("{} {}", text.reply_id, meaning.word()) } else { text.reply_id.clone() };
         let event = Event {
             id: id.into(),
             source: EVENT_SOURCE.into(),
             kind: REPLY_EVENT.into(),
             at: Some(at),
-            data: Value::Map(fields.into_iter().map(|(name, text)| (name.to_owned(), said(text))).collect()),
+            data: Value::Map(
+                fields.into_iter().map(|(name, text)| (name.to_owned(), to_value(text))).collect(),
+            ),
         };
         self.on_event(&event, turn, outcome) == EventOutcome::Accepted
     }
 
-    /// The customer's language as the playbook's tag says.
+    /// The customer's language, from the playbook's language tag.
     fn language(&self, playbook: &Playbook) -> Option<Name> {
         let tag = playbook.languages.tag?;
         match self.tags.get(tag).map(|entry| &entry.value)? {
@@ -253,47 +273,49 @@ impl Customer {
     }
 }
 
-/// What a customer wrote back to a message.
+/// A customer's text reply to a message.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TextReply {
-    /// Its id with the gateway: the same one has one effect.
+    /// The gateway's id for the reply, used for deduplication.
     pub reply_id: String,
-    /// By which channel it came.
+    /// The channel on which the reply arrived.
     pub channel: Name,
-    /// The normalised address that it came from; `None`: the customer's on that channel.
+    /// The sender's normalised address. Defaults to the customer's address on that channel.
     pub address: Option<String>,
-    /// As it was written.
+    /// The verbatim text.
     pub text: String,
-    /// When; the time of arrival when the gateway gave none.
+    /// Defaults to the time of arrival.
     pub at: Option<Timestamp>,
-    /// The contact that it answers; `None`: the last of the channel.
+    /// The contact being replied to. Defaults to the channel's latest.
     pub contact_id: Option<String>,
-    /// In which language; `None`: the customer's.
+    /// Defaults to the customer's language.
     pub language: Option<Name>,
-    /// From which line; `None`: whichever.
+    /// The sending line, or `None` for any line.
     pub line: Option<Name>,
 }
 
-/// What became of a customer's text.
+/// The result of processing a text reply.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TextOutcome {
-    pub means: Meaning,
-    /// Whether it changed what is known: a consent withdrawn, an offer answered.
+    #[serde(rename = "means")]
+    pub meaning: Meaning,
+    /// Whether the reply changed a consent or recorded a response.
     pub applied: bool,
     /// The contact that it answers.
     pub contact_id: Option<String>,
     /// The purpose and channel for which consent was withdrawn.
     pub withdrawn: Option<(Name, Name)>,
     /// Whether it was also applied as an event.
-    pub kept: bool,
+    #[serde(rename = "kept")]
+    pub is_event_applied: bool,
     /// Why nothing was applied: `repeated`, `expired` or `no_offer`.
     #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
     pub code: Option<Word>,
-    /// The same, for people.
+    /// A human-readable form of `code`.
     pub detail: Option<String>,
-    /// The purposes and channels for which START gave consent back; `None`: it was none.
-    #[serde(default)]
-    pub given_back: Option<Vec<(Name, Name)>>,
+    /// The purposes and channels for which START restored consent. `None` for other replies.
+    #[serde(rename = "given_back", default)]
+    pub restored: Option<Vec<(Name, Name)>>,
     /// Whether the customer was known before ([`Customer::is_known`]).
     pub matched: bool,
     /// The address that this STOP suppresses or this START releases; `None`: it is unknown, or a later text has superseded this one.
@@ -301,19 +323,19 @@ pub struct TextOutcome {
 }
 
 impl TextOutcome {
-    /// A text that has changed nothing yet.
-    pub fn nothing(means: Meaning, matched: bool) -> Self {
+    /// An outcome without any effect yet.
+    pub fn new(meaning: Meaning, matched: bool) -> Self {
         TextOutcome {
-            means,
+            meaning,
             matched,
             address: None,
             applied: false,
             contact_id: None,
             withdrawn: None,
-            kept: false,
+            is_event_applied: false,
             code: None,
             detail: None,
-            given_back: (means == Meaning::Start).then(Vec::new),
+            restored: (meaning == Meaning::Start).then(Vec::new),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Customer timers.
 //!
 //! Timers have no state of their own: each section reports its next due time. The store holds one row per customer, at the
-//! earliest of them, and [`DueMoves`] describes how a turn moves it. For the scheduler, see `actors::serving::timers`.
+//! earliest of them, and [`TimerChanges`] describes how a turn moves it. For the scheduler, see `actors::serving::timers`.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -10,33 +10,33 @@ use playbook::base::timestamp::Timestamp;
 
 /// How a turn moves its customer's row in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DueMoves {
-    /// To be written before the save.
-    pub noted: Option<Timestamp>,
-    /// To be removed after it.
-    pub done: Vec<Timestamp>,
+pub struct TimerChanges {
+    /// The timer to insert before the save.
+    pub to_insert: Option<Timestamp>,
+    /// The timers to remove after the save.
+    pub to_remove: Vec<Timestamp>,
 }
 
-impl DueMoves {
-    /// From what was due before a turn to what is due after it.
+impl TimerChanges {
+    /// The changes that move the timer from `before` to `after`.
     pub fn between(before: Option<Timestamp>, after: Option<Timestamp>) -> Self {
         if before == after {
-            return DueMoves::default();
+            return TimerChanges::default();
         }
-        DueMoves { noted: after, done: before.into_iter().collect() }
+        TimerChanges { to_insert: after, to_remove: before.into_iter().collect() }
     }
 
     /// Also deletes the row that fired, unless the same time is due again.
     #[must_use]
-    pub fn fired_by(mut self, row: Timestamp, after: Option<Timestamp>) -> Self {
-        if after != Some(row) && !self.done.contains(&row) {
-            self.done.push(row);
+    pub fn with_fired(mut self, fired_at: Timestamp, after: Option<Timestamp>) -> Self {
+        if after != Some(fired_at) && !self.to_remove.contains(&fired_at) {
+            self.to_remove.push(fired_at);
         }
         self
     }
 
     pub fn is_empty(&self) -> bool {
-        self.noted.is_none() && self.done.is_empty()
+        self.to_insert.is_none() && self.to_remove.is_empty()
     }
 }
 

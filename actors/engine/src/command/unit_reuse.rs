@@ -7,37 +7,37 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, Unit};
 use playbook::Playbook;
 
-/// The limit of the cap behind each of a contact's units; 0 for a unit of no cap.
+/// The cap limit for each of a contact's units; 0 if the unit belongs to no cap.
 pub(super) fn unit_limits(contact: &Contact, playbook: &Playbook) -> Vec<u32> {
-    contact.units.iter().map(|unit| limit_of(unit, playbook).unwrap_or(0)).collect()
+    contact.units.iter().map(|unit| cap_limit(unit, playbook).unwrap_or(0)).collect()
 }
 
-fn limit_of(unit: &Unit, playbook: &Playbook) -> Option<u32> {
+fn cap_limit(unit: &Unit, playbook: &Playbook) -> Option<u32> {
     let id = unit.cap.rsplit_once('/').filter(|_| unit.is_shared()).map_or(&*unit.cap, |(id, _)| id);
     playbook.caps.iter().find(|cap| *cap.id == *id).map(|cap| cap.limit)
 }
 
 impl Customer {
-    /// Runs `replace` with the units available that the contact has given back in this turn.
-    pub(super) fn reusing_units_of<T>(
+    /// Runs `replace` with access to the units that the contact released in this turn.
+    pub(super) fn with_released_units<T>(
         &mut self,
         contact_id: &str,
         turn: Turn<'_>,
         outcome: &mut Outcome,
         replace: impl FnOnce(&mut Customer, Turn<'_>, &mut Outcome) -> T,
     ) -> T {
-        let mut own = self.units_within_limits(contact_id, &turn.active.playbook);
-        own.retain(|unit| outcome.units.given_back.contains(unit));
-        let mut left = turn.units_left.to_vec();
-        for total in &mut left {
-            total.units += u32::from(own.iter().any(|unit| unit.name() == total.name));
+        let mut reusable = self.units_within_limits(contact_id, &turn.active.playbook);
+        reusable.retain(|unit| outcome.units.given_back.contains(unit));
+        let mut units_left = turn.units_left.to_vec();
+        for total in &mut units_left {
+            total.units += u32::from(reusable.iter().any(|unit| unit.name() == total.name));
         }
-        let result = replace(self, Turn { units_left: &left, ..turn }, outcome);
-        own.iter().for_each(|unit| outcome.units.reuse(unit));
+        let result = replace(self, Turn { units_left: &units_left, ..turn }, outcome);
+        reusable.iter().for_each(|unit| outcome.units.reuse(unit));
         result
     }
 
-    /// A unit whose limit was lowered since it was taken may be one too many.
+    /// The contact's units, except those whose cap has been lowered since: reusing them could exceed the new limit.
     fn units_within_limits(&self, contact_id: &str, playbook: &Playbook) -> Vec<Unit> {
         let (Some(contact), Some(draft)) = (self.contacts.get(contact_id), self.outbox.draft(contact_id))
         else {
@@ -45,7 +45,7 @@ impl Customer {
         };
         let units = contact.units.iter().zip(&draft.unit_limits);
         units
-            .filter(|(unit, then)| limit_of(unit, playbook) >= Some(**then))
+            .filter(|(unit, original_limit)| cap_limit(unit, playbook) >= Some(**original_limit))
             .map(|(unit, _)| unit.clone())
             .collect()
     }

@@ -32,7 +32,7 @@ use playbook::contact_rules::SuppressScope;
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct CustomerView {
     pub customer: CustomerId,
-    /// Tags by id, sorted, with values as the outside writes them.
+    /// Tags sorted by id, with values in their external representation.
     pub tags: Vec<TagView>,
     /// Whether anything but opt-outs is known.
     pub is_known: bool,
@@ -44,15 +44,15 @@ pub struct CustomerView {
     pub consent_history: Vec<ConsentRecord>,
     /// Contacts inside the longest cap window, oldest first.
     pub contacts: Vec<ContactView>,
-    /// Caps of the customer and how far they are used.
+    /// The usage of each per-customer cap.
     pub caps: Vec<CapUse>,
-    /// What is suppressed, for ever or for a time.
+    /// Permanent and temporary suppressions.
     pub refusals: Vec<RefusalView>,
     /// Active overrides, by offer.
     pub overrides: Vec<Override>,
-    /// What agents said of offers, oldest first.
+    /// Agents' feedback on offers, oldest first.
     pub feedback: Vec<AgentFeedback>,
-    /// The decisions that stand.
+    /// The decisions whose top recommendation is still current.
     pub open_decisions: Vec<OpenDecision>,
     /// Owned products, sorted.
     pub products: Vec<Name>,
@@ -62,46 +62,46 @@ pub struct CustomerView {
     pub links: Vec<Link>,
     /// Merged customers, oldest first.
     pub merges: Vec<MergeView>,
-    /// What waits to be sent, and what was not sent after all.
+    /// Queued and abandoned messages.
     pub outbox: Outbox,
-    /// Journeys under way, in the order of their entry.
+    /// Running journeys, in order of entry.
     pub journeys: Vec<JourneyView>,
-    /// The last journey that found no room beside them.
-    #[serde(default)]
-    pub turned_away: Option<MissedJourney>,
-    /// What was answered to offers and messages in the last weeks, oldest first.
-    #[serde(default)]
-    pub answers: Vec<AnswerView>,
+    /// The last journey not entered because too many were running.
+    #[serde(rename = "turned_away", default)]
+    pub missed_journey: Option<MissedJourney>,
+    /// Responses to offers and messages in recent weeks, oldest first.
+    #[serde(rename = "answers", default)]
+    pub responses: Vec<OfferResponseView>,
     /// Orders to other systems, oldest first.
     #[serde(default)]
     pub orders: Vec<Order>,
 }
 
-/// An answer to an offer or a message.
+/// A response to an offer or a message.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct AnswerView {
-    /// Which offer; the journey for its own message.
+pub struct OfferResponseView {
+    /// The offer's id, or the journey's id for a journey message.
     pub offer: Name,
     /// `None`: the offer is not in the active playbook.
     pub title: Option<Name>,
     /// Where it was offered; `None`: several channels showed it, or none is remembered.
     pub channel: Option<Name>,
-    /// The contact that was answered; `None`: it was shown when the customer came to us.
+    /// The contact responded to, or `None` for an inbound impression.
     pub contact_id: Option<String>,
     /// accepted, accepted_late, rejected, ignored or stopped.
-    #[serde(deserialize_with = "playbook::base::word::known")]
-    pub answer: Word,
+    #[serde(rename = "answer", deserialize_with = "playbook::base::word::known")]
+    pub response: Word,
     pub at: Timestamp,
 }
 
-/// A journey under way.
+/// A running journey.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct JourneyView {
     pub journey: Name,
-    /// The step it stands at.
+    /// The current step.
     pub step: Name,
     pub since: Timestamp,
-    /// The version of its definition that the customer goes by.
+    /// The journey version that the customer follows.
     pub version: Name,
     /// The offer that the step makes.
     #[serde(default)]
@@ -109,7 +109,7 @@ pub struct JourneyView {
     /// The offer's title; `None`: there is no offer, or it is not in the active playbook.
     #[serde(default)]
     pub title: Option<Name>,
-    /// When it goes on by itself; `None`: not before something happens.
+    /// When the step's timer fires, or `None` if it only waits for input.
     #[serde(default)]
     pub next_at: Option<Timestamp>,
 }
@@ -122,12 +122,12 @@ pub struct MergeView {
     pub at: Timestamp,
 }
 
-/// A tag as read by a person.
+/// A tag in human-readable form.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TagView {
     pub id: Name,
     pub value: Value,
-    /// When it was true.
+    /// The time at which the value was valid.
     pub as_of: Timestamp,
     pub source: Name,
     /// Older than its `max_age`: counts as missing.
@@ -137,24 +137,23 @@ pub struct TagView {
     pub basis: Option<String>,
 }
 
-/// Something that is not offered.
+/// A suppression of one or more offers.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct RefusalView {
-    /// How far it reaches.
     pub scope: SuppressScope,
-    /// What: an offer's, family's, group's or partner's id; `*` for all.
+    /// The id of the offer, family, group or partner; `*` for all.
     pub id: Name,
     /// Only in these channels; empty: all.
     pub channels: Vec<Name>,
     pub at: Timestamp,
-    /// Until when; `None`: for ever.
+    /// `None` if permanent.
     pub until: Option<Timestamp>,
     /// The title of a single offer; `None`: the scope is wider, or the offer is not in the active playbook.
     #[serde(default)]
     pub title: Option<Name>,
-    /// The answer that led to it; `None`: nobody knows any more.
-    #[serde(default)]
-    pub after: Option<ResponseKind>,
+    /// The response that caused the suppression, if still recorded.
+    #[serde(rename = "after", default)]
+    pub cause: Option<ResponseKind>,
 }
 
 /// A decision whose top recommendation is still current.
@@ -163,22 +162,21 @@ pub struct OpenDecision {
     pub decision_id: String,
     /// Its top recommendation.
     pub offer: Name,
-    /// When it was taken.
+    /// When the decision was made.
     pub at: Timestamp,
-    /// Until when it stands.
     pub expires_at: Timestamp,
-    /// The channel it was first given in.
+    /// The channel of the original decision.
     pub channel: Name,
     /// `None`: the offer is not in the active playbook.
     #[serde(default)]
     pub title: Option<Name>,
     /// When each channel last presented it; empty: it was only listed.
-    #[serde(default)]
-    pub told: Vec<ChannelPresentation>,
+    #[serde(rename = "told", default)]
+    pub presentations: Vec<ChannelPresentation>,
 }
 
 impl Customer {
-    /// Everything known, as it stands at `now`.
+    /// Builds the customer's view as of `now`.
     pub fn view(&self, playbook: &Playbook, now: Timestamp) -> CustomerView {
         let zone = self.zone(playbook, now);
         let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_LIVES_MS) };
@@ -190,30 +188,30 @@ impl Customer {
         links.shared_sort_by(|a, b| a.alias.cmp(&b.alias));
         let title = |offer: &str| playbook.offer(offer).map(|offer| Name::clone(&offer.title));
         let contact = |contact: &Contact| ContactView {
-            // A journey or another tool's campaign may be called like an offer.
+            // A journey or an external campaign may have the same id as an offer.
             title: title(&contact.offer).filter(|_| !contact.decision_id.is_empty()),
             text: self.feedback.trace.presented_text(&contact.id).cloned(),
             ..contact.view(now)
         };
         let mut contacts: Vec<ContactView> = self.contacts.iter().map(contact).collect();
         contacts.shared_sort_by_key(|contact| contact.at);
-        let refusal = |one: &Suppressed| RefusalView {
-            title: title(&one.id).filter(|_| one.scope == SuppressScope::Offer),
-            after: self.refusals.cause(one),
-            scope: one.scope,
-            id: Name::clone(&one.id),
-            channels: one.channels.clone(),
-            at: one.at,
-            until: one.until,
+        let refusal = |suppression: &Suppressed| RefusalView {
+            title: title(&suppression.id).filter(|_| suppression.scope == SuppressScope::Offer),
+            cause: self.refusals.cause(suppression),
+            scope: suppression.scope,
+            id: Name::clone(&suppression.id),
+            channels: suppression.channels.clone(),
+            at: suppression.at,
+            until: suppression.until,
         };
-        let journey = |one: &JourneyInstance| JourneyView {
-            journey: Name::clone(&one.journey),
-            step: Name::clone(&one.step),
-            since: one.since,
-            version: Name::clone(&one.version),
-            offer: one.offer.clone(),
-            title: one.offer.as_deref().and_then(title),
-            next_at: [one.due_at, one.asks_at].into_iter().flatten().min(),
+        let journey = |instance: &JourneyInstance| JourneyView {
+            journey: Name::clone(&instance.journey),
+            step: Name::clone(&instance.step),
+            since: instance.since,
+            version: Name::clone(&instance.version),
+            offer: instance.offer.clone(),
+            title: instance.offer.as_deref().and_then(title),
+            next_at: [instance.due_at, instance.asks_at].into_iter().flatten().min(),
         };
         let merge =
             |(id, from, at)| MergeView { merge_id: Name::clone(id), from: CustomerId::clone(from), at };
@@ -224,7 +222,7 @@ impl Customer {
             addresses: (*self.addresses).clone(),
             consents: self.consents.current(),
             consent_history: self.consents.history().to_vec(),
-            answers: self.answers(&contacts, title),
+            responses: self.response_views(&contacts, title),
             contacts,
             caps: playbook
                 .caps
@@ -232,7 +230,12 @@ impl Customer {
                 .filter(|cap| !is_total(cap))
                 .map(|cap| cap_use(cap, &self.contacts, slot))
                 .collect(),
-            refusals: self.refusals.iter().filter(|one| one.lasts_at(now)).map(refusal).collect(),
+            refusals: self
+                .refusals
+                .iter()
+                .filter(|suppression| suppression.lasts_at(now))
+                .map(refusal)
+                .collect(),
             overrides: self.overrides.in_effect(now).cloned().collect(),
             feedback: self.feedback.all().to_vec(),
             open_decisions: self.open_decisions(now, title),
@@ -242,62 +245,68 @@ impl Customer {
             merges: self.identity.merges().map(merge).collect(),
             outbox: Outbox::clone(&self.outbox),
             journeys: self.journeys.under_way().map(journey).collect(),
-            turned_away: self.journeys.turned_away().cloned(),
+            missed_journey: self.journeys.turned_away().cloned(),
             orders: self.orders().all().to_vec(),
         }
     }
 
     /// The unanswered top recommendations, with when and where they were presented.
     fn open_decisions(&self, now: Timestamp, title: impl Fn(&str) -> Option<Name>) -> Vec<OpenDecision> {
-        let is_shown =
-            |one: &&StandingOffer| now < one.expires_at && !self.standing.has_presented(&one.offer);
-        let shown = self.standing.iter().filter(is_shown).map(|one| (one, Vec::new()));
-        let told = self.standing.presented(now).map(|one| (&one.first, one.presentations.clone()));
-        let open = |(standing, told): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
-            title: title(&standing.offer),
-            told,
-            decision_id: standing.decision_id.clone(),
-            offer: Name::clone(&standing.offer),
-            at: standing.at,
-            expires_at: standing.expires_at,
-            channel: Name::clone(&standing.channel),
+        let is_shown = |recommendation: &&StandingOffer| {
+            now < recommendation.expires_at && !self.standing.has_presented(&recommendation.offer)
         };
-        shown.chain(told).map(open).collect()
+        let shown = self.standing.iter().filter(is_shown).map(|recommendation| (recommendation, Vec::new()));
+        let presented = self.standing.presented(now).map(|offer| (&offer.first, offer.presentations.clone()));
+        let open =
+            |(recommendation, presentations): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
+                title: title(&recommendation.offer),
+                presentations,
+                decision_id: recommendation.decision_id.clone(),
+                offer: Name::clone(&recommendation.offer),
+                at: recommendation.at,
+                expires_at: recommendation.expires_at,
+                channel: Name::clone(&recommendation.channel),
+            };
+        shown.chain(presented).map(open).collect()
     }
 
-    /// Answers have their time in the trace. One to a decision without a contact names its offer there.
-    fn answers(&self, contacts: &[ContactView], title: impl Fn(&str) -> Option<Name>) -> Vec<AnswerView> {
+    /// Collects responses from the trace, which has their times. For a response without a contact, the step's note holds the offer.
+    fn response_views(
+        &self,
+        contacts: &[ContactView],
+        title: impl Fn(&str) -> Option<Name>,
+    ) -> Vec<OfferResponseView> {
         let trace = &self.feedback.trace;
-        let to_contact = |contact: &ContactView, step: &TraceStep| AnswerView {
+        let to_contact = |contact: &ContactView, step: &TraceStep| OfferResponseView {
             offer: Name::clone(&contact.offer),
             title: contact.title.clone(),
             channel: Some(Name::clone(&contact.channel)),
             contact_id: Some(contact.contact_id.clone()),
-            answer: step.event.word(),
+            response: step.event.word(),
             at: step.at,
         };
-        let of_contacts = contacts.iter().flat_map(|contact| {
-            let steps = trace.of(&contact.contact_id).filter(|step| is_answer(step.event));
+        let contact_responses = contacts.iter().flat_map(|contact| {
+            let steps = trace.of(&contact.contact_id).filter(|step| is_response(step.event));
             steps.map(move |step| to_contact(contact, step))
         });
         let to_decision = |step: &TraceStep| {
-            let offer = step.note.as_ref().filter(|_| is_answer(step.event))?;
-            Some(AnswerView {
+            let offer = step.note.as_ref().filter(|_| is_response(step.event))?;
+            Some(OfferResponseView {
                 offer: Name::clone(offer),
                 title: title(offer),
                 channel: self.exposures.only_channel(offer).cloned(),
                 contact_id: None,
-                answer: step.event.word(),
+                response: step.event.word(),
                 at: step.at,
             })
         };
-        let mut answers: Vec<AnswerView> = of_contacts.collect();
-        answers.extend(trace.steps().iter().filter_map(to_decision));
-        answers.shared_sort_by_key(|answer| answer.at);
-        answers
+        let mut responses: Vec<OfferResponseView> = contact_responses.collect();
+        responses.extend(trace.steps().iter().filter_map(to_decision));
+        responses.shared_sort_by_key(|response| response.at);
+        responses
     }
 
-    /// Tags of earlier playbooks that are declared no longer are kept, and not shown.
+    /// Returns `None` for a stored tag that the playbook no longer declares.
     fn tag_view(&self, entry: &TagEntry, playbook: &Playbook, now: Timestamp) -> Option<TagView> {
         let tag = playbook.tags.get(&entry.number)?;
         Some(TagView {
@@ -311,7 +320,7 @@ impl Customer {
     }
 }
 
-fn is_answer(event: TraceEvent) -> bool {
+fn is_response(event: TraceEvent) -> bool {
     use ResponseKind::{Accepted, Ignored, Rejected};
     matches!(
         event,

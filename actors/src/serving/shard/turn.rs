@@ -89,7 +89,7 @@ impl Shard {
             return self.erase(call, &customer).await;
         }
         let (mut outcome, update) = self.apply_within_totals(call, &customer).await?;
-        *finished_timers = std::mem::take(&mut outcome.timers.done);
+        *finished_timers = std::mem::take(&mut outcome.timers.to_remove);
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
         let revision = match update {
             EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
@@ -260,7 +260,7 @@ impl Shard {
         if outcome.has_new_unsent {
             Box::pin(self.index_unsent(call)).await.inspect_err(|_| self.release_units(&outcome.units))?;
         }
-        let result = match self.store_timer(call, outcome.timers.noted).await {
+        let result = match self.store_timer(call, outcome.timers.to_insert).await {
             Ok(()) => self.save(call, before, snapshot, outcome).await,
             Err(error) => Err(error),
         };

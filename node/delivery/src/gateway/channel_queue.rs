@@ -207,11 +207,13 @@ impl QueueWorker {
         if !route.share.relay_to.is_empty() {
             return self.relay(queued, &route.share.relay_to).await;
         }
-        let OutboundMessage { contact_id, attempt, marks, .. } = &queued.message;
+        let OutboundMessage { contact_id, attempt, hold_attributes, .. } = &queued.message;
         let _under_way =
-            marks.as_ref().map(|marks| self.context.under_way.begin(contact_id, *attempt, marks));
+            hold_attributes.as_ref().map(|marks| self.context.under_way.begin(contact_id, *attempt, marks));
         let holds = self.context.router.node().holds();
-        if let Some(hold) = marks.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.against(marks)) {
+        if let Some(hold) =
+            hold_attributes.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.against(marks))
+        {
             metrics::count_message("held");
             let not_before = Some(hold.next_check_at(contact_id, now));
             return self
@@ -333,8 +335,8 @@ impl QueueWorker {
 
     /// Marketing that has waited in the lane is cleared again: the customer may have opted out since it was handed out.
     async fn check_still_wanted(&self, message: &OutboundMessage, now: Timestamp) -> Result<(), String> {
-        let needs_consent = message.marks.as_ref().is_some_and(|marks| marks.needs_consent);
-        if !needs_consent || now.since_ms(message.handed_at) < CLEARED_FOR_MS {
+        let needs_consent = message.hold_attributes.as_ref().is_some_and(|marks| marks.needs_consent);
+        if !needs_consent || now.since_ms(message.dispatched_at) < CLEARED_FOR_MS {
             return Ok(());
         }
         let clearance = Command::Clearance(message.contact_id.clone());

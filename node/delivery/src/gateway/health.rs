@@ -79,14 +79,14 @@ impl GatewayHealth {
     pub fn hand_out(&self, message: &OutboundMessage, adapter: &Adapter) {
         let key = self.hasher.hash_one(&message.contact_id);
         let patience = patience_ms(&message.contact_id, message.attempt, adapter);
-        let until = message.handed_at.plus_ms(patience + LATE_MS);
+        let until = message.dispatched_at.plus_ms(patience + LATE_MS);
         let mut gateways = self.gateways();
         let waiting = &mut gateways.entry(Name::clone(&message.channel)).or_default().waiting;
         let has_room = waiting.len() < COUNTED_MAX;
         match waiting.get_mut(&key) {
             Some(known) => known.until = until,
             None if has_room => {
-                waiting.insert(key, WaitRecord { since: message.handed_at, until });
+                waiting.insert(key, WaitRecord { since: message.dispatched_at, until });
             }
             None => {}
         }
@@ -214,10 +214,10 @@ mod tests {
             to: None,
             instruction: None,
             order: None,
-            marks: None,
+            hold_attributes: None,
             traceparent: None,
             is_at_most_once: false,
-            handed_at: at(handed_s),
+            dispatched_at: at(handed_s),
             begin_by: at(handed_s + 20),
             expires_at: at(86_400),
         }

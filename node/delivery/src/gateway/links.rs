@@ -54,7 +54,9 @@ impl MessageLinks {
 
     /// What a message to a customer leaves with. When the store does not answer it leaves as it is: late is worse than uncounted.
     pub async fn of(&self, message: &OutboundMessage, active: Option<&Active>) -> WrittenLinks {
-        let (Some(base), Some(marks)) = (&self.base, &message.marks) else { return WrittenLinks::default() };
+        let (Some(base), Some(marks)) = (&self.base, &message.hold_attributes) else {
+            return WrittenLinks::default();
+        };
         self.write(base, message, active, marks.needs_consent).await.unwrap_or_else(|error| {
             warn!(%error, "a message is sent without short links");
             WrittenLinks::default()
@@ -102,10 +104,10 @@ impl MessageLinks {
             .unwrap_or_default();
         let mut written = HashMap::new();
         for url in shared {
-            let purpose = self.targets.add_shared(&url, message.handed_at).await?;
+            let purpose = self.targets.add_shared(&url, message.dispatched_at).await?;
             written.extend(purpose.map(|purpose| (url, address(purpose))));
         }
-        let purposes = self.targets.add_personal(&message.customer, &personal, message.handed_at).await?;
+        let purposes = self.targets.add_personal(&message.customer, &personal, message.dispatched_at).await?;
         written.extend(personal.into_iter().zip(purposes.into_iter().map(address)));
         Ok(WrittenLinks {
             content: (!written.is_empty()).then(|| with_links(&message.content, &written)),

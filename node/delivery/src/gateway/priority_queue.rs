@@ -81,10 +81,10 @@ mod tests {
             to: None,
             instruction: None,
             order: None,
-            marks: None,
+            hold_attributes: None,
             traceparent: None,
             is_at_most_once: false,
-            handed_at: at,
+            dispatched_at: at,
             begin_by: at,
             expires_at: at,
         };

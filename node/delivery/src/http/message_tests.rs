@@ -203,10 +203,10 @@ pub async fn send(
         to: Some(test.to.clone()),
         instruction: None,
         order: None,
-        marks: None,
+        hold_attributes: None,
         traceparent: None,
         is_at_most_once: false,
-        handed_at: now,
+        dispatched_at: now,
         begin_by: now.plus_ms(i64::try_from(deadline_ms).unwrap_or(HOUR_MS)),
         expires_at: now.plus_ms(HOUR_MS),
     };

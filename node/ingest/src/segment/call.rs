@@ -3,7 +3,7 @@
 use super::values::{Spellings, key, tag_value, text, time, typed};
 use super::{SharedFields, consent};
 use engine::command::event::Event;
-use engine::command::tags::plausible_time;
+use engine::command::tags::check_timestamp;
 use node_api::limits::{FieldError, ID_BYTES_MAX, shortened};
 use node_api::strict;
 use node_web::access::write_key::SiteSecret;
@@ -199,7 +199,7 @@ impl Translator {
         let is_dated = json.get("timestamp").or(json.get("originalTimestamp")).and_then(time).is_some();
         let is_choice = is_dated && event.is_some_and(|name| key(name) == CONSENT_UPDATED);
         let granted_at = if is_choice { at } else { ConsentRecord::undated() };
-        let withdrawn_at = if plausible_time("timestamp", at, self.now).is_ok() { at } else { self.now };
+        let withdrawn_at = if check_timestamp("timestamp", at, self.now).is_ok() { at } else { self.now };
         let words = &self.playbook.vocabulary;
         let mut records = consent::records(self.context(json, "consent"), words, withdrawn_at, granted_at);
         records.retain(|record| !self.is_page() || record.state != ConsentState::Granted);

@@ -105,7 +105,7 @@ impl Customer {
             channel: step.channel.clone(),
             purpose: Name::clone(&step.purpose),
             content,
-            about: Name::clone(&instance.journey),
+            subject: Name::clone(&instance.journey),
             origin: Some(instance.origin()),
         };
         let mut queued = self

@@ -112,7 +112,7 @@ impl Customer {
             // If the message waits and is decided again, it must not turn into another offer.
             let offer_filter = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
             let step_request = DecisionRequest { about: offer_filter, ..step_request };
-            let pending = PendingRequest { question: &step_request, since: turn.now, give_up_at: None };
+            let pending = PendingRequest { request: &step_request, since: turn.now, give_up_at: None };
             let sent = self.record_decision(&pending, request, effects, env, &before, turn);
             outcome.absorb(sent);
             return (NextAttempt::Never, None);

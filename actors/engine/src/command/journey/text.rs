@@ -107,14 +107,8 @@ impl Customer {
             _ => {
                 let (channel, purpose, subject) =
                     (Some(request.channel.clone()), step.purpose.clone(), journey.id.clone());
-                let message = MessageToSend {
-                    key: key.to_owned(),
-                    channel,
-                    purpose,
-                    about: subject,
-                    content,
-                    origin: None,
-                };
+                let message =
+                    MessageToSend { key: key.to_owned(), channel, purpose, subject, content, origin: None };
                 return self
                     .clone()
                     .send_message(&message, turn)

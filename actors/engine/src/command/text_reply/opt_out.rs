@@ -15,114 +15,120 @@ use playbook::replies::Meaning;
 use playbook::{Destination, Name, Timestamp};
 
 impl Customer {
-    /// Withdraws the consent on one channel for the purpose of the contact that the text answers there. The record quotes the text.
-    pub(super) fn stop(
+    /// Withdraws consent on one channel, for the purpose of the contact being replied to. The record quotes the text.
+    pub(super) fn apply_stop(
         &mut self,
         text: &TextReply,
         (channel, contact): (&Name, Option<&Contact>),
         at: Timestamp,
         turn: Turn<'_>,
-        heard: &mut TextOutcome,
+        result: &mut TextOutcome,
         outcome: &mut Outcome,
     ) {
-        let of_contact = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
+        let contact_purpose =
+            contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
         let playbook = &turn.active.playbook;
-        // Where the message needed no consent, or nobody knows which one was meant, STOP ends all that the channel may bring.
-        let purpose = of_contact.cloned().unwrap_or_else(|| MARKETING.into());
-        let is_meant = |other: &&Name| {
-            of_contact.is_none()
+        // If the message needed no consent or is unknown, STOP withdraws every purpose permitted on the channel.
+        let purpose = contact_purpose.cloned().unwrap_or_else(|| MARKETING.into());
+        let is_also_withdrawn = |other: &&Name| {
+            contact_purpose.is_none()
                 && **other != purpose
                 && self.consents.permits(other, channel, &playbook.default_bases, turn.now)
         };
-        let about = contact.map_or_else(String::new, |contact| format!(" in reply to {}", contact.id));
+        let reply_suffix = contact.map_or_else(String::new, |contact| format!(" in reply to {}", contact.id));
         let record = |purpose: &Name| ConsentRecord {
             purpose: Name::clone(purpose),
             channel: Name::clone(channel),
             state: ConsentState::Withdrawn,
-            basis: Some(format!("wrote {:?} by {}{about}", text.text, text.channel)),
+            basis: Some(format!("wrote {:?} by {}{reply_suffix}", text.text, text.channel)),
             source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
             text_version: None,
             at,
             expires_at: None,
             zone_shift_ms: 0,
         };
-        let purposes = playbook.vocabulary.of_messages.iter().filter(is_meant).chain([&purpose]);
-        let noted = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
-        heard.applied |= noted.changed;
-        heard.withdrawn = Some((purpose, Name::clone(channel)));
-        outcome.absorb(noted);
+        let purposes = playbook.vocabulary.of_messages.iter().filter(is_also_withdrawn).chain([&purpose]);
+        let consent_outcome = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
+        result.applied |= consent_outcome.changed;
+        result.withdrawn = Some((purpose, Name::clone(channel)));
+        outcome.absorb(consent_outcome);
     }
 
     /// Restores each consent that a STOP withdrew on the text's channel or the others. Grants none that did not exist before.
-    pub(super) fn start(
+    pub(super) fn apply_start(
         &mut self,
         text: &TextReply,
         other_channels: &[Name],
         at: Timestamp,
         turn: Turn<'_>,
-        heard: &mut TextOutcome,
+        result: &mut TextOutcome,
         outcome: &mut Outcome,
     ) {
-        let grant = |before: &ConsentRecord, channel: &Name| ConsentRecord {
-            purpose: Name::clone(&before.purpose),
+        let grant = |previous: &ConsentRecord, channel: &Name| ConsentRecord {
+            purpose: Name::clone(&previous.purpose),
             channel: Name::clone(channel),
             state: ConsentState::Granted,
             basis: Some(format!("wrote {:?} by {}", text.text, text.channel)),
             source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
-            text_version: before.text_version.clone(),
+            text_version: previous.text_version.clone(),
             at,
-            expires_at: before.expires_at,
+            expires_at: previous.expires_at,
             zone_shift_ms: 0,
         };
         let mut grants: Vec<ConsentRecord> = Vec::new();
         for channel in [&text.channel].into_iter().chain(other_channels) {
-            let taken = self.consents.taken_by_stop(channel, &turn.active.playbook.default_bases, at);
-            grants.extend(taken.into_iter().map(|before| grant(before, channel)));
+            let revoked = self.consents.taken_by_stop(channel, &turn.active.playbook.default_bases, at);
+            grants.extend(revoked.into_iter().map(|previous| grant(previous, channel)));
         }
         if grants.is_empty() {
-            heard.detail =
+            result.detail =
                 Some("START has nothing to restore: no STOP on this channel withdrew a consent".into());
             return;
         }
-        let noted = self.on_consents(&grants, turn);
-        match &noted.reply {
-            Reply::Refused(refusal) => heard.detail = Some(refusal.detail.clone()),
+        let consent_outcome = self.on_consents(&grants, turn);
+        match &consent_outcome.reply {
+            Reply::Refused(refusal) => result.detail = Some(refusal.detail.clone()),
             _ => {
-                heard.applied = noted.changed;
-                let given_back = grants.into_iter().map(|grant| (grant.purpose, grant.channel));
-                heard.given_back = Some(given_back.collect());
+                result.applied = consent_outcome.changed;
+                let restored = grants.into_iter().map(|grant| (grant.purpose, grant.channel));
+                result.restored = Some(restored.collect());
             }
         }
-        outcome.absorb(noted);
+        outcome.absorb(consent_outcome);
     }
 
     /// When the text with this id withdrew a consent, if it did.
     pub(super) fn stopped_at(&self, text: &TextReply) -> Option<Timestamp> {
         let source = format!("{REPLY_SOURCE}{}", text.reply_id);
-        let is_its_withdrawal = |record: &&ConsentRecord| {
+        let is_from_reply = |record: &&ConsentRecord| {
             record.state == ConsentState::Withdrawn && record.source.as_ref() == Some(&source)
         };
-        self.consents.history().iter().rfind(is_its_withdrawal).map(|record| record.at)
+        self.consents.history().iter().rfind(is_from_reply).map(|record| record.at)
     }
 
     /// The address that the gateway reported, else that of the answered contact, else the customer's current one.
     pub(super) fn sender_address(
         &self,
         text: &TextReply,
-        answered: Option<&Contact>,
+        replied_contact: Option<&Contact>,
         turn: Turn<'_>,
     ) -> Option<String> {
-        let used =
-            answered.and_then(|contact| self.addresses.of_contact(&contact.channel, contact.reserved_at));
+        let used = replied_contact
+            .and_then(|contact| self.addresses.of_contact(&contact.channel, contact.reserved_at));
         text.address.as_deref().or(used).map(str::to_owned).or_else(|| self.destination(&text.channel, turn))
     }
 
-    /// The channels besides `own` whose messages to this customer go to the address.
-    pub(super) fn other_channels_to(&self, address: Option<&str>, own: &Name, turn: Turn<'_>) -> Vec<Name> {
+    /// The channels other than `reply_channel` that send to this address for this customer.
+    pub(super) fn other_channels_to(
+        &self,
+        address: Option<&str>,
+        reply_channel: &Name,
+        turn: Turn<'_>,
+    ) -> Vec<Name> {
         let channels = turn.active.playbook.channels.iter();
         let key = address.map(comparison_key);
         channels
-            .filter(|(name, channel)| *name != own && !channel.orders_only && !channel.inbound_only)
+            .filter(|(name, channel)| *name != reply_channel && !channel.orders_only && !channel.inbound_only)
             .filter(|(name, _)| {
                 key.is_some() && self.destination(name, turn).as_deref().map(comparison_key) == key
             })
@@ -137,12 +143,16 @@ impl Customer {
         text: &TextReply,
         at: Timestamp,
     ) -> Option<String> {
-        let answered = |channel: &Name| {
-            self.answered(&TextReply { channel: Name::clone(channel), ..text.clone() }, Meaning::Stop, at)
+        let replied_contact = |channel: &Name| {
+            self.find_replied_contact(
+                &TextReply { channel: Name::clone(channel), ..text.clone() },
+                Meaning::Stop,
+                at,
+            )
         };
         channels
             .iter()
-            .filter_map(answered)
+            .filter_map(replied_contact)
             .max_by_key(|contact| contact.reserved_at)
             .map(|contact| contact.id)
     }

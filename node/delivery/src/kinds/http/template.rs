@@ -24,7 +24,7 @@ impl Values {
     /// `json` is the message as a webhook gets it.
     pub fn of(message: &OutboundMessage, json: &[u8]) -> Values {
         let mut fields: Json = serde_json::from_slice(json).unwrap_or_default();
-        let time = message.handed_at.to_string().replace('-', "");
+        let time = message.dispatched_at.to_string().replace('-', "");
         let text = text_message(&message.content, str::to_owned);
         fields["contact_id"] = message.contact_id.as_str().into();
         fields["channel"] = (&*message.channel).into();
