@@ -351,8 +351,8 @@ impl Customer {
             // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
                 self.sweep_once_a_day(&turn.active.playbook, turn.now);
-                if self.may_know_places(&turn.active.playbook) {
-                    self.forget_places(&turn.active.playbook, turn.now);
+                if self.may_have_location_data(&turn.active.playbook) {
+                    self.purge_location_data(&turn.active.playbook, turn.now);
                 }
             }
             _ => self.refresh(&turn.active.playbook, turn.now),

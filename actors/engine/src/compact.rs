@@ -1,6 +1,6 @@
 //! Lossless coding of texts and numbers against a prediction, for the decision log and for decision facts.
 //!
-//! Writer and reader derive the same prediction from what came before. A good one saves bytes; a bad one costs none.
+//! Writer and reader derive the same prediction from earlier data. A good prediction saves bytes; a bad one costs nothing.
 
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::{put_unsigned, take_unsigned, unzigzag, zigzag};
@@ -10,16 +10,16 @@ const ALPHABETS: [&[u8; 16]; 2] = [b"0123456789abcdef", b"0123456789.,-: %"];
 /// A shorter common prefix or suffix saves nothing.
 const SHARED_BYTES_MIN: usize = 2;
 
-/// The first byte of a number. Below this: its zigzag distance from the prediction, in units of the last place (ULP).
+/// A first byte below this is the number's zigzag distance from the prediction, in units of the last place (ULP).
 const NEAR_END: u8 = 0x20;
-/// The number's own first byte; seven more follow. These are the positive numbers from 5e-10 to 8e9.
-const OWN_BYTE: std::ops::RangeInclusive<u8> = 0x3e..=0x41;
-/// Eight bytes follow.
+/// A first byte in this range is the float's own high byte; seven more follow. This covers positive numbers from 5e-10 to 8e9.
+const UNTAGGED_HIGH_BYTES: std::ops::RangeInclusive<u8> = 0x3e..=0x41;
+/// Marks a raw float; eight bytes follow.
 const RAW: u8 = 0x7f;
-/// With the sign, three bits of decimal places and three of a correction in ULP; the digits follow.
+/// Marks a decimal. The byte also holds the sign, three bits of decimal places and three of a correction in ULP; the digits follow.
 const DECIMAL: u8 = 0x80;
 const POWERS: [f64; 8] = [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7];
-/// More digits take as much room as the number itself.
+/// From this value on, the digits take as much space as the raw float.
 const DIGITS_END: u64 = 1 << 42;
 
 pub fn put_count(out: &mut Vec<u8>, count: usize) {
@@ -41,7 +41,7 @@ pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8], predicted: &[u8]) {
     let ends = bytes[prefix..].iter().rev().zip(predicted[prefix..].iter().rev());
     let suffix = worthwhile(ends.take_while(|(a, b)| a == b).count());
     let middle = &bytes[prefix..bytes.len() - suffix];
-    let digit = |alphabet: usize, byte: &u8| ALPHABETS[alphabet].iter().position(|known| known == byte);
+    let digit = |alphabet: usize, byte: &u8| ALPHABETS[alphabet].iter().position(|symbol| symbol == byte);
     let alphabet = (0..ALPHABETS.len()).find(|ix| middle.iter().all(|byte| digit(*ix, byte).is_some()));
     let flags = alphabet.map_or(0, |ix| ix + 1) << 2 | usize::from(prefix > 0) << 1 | usize::from(suffix > 0);
     put_count(out, 1 + (middle.len() << 4 | flags));
@@ -58,7 +58,7 @@ pub fn put_text(out: &mut Vec<u8>, text: &str, predicted: &str) {
     put_bytes(out, text.as_bytes(), predicted.as_bytes());
 }
 
-/// Writes a number, which comes back bit for bit.
+/// Writes a number losslessly.
 pub fn put_number(out: &mut Vec<u8>, number: f64, predicted: f64) {
     let bytes = number.to_be_bytes();
     let distance = ulp_distance(number, finite(predicted));
@@ -68,7 +68,7 @@ pub fn put_number(out: &mut Vec<u8>, number: f64, predicted: f64) {
         out.push(DECIMAL | u8::from(number.is_sign_negative()) << 6 | places << 3 | correction);
         put_unsigned(out, digits);
     } else {
-        out.extend((!OWN_BYTE.contains(&bytes[0])).then_some(RAW));
+        out.extend((!UNTAGGED_HIGH_BYTES.contains(&bytes[0])).then_some(RAW));
         out.extend(bytes);
     }
 }
@@ -92,27 +92,27 @@ impl Trend {
     }
 }
 
-/// Reads what the `put_` functions wrote. It never panics, and refuses a count that the input can't hold.
+/// Reads the output of the `put_` functions. Never panics, and rejects counts larger than the remaining input.
 pub struct Input<'a> {
     rest: &'a [u8],
-    what: &'static str,
+    format_name: &'static str,
 }
 
 impl<'a> Input<'a> {
-    pub fn new(bytes: &'a [u8], what: &'static str) -> Self {
-        Input { rest: bytes, what }
+    pub fn new(bytes: &'a [u8], format_name: &'static str) -> Self {
+        Input { rest: bytes, format_name }
     }
 
     pub fn is_at_end(&self) -> bool {
         self.rest.is_empty()
     }
 
-    pub fn damaged(&self) -> Unreadable {
-        Unreadable::new(self.what, "it is damaged or of a newer version")
+    pub fn corrupt_error(&self) -> Unreadable {
+        Unreadable::new(self.format_name, "it is damaged or of a newer version")
     }
 
     fn take(&mut self, count: usize) -> Result<&'a [u8], Unreadable> {
-        let (taken, rest) = self.rest.split_at_checked(count).ok_or_else(|| self.damaged())?;
+        let (taken, rest) = self.rest.split_at_checked(count).ok_or_else(|| self.corrupt_error())?;
         self.rest = rest;
         Ok(taken)
     }
@@ -122,17 +122,17 @@ impl<'a> Input<'a> {
     }
 
     fn unsigned(&mut self) -> Result<u64, Unreadable> {
-        take_unsigned(&mut self.rest).ok_or_else(|| self.damaged())
+        take_unsigned(&mut self.rest).ok_or_else(|| self.corrupt_error())
     }
 
     /// Any number written by [`put_count`].
     pub fn index(&mut self) -> Result<usize, Unreadable> {
-        usize::try_from(self.unsigned()?).map_err(|_| self.damaged())
+        usize::try_from(self.unsigned()?).map_err(|_| self.corrupt_error())
     }
 
-    /// A count of things that take at least a byte each.
+    /// Reads a count of items that take at least one byte each.
     pub fn count(&mut self) -> Result<usize, Unreadable> {
-        Some(self.index()?).filter(|count| *count <= self.rest.len()).ok_or_else(|| self.damaged())
+        Some(self.index()?).filter(|count| *count <= self.rest.len()).ok_or_else(|| self.corrupt_error())
     }
 
     pub fn signed(&mut self) -> Result<i64, Unreadable> {
@@ -144,13 +144,13 @@ impl<'a> Input<'a> {
         let prefix = if header & 2 == 0 { 0 } else { self.index()? };
         let suffix = if header & 1 == 0 { 0 } else { self.index()? };
         if prefix.max(suffix) > predicted.len() {
-            return Err(self.damaged());
+            return Err(self.corrupt_error());
         }
         let (length, mut bytes) = (header >> 4, predicted[..prefix].to_vec());
         match (header >> 2 & 3).checked_sub(1) {
             None => bytes.extend_from_slice(self.take(length)?),
             Some(ix) => {
-                let alphabet = ALPHABETS.get(ix).ok_or_else(|| self.damaged())?;
+                let alphabet = ALPHABETS.get(ix).ok_or_else(|| self.corrupt_error())?;
                 let digits = self.take(length.div_ceil(2))?.iter().flat_map(|pair| [pair & 15, pair >> 4]);
                 bytes.extend(digits.take(length).map(|digit| alphabet[usize::from(digit)]));
             }
@@ -160,7 +160,7 @@ impl<'a> Input<'a> {
     }
 
     pub fn text(&mut self, predicted: &str) -> Result<String, Unreadable> {
-        String::from_utf8(self.bytes(predicted.as_bytes())?).map_err(|_| self.damaged())
+        String::from_utf8(self.bytes(predicted.as_bytes())?).map_err(|_| self.corrupt_error())
     }
 
     pub fn number(&mut self, predicted: f64) -> Result<f64, Unreadable> {
@@ -168,8 +168,9 @@ impl<'a> Input<'a> {
         let (start, count) = match first {
             ..NEAR_END => return Ok(plus_ulp(finite(predicted), first)),
             DECIMAL.. => {
-                let size = plus_ulp(self.unsigned()? as f64 / POWERS[usize::from(first >> 3 & 7)], first & 7);
-                return Ok(if first & 0x40 == 0 { size } else { -size });
+                let magnitude =
+                    plus_ulp(self.unsigned()? as f64 / POWERS[usize::from(first >> 3 & 7)], first & 7);
+                return Ok(if first & 0x40 == 0 { magnitude } else { -magnitude });
             }
             RAW => (0, 8),
             _ => (u64::from(first), 7),
@@ -178,13 +179,13 @@ impl<'a> Input<'a> {
     }
 }
 
-/// Decimal places, correction and digits of a number that is a short decimal, or a product of some.
-fn decimal(size: f64) -> Option<(u8, u8, u64)> {
-    let (mut places, mut digits) = (7, (size * POWERS[7] + 0.5) as u64);
+/// Splits a short decimal, or a product of short decimals, into decimal places, ULP correction and digits.
+fn decimal(magnitude: f64) -> Option<(u8, u8, u64)> {
+    let (mut places, mut digits) = (7, (magnitude * POWERS[7] + 0.5) as u64);
     while places > 0 && digits.is_multiple_of(10) {
         (places, digits) = (places - 1, digits / 10);
     }
-    let correction = ulp_distance(size, digits as f64 / POWERS[places]);
+    let correction = ulp_distance(magnitude, digits as f64 / POWERS[places]);
     (digits < DIGITS_END && correction < 8).then_some((places as u8, correction as u8, digits))
 }
 
@@ -209,7 +210,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn numbers_come_back_bit_for_bit(number in numbers(), predicted in numbers()) {
+        fn numbers_round_trip_exactly(number in numbers(), predicted in numbers()) {
             let mut out = Vec::new();
             put_number(&mut out, number, predicted);
             let mut input = Input::new(&out, "test");
@@ -218,7 +219,7 @@ mod tests {
         }
 
         #[test]
-        fn texts_come_back(text in "[aä]{0,3}[0-9f.ö]{0,9}a{0,3}", predicted in "[aä]{0,3}[0-9]{0,2}a{0,3}") {
+        fn texts_round_trip(text in "[aä]{0,3}[0-9f.ö]{0,9}a{0,3}", predicted in "[aä]{0,3}[0-9]{0,2}a{0,3}") {
             let mut out = Vec::new();
             put_text(&mut out, &text, &predicted);
             let mut input = Input::new(&out, "test");

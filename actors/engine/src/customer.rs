@@ -6,18 +6,18 @@ pub mod tags;
 pub(crate) mod derived_tags;
 mod scores;
 pub mod tag_quality;
-pub(crate) mod life;
+pub(crate) mod lifecycle;
 pub mod consent;
 pub mod addresses;
-pub mod lawful;
+pub mod lawful_basis;
 pub mod contact_history;
 pub mod suppression;
-pub mod standing;
+pub mod recommendations;
 pub(crate) mod exposure;
 pub(crate) mod hours;
 pub mod feedback;
 pub mod trace;
-pub mod trials;
+pub mod experiments;
 pub mod results;
 pub mod overrides;
 pub mod plans;
@@ -28,7 +28,7 @@ pub mod targets;
 pub mod outbox;
 pub mod journey;
 pub mod fact;
-mod agenda;
+mod schedule;
 pub mod dedupe;
 pub(crate) mod identity;
 pub mod alias;
@@ -41,8 +41,8 @@ pub mod snapshot;
 
 pub use identity::ANONYMOUS_IDS_MAX;
 
-use crate::customer::life::Life;
-use crate::customer::standing::{StandingOffer, StandingOffers};
+use crate::customer::lifecycle::Life;
+use crate::customer::recommendations::{StandingOffer, StandingOffers};
 use consent::Consents;
 use contact_history::ContactHistory;
 use dedupe::RecentIds;
@@ -71,8 +71,8 @@ use std::collections::BTreeSet;
 use suppression::Refusals;
 use tags::{DERIVED_SOURCE, TagVector};
 
-/// Maximum number of standing top recommendations: one per requested purpose, and one for requests without a purpose.
-const STANDING_MAX: usize = 4;
+/// Maximum number of current top recommendations: one per requested purpose, and one for requests without a purpose.
+const RECOMMENDATIONS_MAX: usize = 4;
 
 /// The complete state of one customer.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,42 +88,42 @@ pub struct Customer {
     pub products: Section<BTreeSet<Name>>,
     /// Recently received ids, for deduplication.
     pub recent: Section<RecentIds>,
-    /// Standing top recommendations and presented offers.
-    pub standing: Section<StandingOffers>,
+    /// Current top recommendations and presented offers.
+    pub recommendations: Section<StandingOffers>,
     /// Number of decisions so far; makes decision ids unique.
     pub decision_count: Section<u64>,
-    /// What agents said of offers.
+    /// Agents' feedback on offers.
     pub feedback: Section<Feedback>,
     /// Life-cycle stage transitions.
-    pub life: Section<Life>,
+    pub lifecycle: Section<Life>,
     /// The day (since 1970, UTC) on which expired data was last removed.
     pub swept_on: Section<i64>,
     /// Other ids of the same customer.
     pub identity: Section<Identity>,
     /// Inbound impressions of top recommendations.
-    pub exposures: Section<Exposures>,
+    pub impressions: Section<Exposures>,
     /// Price plans presented and issued.
     pub plans: Section<Plans>,
     pub outbox: Section<OutboxWithDrafts>,
     /// Unacknowledged billing events, and orders to other systems.
     pub billing: Section<BillingWithOrders>,
     /// Experiment outcomes and report memberships.
-    pub trials: Section<TrialsWithResults>,
+    pub experiments: Section<TrialsWithResults>,
     pub overrides: Section<Overrides>,
-    /// Journeys under way and past.
+    /// Running and past journeys.
     pub journeys: Section<Journeys>,
     /// Engagement counts by hour of the day.
     pub hours: Section<Hours>,
     /// The addresses that messages went to.
     pub addresses: Section<addresses::UsedAddresses>,
-    /// The targets of offers that events accept.
+    /// Progress towards offers that are accepted through events.
     pub targets: Section<targets::Targets>,
-    /// What the next logged decision can refer to.
+    /// The base against which the next logged decision is delta-encoded.
     pub(crate) log_chain: Section<log_chain::LogChain>,
     /// Since `ClusterVersion::TEST`.
     pub(crate) test_release: Section<bool>,
     /// Changes in this turn that may trigger journeys. Not stored.
-    pub(crate) stirred: ChangedTags,
+    pub(crate) pending_changes: ChangedTags,
 }
 
 impl Customer {
@@ -135,7 +135,7 @@ impl Customer {
         &self.id
     }
 
-    /// All ids of the customer, its own first. Those that are about to end are left out.
+    /// All ids of the customer, its own first. Excludes aliases that are being removed.
     pub fn ids(&self) -> impl Iterator<Item = CustomerId> + '_ {
         let links = self.identity.links(&self.id).filter(|link| link.state != LinkState::Ending);
         std::iter::once(self.id.clone()).chain(links.map(|link| link.alias))
@@ -144,55 +144,60 @@ impl Customer {
     /// Advances all time-dependent state to `now`. Idempotent.
     pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
         self.sweep_once_a_day(playbook, now);
-        let unheeded = self.consents.unheeded(&playbook.vocabulary);
-        if !unheeded.is_empty() {
-            self.consents.absorb(unheeded.iter());
+        let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
+        if !implied.is_empty() {
+            self.consents.absorb(implied.iter());
         }
-        self.forget_places(playbook, now);
+        self.purge_location_data(playbook, now);
         self.forget_unlawful(playbook, now);
-        self.refresh_moving(playbook, now);
+        self.refresh_time_dependent(playbook, now);
         for model in &playbook.models {
             self.score(model, playbook, now);
         }
     }
 
-    fn refresh_moving(&mut self, playbook: &Playbook, now: Timestamp) {
-        let moving = self.derivations.moving_tags();
-        if moving.is_empty() {
+    fn refresh_time_dependent(&mut self, playbook: &Playbook, now: Timestamp) {
+        let time_dependent = self.derivations.moving_tags();
+        if time_dependent.is_empty() {
             return;
         }
-        let present = self.present(playbook, now);
-        for number in moving {
+        let local_now = self.local_now(playbook, now);
+        for number in time_dependent {
             if let Some(tag) = playbook.tags.get(&number) {
-                self.refresh_derived(tag, &present);
+                self.refresh_derived(tag, &local_now);
             }
         }
     }
 
     /// Whether any location-derived tag has state. Looks only at tag numbers.
-    pub(crate) fn may_know_places(&self, playbook: &Playbook) -> bool {
-        let of_places = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
-        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(of_places))
+    pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
+        let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
+        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(is_location_tag))
     }
 
     /// Deletes all location data unless `location` is permitted.
-    pub(crate) fn forget_places(&mut self, playbook: &Playbook, now: Timestamp) {
-        let places = self.derivations.place_tags();
-        if places.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
+    pub(crate) fn purge_location_data(&mut self, playbook: &Playbook, now: Timestamp) {
+        let location_tags = self.derivations.place_tags();
+        if location_tags.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
             return;
         }
-        for tag in places {
+        for tag in location_tags {
             self.derivations.forget(tag);
             self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
         }
     }
 
     /// Refreshes the time-dependent tags that this event type reads or writes.
-    pub(crate) fn refresh_for(&mut self, kind: &EventType, playbook: &Playbook, present: &LocalNow) {
-        for number in kind.updates.iter().flat_map(Update::tags) {
+    pub(crate) fn refresh_for_event(
+        &mut self,
+        event_type: &EventType,
+        playbook: &Playbook,
+        local_now: &LocalNow,
+    ) {
+        for number in event_type.updates.iter().flat_map(Update::tags) {
             let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
             if let Some(tag) = derived.filter(|tag| self.derivations.moves(tag.number)) {
-                self.refresh_derived(tag, present);
+                self.refresh_derived(tag, local_now);
             }
         }
     }
@@ -201,7 +206,7 @@ impl Customer {
         let today = now.ms().div_euclid(DAY_MS);
         if self.swept_on != today {
             self.sweep(playbook, now);
-            self.forget_places(playbook, now);
+            self.purge_location_data(playbook, now);
             self.forget_unlawful(playbook, now);
             *self.swept_on = today;
         }
@@ -211,13 +216,13 @@ impl Customer {
     fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
         self.recent.forget_old(now);
         self.refusals.forget_old(now);
-        self.contacts.forget_old(contact_kept_ms(playbook), now);
-        self.standing.forget_old(now);
-        let present = self.present(playbook, now);
+        self.contacts.remove_expired(contact_retention_ms(playbook), now);
+        self.recommendations.forget_old(now);
+        let local_now = self.local_now(playbook, now);
         let declared = |number| playbook.tags.get(&number).map(|tag| tag.derived.as_ref());
-        self.derivations.forget_old(declared, &present);
-        if !self.exposures.is_empty() {
-            self.exposures.forget_old(now);
+        self.derivations.forget_old(declared, &local_now);
+        if !self.impressions.is_empty() {
+            self.impressions.forget_old(now);
         }
         if self.overrides.in_effect(now).count() < self.overrides.all().len() {
             self.overrides.forget_old(now);
@@ -245,7 +250,7 @@ impl Customer {
         self.declared_tag(tag, now)
     }
 
-    /// The same for a caller that has the tag's declaration.
+    /// Like [`Customer::fresh_tag`], for a caller that already has the tag's declaration.
     #[inline]
     pub(crate) fn declared_tag(&self, tag: &playbook::Tag, now: Timestamp) -> Option<&TagValue> {
         let entry = self.tags.get(tag.number)?;
@@ -253,11 +258,11 @@ impl Customer {
     }
 
     /// Whether a monthly tag covers a month without events, which may mean either no usage or missing data.
-    pub fn lacks_a_month(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
+    pub fn has_empty_month(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
         let derived = playbook.tags.get(&number).and_then(|tag| tag.derived.as_ref());
         derived.is_some_and(|derived| {
             matches!(derived, Derived::Months(_))
-                && self.derivations.lacks_a_month(number, derived, &self.present(playbook, now))
+                && self.derivations.lacks_a_month(number, derived, &self.local_now(playbook, now))
         })
     }
 
@@ -272,16 +277,16 @@ impl Customer {
 
     /// The zone of the customer's calendar: the customer's own, else the tenant's.
     pub fn zone(&self, playbook: &Playbook, now: Timestamp) -> jiff::tz::TimeZone {
-        let own = playbook.tenant.zone_tag.and_then(|number| self.fresh_tag(number, playbook, now));
-        let named = match own {
+        let zone_tag = playbook.tenant.zone_tag.and_then(|number| self.fresh_tag(number, playbook, now));
+        let zone = match zone_tag {
             Some(TagValue::Text(name)) => find_zone(name),
             _ => None,
         };
-        named.unwrap_or_else(|| playbook.tenant.zone.clone())
+        zone.unwrap_or_else(|| playbook.tenant.zone.clone())
     }
 
     /// `now` with the customer's calendar, which is looked up only if a derived tag needs it.
-    pub(crate) fn present(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
+    pub(crate) fn local_now(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
         if !playbook.goes_by_calendar {
             return LocalNow { now, calendar: Calendar::default() };
         }
@@ -299,34 +304,34 @@ impl Customer {
     }
 
     /// Invalidates top recommendations that were only shown, because a decision input has changed.
-    pub(crate) fn changed_for_decisions(&mut self) {
-        if !self.standing.is_empty() {
-            self.standing.clear();
+    pub(crate) fn invalidate_recommendations(&mut self) {
+        if !self.recommendations.is_empty() {
+            self.recommendations.clear();
         }
     }
 
-    pub(crate) fn stand(&mut self, standing: StandingOffer) {
-        let stays = |other: &StandingOffer| {
-            other.asked_purpose != standing.asked_purpose && standing.at < other.expires_at
+    pub(crate) fn set_recommendation(&mut self, recommendation: StandingOffer) {
+        let is_retained = |other: &StandingOffer| {
+            other.asked_purpose != recommendation.asked_purpose && recommendation.at < other.expires_at
         };
-        self.standing.retain(stays);
-        self.standing.push(standing);
-        if self.standing.len() > STANDING_MAX {
-            self.standing.remove(0);
+        self.recommendations.retain(is_retained);
+        self.recommendations.push(recommendation);
+        if self.recommendations.len() > RECOMMENDATIONS_MAX {
+            self.recommendations.remove(0);
         }
     }
 
     /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
-    pub(crate) fn refresh_derived(&mut self, tag: &Tag, present: &LocalNow) -> bool {
+    pub(crate) fn refresh_derived(&mut self, tag: &Tag, local_now: &LocalNow) -> bool {
         let Some(derived) = &tag.derived else { return false };
-        let Some((made, as_of)) = self.derivations.value(tag.number, derived, present) else {
-            let was_there = self.tags.get(tag.number).is_some();
-            if was_there {
+        let Some((derived_value, as_of)) = self.derivations.value(tag.number, derived, local_now) else {
+            let existed = self.tags.get(tag.number).is_some();
+            if existed {
                 self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
             }
-            return was_there;
+            return existed;
         };
-        let value = match (made, tag.kind) {
+        let value = match (derived_value, tag.kind) {
             (DerivedValue::Number(number), TagKind::Int) => TagValue::Int(number.round() as i64),
             (DerivedValue::Number(number), _) => TagValue::Number(number),
             (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
@@ -353,17 +358,17 @@ impl Customer {
         changed
     }
 
-    pub(super) fn note_change(&mut self, number: TagNumber, playbook: &Playbook) {
+    pub(super) fn record_tag_change(&mut self, number: TagNumber, playbook: &Playbook) {
         if playbook.read_tags.contains(&number) {
-            self.changed_for_decisions();
+            self.invalidate_recommendations();
         }
-        self.stir(number, playbook);
+        self.notify_journeys(number, playbook);
     }
 
-    /// Notes that a tag has changed.
-    pub(crate) fn stir(&mut self, number: TagNumber, playbook: &Playbook) {
+    /// Records a tag change for journeys to evaluate later in this turn.
+    pub(crate) fn notify_journeys(&mut self, number: TagNumber, playbook: &Playbook) {
         if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
-            self.stirred.tags.push(number);
+            self.pending_changes.tags.push(number);
         }
     }
 }
@@ -374,16 +379,17 @@ pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bo
 }
 
 /// Contact retention: the longest cap window or off-limits period.
-pub(crate) fn contact_kept_ms(playbook: &Playbook) -> i64 {
+pub(crate) fn contact_retention_ms(playbook: &Playbook) -> i64 {
     let windows = playbook.caps.iter().map(|cap| match cap.window {
-        CapWindow::Rolling { length_ms } => kept_for_ms(length_ms),
+        CapWindow::Rolling { length_ms } => window_retention_ms(length_ms),
         CapWindow::Calendar(_) | CapWindow::Life => CONTACT_KEPT_MS_MIN,
     });
-    let off_limits = playbook.off_limits.iter().map(|rule| kept_for_ms(rule.for_ms.max(rule.engaged_for_ms)));
+    let off_limits =
+        playbook.off_limits.iter().map(|rule| window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)));
     windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_KEPT_MS_MIN)
 }
 
 /// Contact retention for a window of this length, allowing for late sending and clock steps.
-pub(crate) fn kept_for_ms(length_ms: i64) -> i64 {
+pub(crate) fn window_retention_ms(length_ms: i64) -> i64 {
     length_ms.saturating_add(CONTACT_LIVES_MS + CLOCK_STEP_MS_MAX)
 }

@@ -60,7 +60,7 @@ pub mod backtest;
 pub mod comparison;
 
 use crate::customer::Customer;
-use crate::customer::contact_history::{Contact, ContactFindings};
+use crate::customer::contact_history::{Contact, ContactSummary};
 use crate::customer::overrides::Override;
 pub use crate::customer::plans::PlanTerms;
 pub use answer::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
@@ -76,7 +76,7 @@ use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
 use playbook::{Playbook, TagNumber};
 
-use crate::customer::standing::{PresentedOffer, StandingKey, StandingOffer};
+use crate::customer::recommendations::{PresentedOffer, StandingKey, StandingOffer};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::reserve::reserve;
@@ -123,7 +123,7 @@ pub struct DecisionEffects {
     /// The quiet time that holds back what was to be delivered.
     pub rest: Option<QuietHold>,
     /// What it found in the customer's contacts, where they are too many for the log.
-    pub found: Option<ContactFindings>,
+    pub found: Option<ContactSummary>,
     /// The offer that chance presented or withheld, under the incremental objective.
     pub randomised: Option<trial::Trial>,
 }
@@ -324,7 +324,7 @@ fn presented_until(case: &Case<'_>, offer: &Offer, decision: &Decision) -> Optio
 /// When the offer's validity or its trigger expires. A presented offer outlives its trigger.
 pub(crate) fn ends_at(case: &Case<'_>, offer: &Offer) -> Option<Timestamp> {
     let of_trigger = trigger::ends_at(offer, &case.facts);
-    let of_trigger = of_trigger.filter(|_| !case.facts.customer.standing.has_presented(&offer.id));
+    let of_trigger = of_trigger.filter(|_| !case.facts.customer.recommendations.has_presented(&offer.id));
     offer.valid.to().into_iter().chain(of_trigger).min()
 }
 
@@ -528,7 +528,7 @@ pub(crate) fn question<'a>(case: &Case<'a>) -> StandingKey<'a> {
 
 /// The current top recommendation for this request.
 pub(crate) fn standing_for<'a>(case: &Case<'a>, question: &StandingKey<'_>) -> Option<&'a StandingOffer> {
-    case.facts.customer.standing.iter().find(|standing| standing.answers(question))
+    case.facts.customer.recommendations.iter().find(|standing| standing.answers(question))
 }
 
 fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&PresentedOffer>) -> Lineage {

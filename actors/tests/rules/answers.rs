@@ -142,8 +142,8 @@ fn a_late_yes_is_kept_with_its_contact_whose_slot_stays_taken() {
     assert_eq!((code(&late), late.contact_state), (Some("expired"), Some("seen")));
     let customer = ann.customer();
     let contact = customer.contacts.get(&message.contact_id).expect("known");
-    assert!(contact.holds_slot() && !contact.progress().accepted());
-    assert_eq!(contact.view(ann.now).answer, Some("accepted_late"));
+    assert!(contact.holds_slot() && !contact.progress().is_accepted());
+    assert_eq!(contact.view(ann.now).response, Some("accepted_late"));
     assert!(is_offered(&mut ann, "data-s"), "nothing was accepted");
 }
 
@@ -209,7 +209,7 @@ fn a_yes_after_a_no_counts_and_a_no_after_a_yes_keeps_the_offer_away() {
             assert_eq!(code(&ann.receipt(&message.contact_id, answer)), None, "{answers:?}");
         }
         let customer = ann.customer();
-        assert!(customer.contacts.get(&message.contact_id).expect("known").progress().accepted());
+        assert!(customer.contacts.get(&message.contact_id).expect("known").progress().is_accepted());
         assert!(!is_offered(&mut ann, "data-s"), "{answers:?}");
     }
 }
@@ -333,7 +333,7 @@ fn what_was_answered_has_arrived_whatever_its_gateway_says() {
         ann.receipt(&message.contact_id, ResponseKind::Failed);
         let customer = ann.customer();
         let contact = customer.contacts.get(&message.contact_id).expect("known");
-        assert!(contact.holds_slot() && contact.progress().accepted(), "{result:?}");
+        assert!(contact.holds_slot() && contact.progress().is_accepted(), "{result:?}");
         assert_eq!(customer.contacts.iter().count(), 1, "{result:?}");
         assert_eq!(customer.outbox.unsent(), [], "{result:?}");
     }

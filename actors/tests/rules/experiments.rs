@@ -227,13 +227,13 @@ fn what_came_of_an_arm_is_counted_with_its_customers() {
         let customer = subject.customer();
         match &decision.experiment {
             Some(treatment) => {
-                let trial = customer.trials.of(&treatment.experiment, &treatment.arm).expect("counted");
+                let trial = customer.experiments.of(&treatment.experiment, &treatment.arm).expect("counted");
                 assert_eq!((trial.shown, trial.accepted), (1, 1), "the top recommendation alone is evidence");
                 assert!(trial.reached().accepted);
                 dealt += 1;
             }
             None => {
-                assert!(customer.trials.is_empty(), "a control group takes part in nothing");
+                assert!(customer.experiments.is_empty(), "a control group takes part in nothing");
                 controls += 1;
             }
         }

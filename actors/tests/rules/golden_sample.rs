@@ -99,8 +99,8 @@ pub fn with_a_past() -> Subject {
         reason: None,
         by: ResponseBy::Customer,
     });
-    customer.billing.wait(Instruction { holder: ann.id.clone(), entry }, ann.now);
-    customer.trials.count(&"x".into(), &"as-is".into(), Outcomes::new(2, 1, 1), ann.now);
+    customer.billing.enqueue(Instruction { holder: ann.id.clone(), entry }, ann.now);
+    customer.experiments.count(&"x".into(), &"as-is".into(), Outcomes::new(2, 1, 1), ann.now);
     customer.addresses.0.push(UsedAddress {
         channel: "sms".into(),
         address: "+491701234567".into(),

@@ -250,7 +250,7 @@ impl World {
                 assert!(
                     !offers.contains(&"first")
                         || customer.journeys.offers("first")
-                        || customer.standing.has_presented("first"),
+                        || customer.recommendations.has_presented("first"),
                     "offered by no journey, and never told: {offers:?}"
                 );
                 if offers.contains(&"first") {

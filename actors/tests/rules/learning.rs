@@ -138,7 +138,7 @@ fn nothing_is_counted_where_priors_are_frozen() {
     ann.respond(&decision, Some("data-xl"), ResponseKind::Accepted);
     let decision = ann.decide("sms", Direction::Outbound);
     ann.respond(&decision, None, ResponseKind::Sent);
-    assert!(ann.counts.is_empty() && ann.subject.customer().exposures.is_empty());
+    assert!(ann.counts.is_empty() && ann.subject.customer().impressions.is_empty());
 }
 
 fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<EvidenceTable> {

@@ -240,12 +240,16 @@ fn merged_customers_have_gone_through_the_stages_of_both() {
     bob.event("left", &[("sure", Value::Bool(true))]);
     ann.wait(HOUR_MS);
     assert_eq!((&*stage(&mut ann), &*stage(&mut bob)), ("new", "leaving"));
-    let alone = ann.customer().life;
+    let alone = ann.customer().lifecycle;
     let proof = ann.absorb(&bob);
     assert_eq!(stage(&mut ann), "leaving");
     let together = ann.snapshot.clone();
     ann.release(proof);
-    assert_eq!((&*stage(&mut ann), ann.customer().life == alone), ("new", true), "parted, it is what it was");
+    assert_eq!(
+        (&*stage(&mut ann), ann.customer().lifecycle == alone),
+        ("new", true),
+        "parted, it is what it was"
+    );
     ann.snapshot = together;
     ann.event("stayed", &[]);
     assert_eq!(stage(&mut ann), "active", "the next move leads on from the stage of both");

@@ -50,7 +50,7 @@ pub fn contacted(subject: &mut Subject, count: u64, offer: &str, apart_ms: i64) 
             expires_at: at.plus_ms(DAY_MS),
             matched_caps: vec![],
             units: vec![],
-            answer_within_ms: None,
+            response_window_ms: None,
         };
         let subject = ContactSubject {
             offer: offer.into(),

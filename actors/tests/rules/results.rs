@@ -191,7 +191,7 @@ fn without_outcomes_a_customer_keeps_its_bytes() {
     let (mut ann, mut bob) = (subject("ann", &with), subject("ann", &without));
     ask(&mut ann, "sms");
     assert_eq!(counts(&ask(&mut bob, "sms")), Vec::<String>::new());
-    assert!(bob.customer().trials.results.is_empty() && !ann.customer().trials.results.is_empty());
+    assert!(bob.customer().experiments.results.is_empty() && !ann.customer().experiments.results.is_empty());
     assert!(ann.snapshot.len() > bob.snapshot.len());
 }
 
@@ -214,8 +214,10 @@ fn an_experiment_takes_its_segment_until_its_end_and_its_contacts_are_made() {
     };
     assert!(arm(&mut ann).is_some());
     let customer = ann.customer();
-    let group = customer.trials.results.group(ReportKind::Experiment, "push");
-    assert!(group.is_some() && customer.trials.results.count(ReportKind::Experiment, "push", "offered") == 1);
+    let group = customer.experiments.results.group(ReportKind::Experiment, "push");
+    assert!(
+        group.is_some() && customer.experiments.results.count(ReportKind::Experiment, "push", "offered") == 1
+    );
     ann.tag("age", Value::Int(29));
     assert_eq!(arm(&mut ann), None, "not in the segment");
     ann.tag("age", Value::Int(31));

@@ -84,8 +84,8 @@ fn check_what_is_new(snapshot: &[u8]) {
     assert_eq!(links, [(id("msisdn:1"), Some("mobile".into()))]);
     let [word] = customer.feedback.all() else { panic!("{:?}", customer.feedback) };
     assert_eq!((&*word.offer, word.reason.as_deref()), ("phone", Some("too_dear")));
-    assert_eq!(customer.life.stage().map(|stage| stage.name), Some("active".into()));
-    assert!(!customer.exposures.is_empty());
+    assert_eq!(customer.lifecycle.stage().map(|stage| stage.name), Some("active".into()));
+    assert!(!customer.impressions.is_empty());
     let [plan] = customer.plans.issued() else { panic!("{:?}", customer.plans) };
     assert_eq!((&*plan.terms.instance, plan.terms.volume, plan.terms.price()), ("p-1", 2.3, 8.8));
     assert_eq!(plan.cancelled_at, Some(plan.accepted_at.plus_ms(DAY_MS)));
@@ -102,7 +102,10 @@ fn check_what_is_new(snapshot: &[u8]) {
     assert_eq!(journeys, [("after-call", "rest")]);
     let [instruction] = customer.billing.waiting() else { panic!("{:?}", customer.billing) };
     assert_eq!(instruction.instruction.entry.id(), "p-1/cancelled");
-    assert_eq!(customer.trials.of("x", "as-is").map(|trial| (trial.shown, trial.accepted)), Some((2, 1)));
+    assert_eq!(
+        customer.experiments.of("x", "as-is").map(|trial| (trial.shown, trial.accepted)),
+        Some((2, 1))
+    );
 }
 
 /// A section that no golden file holds would be one that a later change makes unreadable without anybody seeing it.

@@ -5,7 +5,7 @@ use crate::fixture::{Subject, at};
 use engine::command::Command;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::send_and_retry::MessageToSend;
-use engine::command::waiting::{KeptBack, PendingDispatch, WaitReason};
+use engine::command::waiting::{DelayReason, PendingDispatch, WaitReason};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 
@@ -49,9 +49,9 @@ fn a_message_waits_for_what_became_of_its_last_attempt() {
     check(None, Some(WaitReason::InFlight));
     check(Some(not_sent("connection refused")), Some(WaitReason::Retry));
     check(Some(DispatchResult::Doubtful { reason: "reset".into() }), Some(WaitReason::Retry));
-    check(Some(not_sent(KeptBack::GatewayFails.sentence())), Some(WaitReason::GatewayDown));
-    check(Some(not_sent(KeptBack::QueueFull.sentence())), Some(WaitReason::QueueFull));
-    check(Some(not_sent(KeptBack::NoFreePlace.sentence())), Some(WaitReason::QueueFull));
+    check(Some(not_sent(DelayReason::GatewayFailing.as_str())), Some(WaitReason::GatewayDown));
+    check(Some(not_sent(DelayReason::QueueFull.as_str())), Some(WaitReason::QueueFull));
+    check(Some(not_sent(DelayReason::ConcurrencyLimit.as_str())), Some(WaitReason::QueueFull));
     check(Some(DispatchResult::Sent), None);
     check(Some(DispatchResult::Refused { reason: "no such number".into() }), None);
 }

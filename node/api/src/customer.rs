@@ -311,7 +311,7 @@ impl ContactAnswer {
             line: contact.line.clone(),
             state: contact.state.into(),
             at: Time(contact.at),
-            answer: contact.answer.map(Into::into),
+            answer: contact.response.map(Into::into),
             title: contact.title.clone(),
             journey: contact.journey.clone(),
             text: contact.text.clone(),

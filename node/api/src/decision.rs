@@ -10,7 +10,7 @@ use crate::understood::UnderstoodWord;
 use crate::words::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::{strict, value};
 use engine::command::dry_run::DRY_RUN_ID_PREFIX;
-use engine::customer::standing::ChannelPresentation;
+use engine::customer::recommendations::ChannelPresentation;
 use engine::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};

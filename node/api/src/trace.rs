@@ -101,7 +101,7 @@ impl TracedMessage {
             state: contact.state(now).into(),
             decided_at: Time(contact.reserved_at),
             sent_at: contact.sent_at.map(Time),
-            answer: contact.answer().map(Into::into),
+            answer: contact.response().map(Into::into),
             waiting: None,
             given_up: None,
         }

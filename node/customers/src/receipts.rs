@@ -89,8 +89,9 @@ pub(crate) async fn about_address(
     if let Some(channel) = contact.map(|contact| &contact.channel).or(report.channel.as_ref()) {
         require_channel(caller, channel)?;
     }
-    let used =
-        view.zip(contact).and_then(|(view, contact)| view.addresses.of_contact(&contact.channel, contact.at));
+    let used = view
+        .zip(contact)
+        .and_then(|(view, contact)| view.addresses.for_contact(&contact.channel, contact.at));
     let (address, mut protected) = (named.as_deref().or(used), false);
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
@@ -154,7 +155,7 @@ fn find_contact<'a>(
     }
     let channel = report.channel.as_ref().map(|channel| playbook.vocabulary.channels.spelt(channel));
     let went_there = |contact: &&ContactView| {
-        let used = view.addresses.of_contact(&contact.channel, contact.at);
+        let used = view.addresses.for_contact(&contact.channel, contact.at);
         // Without `to`, the address is the customer's id.
         let is_there = used.map(comparison_key) == address.map(comparison_key)
             || used.is_none() && playbook.address_source(&contact.channel).is_none() && channel.is_some();

@@ -7,7 +7,7 @@
 use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
 use actix_web::{HttpRequest, web};
-use engine::command::waiting::{KeptBack, PendingDispatch, WaitReason};
+use engine::command::waiting::{DelayReason, PendingDispatch, WaitReason};
 use engine::customer::Customer;
 use engine::decision::holds::holds_on;
 use node_api::journey::{JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery};
@@ -139,7 +139,7 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
         let waiting: Vec<WaitingDispatch> = pending
             .into_iter()
             .filter(asked)
-            .map(|one| waiting_answer(customer.id(), one.held_by(&holds, &playbook), &gateways))
+            .map(|one| waiting_answer(customer.id(), one.with_holds(&holds, &playbook), &gateways))
             .collect();
         (!waiting.is_empty()).then_some(waiting)
     });
@@ -154,7 +154,7 @@ pub(super) fn waiting_of(core: &Core, customer: &Customer) -> Vec<WaitingDispatc
     let (gateways, holds) = (core.state::<Gateway>().health.statuses(playbook, now), core.node.holds());
     let holds = holds_on(customer, playbook, &holds);
     let pending = customer.pending_dispatches(playbook, now).into_iter();
-    pending.map(|one| waiting_answer(customer.id(), one.held_by(&holds, playbook), &gateways)).collect()
+    pending.map(|one| waiting_answer(customer.id(), one.with_holds(&holds, playbook), &gateways)).collect()
 }
 
 /// What waits, with the reason as it is now.
@@ -166,7 +166,8 @@ fn waiting_answer(
     let gateway = gateways.get(&pending.channel);
     let reason = reason_now(&pending, gateway);
     // While the circuit breaker is open, the gateway's earlier error is more informative.
-    let was_kept_back = pending.last_error.as_deref().and_then(KeptBack::of) == Some(KeptBack::GatewayFails);
+    let was_kept_back =
+        pending.last_error.as_deref().and_then(DelayReason::parse) == Some(DelayReason::GatewayFailing);
     let said = gateway.map(|gateway| &*gateway.last_error).filter(|said| was_kept_back && !said.is_empty());
     let last_error = said.map(Name::from).or_else(|| pending.last_error.clone());
     WaitingDispatch::of(customer, PendingDispatch { reason, last_error, ..pending })
@@ -175,7 +176,7 @@ fn waiting_answer(
 /// The customer remembers what became of its last attempt; this node may know that the gateway is down, or back, by now.
 fn reason_now(pending: &PendingDispatch, gateway: Option<&GatewayStatus>) -> WaitReason {
     match gateway {
-        Some(gateway) if gateway.down_since.is_some() && pending.reason.is_up_to_gateway() => {
+        Some(gateway) if gateway.down_since.is_some() && pending.reason.awaits_gateway() => {
             WaitReason::GatewayDown
         }
         Some(gateway) if gateway.answered_at.is_some() && pending.reason == WaitReason::GatewayDown => {

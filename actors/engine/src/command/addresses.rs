@@ -104,12 +104,12 @@ impl Customer {
     ) -> Option<String> {
         let (channel, since) = (Name::clone(&contact.channel), contact.reserved_at);
         let address = self.address(&channel, &turn.active.playbook, turn.now)?;
-        if self.addresses.of_contact(&channel, since) != Some(&address.normalized) {
+        if self.addresses.for_contact(&channel, since) != Some(&address.normalized) {
             let dropped =
                 self.addresses.add(UsedAddress { channel, address: address.normalized.clone(), since });
             outcome.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
         }
         outcome.recipients.push(RecipientChange::SentTo(address.normalized));
-        Some(address.written)
+        Some(address.raw)
     }
 }

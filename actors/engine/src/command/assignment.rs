@@ -114,7 +114,7 @@ impl Customer {
         let group = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), probability);
         let mut counts = self.record_exposures(&[group], channel, turn.now, turn);
         let membership = self
-            .trials
+            .experiments
             .results
             .places_mut()
             .find(|membership| membership.kind == kind && membership.id == *id);
@@ -203,8 +203,11 @@ impl Customer {
     /// Exposes the customer to the offer that is best regardless of its group, where a holdout covers that offer.
     fn expose_to_best(&mut self, request: &DecisionRequest, env: &Moment, turn: Turn<'_>) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let diverged_count =
-            playbook.holdouts.iter().filter(|holdout| self.trials.results.has_diverged(&holdout.id)).count();
+        let diverged_count = playbook
+            .holdouts
+            .iter()
+            .filter(|holdout| self.experiments.results.has_diverged(&holdout.id))
+            .count();
         let mut counts = Vec::new();
         for (history, is_needed) in [
             (History::Whole, diverged_count < playbook.holdouts.len()),
@@ -247,7 +250,7 @@ impl Customer {
     /// Whether the customer's history is still comparable to the activity's control group: its own holdout, or else the universal one.
     fn is_first_treatment(&self, marketing: Marketing<'_>) -> bool {
         let narrowest = marketing.holdouts().last();
-        narrowest.is_some_and(|holdout| !self.trials.results.has_diverged(&holdout.id))
+        narrowest.is_some_and(|holdout| !self.experiments.results.has_diverged(&holdout.id))
     }
 
     /// Records that the customer is treated or held out, which is the exposure for each partial holdout covering the activity.
@@ -260,9 +263,9 @@ impl Customer {
         let holdouts: Vec<&Holdout> = marketing.holdouts().collect();
         let mut groups = Vec::new();
         for holdout in &holdouts {
-            if !self.trials.results.has_diverged(&holdout.id) {
+            if !self.experiments.results.has_diverged(&holdout.id) {
                 groups.extend(self.holdout_group(holdout, &holdouts).filter(|_| holdout.matches.is_some()));
-                self.trials.results.diverge(&holdout.id, self.products.iter());
+                self.experiments.results.diverge(&holdout.id, self.products.iter());
             }
         }
         self.record_exposures(&groups, channel, turn.now, turn)
@@ -311,17 +314,19 @@ impl Customer {
             playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none()).collect();
         let mut counts = Vec::new();
         for holdout in &universal {
-            if self.trials.results.is_assigned_for_good(&holdout.id) {
+            if self.experiments.results.is_assigned_for_good(&holdout.id) {
                 continue;
             }
             let Some(group) = self.holdout_group(holdout, &universal) else { continue };
-            if self.trials.results.group(ReportKind::Experiment, &holdout.id).is_some() {
+            if self.experiments.results.group(ReportKind::Experiment, &holdout.id).is_some() {
                 // The customer was treated or held out under the earlier assignment rule.
-                self.trials.results.diverge(&holdout.id, self.products.iter());
+                self.experiments.results.diverge(&holdout.id, self.products.iter());
             }
             let (segments, channel) = (self.segments(turn), Name::default());
             counts.extend(
-                self.trials.results.assign(&group, exposure_context(turn.now, &channel, &segments, playbook)),
+                self.experiments
+                    .results
+                    .assign(&group, exposure_context(turn.now, &channel, &segments, playbook)),
             );
         }
         counts
@@ -329,7 +334,7 @@ impl Customer {
 
     /// Adjusts report counts after a merge, so that the merged customer counts once.
     pub(super) fn count_merge(&mut self, other: &Customer, turn: Turn<'_>) -> Option<Fact> {
-        if other.trials.results.is_empty() {
+        if other.experiments.results.is_empty() {
             return None;
         }
         let rules = &turn.active.playbook.results;
@@ -338,7 +343,7 @@ impl Customer {
             rule.map_or(0, |rule| rule.within_ms)
         };
         let mut counts = self.assign_universal_holdouts(turn);
-        counts.extend(self.trials.results.absorb(&other.trials.results, turn.now, &within_ms));
+        counts.extend(self.experiments.results.absorb(&other.experiments.results, turn.now, &within_ms));
         facts::from_assignment(counts, turn.now)
     }
 
@@ -349,10 +354,10 @@ impl Customer {
         at: Timestamp,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
-        let is_new = groups.iter().any(|group| self.trials.results.is_new(group));
+        let is_new = groups.iter().any(|group| self.experiments.results.is_new(group));
         let segments = if is_new { self.segments(turn) } else { Vec::new() };
         let context = exposure_context(at, channel, &segments, &turn.active.playbook);
-        groups.iter().flat_map(|group| self.trials.results.come(group, context)).collect()
+        groups.iter().flat_map(|group| self.experiments.results.come(group, context)).collect()
     }
 
     /// The customer's groups for an offer, its campaign and its use case: `fixed_group` if given, otherwise as their holdouts assign.
@@ -378,7 +383,7 @@ impl Customer {
         let playbook = &*turn.active.playbook;
         let mut activities = Vec::new();
         // An already exposed customer keeps its group, so the offers are scanned only at the first exposure.
-        if !playbook.holdouts.is_empty() && !self.trials.results.is_compared(kind, id) {
+        if !playbook.holdouts.is_empty() && !self.experiments.results.is_compared(kind, id) {
             let offers = playbook
                 .offers
                 .iter()

@@ -107,10 +107,10 @@ impl Customer {
         let mut outcome = Outcome::changed(reply(has_changed));
         if has_changed {
             if playbook.read_tags.contains(&tag) {
-                self.changed_for_decisions();
+                self.invalidate_recommendations();
             }
-            self.stir(tag, playbook);
-            let local_now = self.present(playbook, turn.now);
+            self.notify_journeys(tag, playbook);
+            let local_now = self.local_now(playbook, turn.now);
             self.advance_lifecycle(
                 None,
                 &AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now },

@@ -22,7 +22,7 @@ impl Customer {
         }
         let holder = self.id.clone();
         for entry in &outcome.plans {
-            self.billing.wait(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
+            self.billing.enqueue(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
         }
         self.send_due_billing(turn, outcome);
     }
@@ -50,7 +50,7 @@ impl Customer {
         if self.billing.is_empty() {
             return None;
         }
-        let ix = self.billing.place(&report.contact_id)?;
+        let ix = self.billing.position(&report.contact_id)?;
         let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
         if report.result == DispatchResult::Sent {
             self.billing.waiting.remove(ix);

@@ -47,9 +47,9 @@ impl Customer {
         if new_facts.is_empty() {
             return Outcome::unchanged(reply);
         }
-        self.forget_places(&turn.active.playbook, turn.now);
+        self.purge_location_data(&turn.active.playbook, turn.now);
         self.forget_unlawful(&turn.active.playbook, turn.now);
-        self.changed_for_decisions();
+        self.invalidate_recommendations();
         Outcome { facts: new_facts, ..Outcome::changed(reply) }
     }
 
@@ -75,10 +75,10 @@ impl Customer {
         now: Timestamp,
         new_facts: &mut Vec<Fact>,
     ) -> bool {
-        if now.since_ms(record.at) <= FUTURE_MAX_MS && self.consents.is_news(&record) {
+        if now.since_ms(record.at) <= FUTURE_MAX_MS && self.consents.is_new(&record) {
             record.at = self
                 .consents
-                .grant_ahead_of(&record, now)
+                .latest_future_grant(&record, now)
                 .map_or(record.at, |grant_at| grant_at.max(record.at));
         }
         self.record_consent(record, new_facts)
@@ -102,11 +102,11 @@ impl Customer {
         for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
             let mut grant = vocabulary.consent(record);
             if grant.at == ConsentRecord::undated() {
-                let opt_out = self.consents.standing_against(&grant).cloned();
+                let opt_out = self.consents.prevailing_opt_out(&grant).cloned();
                 grant.at = opt_out.as_ref().map_or(turn.now, |opt_out| opt_out.at);
                 prevailing_opt_outs.extend(opt_out);
             }
-            if self.consents.is_news(&grant) && !new_grants.contains(&grant) {
+            if self.consents.is_new(&grant) && !new_grants.contains(&grant) {
                 new_grants.push(grant);
             }
         }
@@ -125,7 +125,7 @@ impl Customer {
 
     /// Returns whether the record is new.
     fn record_consent(&mut self, record: ConsentRecord, new_facts: &mut Vec<Fact>) -> bool {
-        let is_new = self.consents.is_news(&record);
+        let is_new = self.consents.is_new(&record);
         if is_new {
             new_facts.push(facts::from_consent(&record));
             self.consents.add(record);

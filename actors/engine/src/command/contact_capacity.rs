@@ -6,8 +6,8 @@
 use crate::command::outcome::Turn;
 use crate::customer::contact_history::ContactEntry;
 use crate::customer::journey::Journeys;
-use crate::customer::standing::StandingOffer;
-use crate::customer::{Customer, kept_for_ms};
+use crate::customer::recommendations::StandingOffer;
+use crate::customer::{Customer, window_retention_ms};
 use crate::decision::contact_policy::counts;
 use crate::decision::totals::is_total;
 use learning::active::Active;
@@ -30,7 +30,7 @@ impl Customer {
         let playbook = &*turn.active.playbook;
         let retention = ContactRetention {
             playbook,
-            recommendations: &self.standing,
+            recommendations: &self.recommendations,
             journeys: &self.journeys,
             now: turn.now,
         };
@@ -53,14 +53,15 @@ impl ContactRetention<'_> {
         let age_ms = self.now.since_ms(contact.progress.span().1);
         let offer = &contact.about.offer;
         let off_limits = self.playbook.off_limits.as_ref();
-        age_ms <= contact.about.answer_within_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
-            || contact.progress.accepted()
-            || off_limits.is_some_and(|rule| age_ms <= kept_for_ms(rule.for_ms.max(rule.engaged_for_ms)))
+        age_ms <= contact.about.response_window_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
+            || contact.progress.is_accepted()
+            || off_limits
+                .is_some_and(|rule| age_ms <= window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)))
             || self.recommendations.iter().any(|recommendation| recommendation.offer == *offer)
             || self.journeys.offers(offer)
             || self.playbook.caps.iter().any(|cap| {
                 !is_total(cap)
-                    && age_ms <= kept_for_ms(max_window_ms(cap.window))
+                    && age_ms <= window_retention_ms(max_window_ms(cap.window))
                     && counts(cap, contact, &self.playbook.vocabulary)
             })
     }

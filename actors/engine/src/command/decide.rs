@@ -156,7 +156,7 @@ impl Customer {
             self.contacts.add(contact.clone());
         }
         if let Some(recommendation) = effects.standing {
-            self.stand(recommendation);
+            self.set_recommendation(recommendation);
         }
         self.present_plans(&effects.decision);
         self.set_targets(&effects.decision, &request, turn);
@@ -164,7 +164,7 @@ impl Customer {
             self.recent.answered(hash, &env.decision_id, turn.now);
         }
         let decision = Arc::new(effects.decision);
-        let contact_summary = effects.found.map(ContactHistory::of_findings);
+        let contact_summary = effects.found.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Later;
         let evidence = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
@@ -176,8 +176,8 @@ impl Customer {
             .body
             .with_some("state", self.repeats_offer(pending, &decision).then_some("repeated"));
         let window_ms = playbook.objective.window_ms().unwrap_or(0);
-        let trial =
-            trial.filter(|trial| self.trials.results.open_trials.begin(&trial.offer, turn.now, window_ms));
+        let trial = trial
+            .filter(|trial| self.experiments.results.open_trials.begin(&trial.offer, turn.now, window_ms));
         if let Some(trial) = &trial {
             let group = if trial.is_treated { "treated" } else { "untreated" };
             decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
@@ -224,7 +224,7 @@ impl Customer {
         let Some(first) = decision.items.first().filter(|_| pending.give_up_at.is_some()) else {
             return false;
         };
-        let mut same_offer = self.contacts.about(|contact| contact.offer == first.offer);
+        let mut same_offer = self.contacts.filter_by_subject(|contact| contact.offer == first.offer);
         same_offer
             .any(|contact| contact.progress.reserved_at == pending.since && !contact.progress.holds_slot())
     }

@@ -58,12 +58,12 @@ impl StoredEntry {
         }
         match self {
             StoredEntry::Customer(mut customer) => {
-                let scheduled = customer.agenda();
+                let scheduled = customer.scheduled_work();
                 let (mut outcome, update) = apply_to_customer(&mut customer, command, via, turn);
-                outcome.has_new_unsent = scheduled.lacks_unsent_of(&customer);
+                outcome.has_new_unsent = scheduled.has_new_unsent(&customer);
                 outcome.timers = match &update {
                     EntryUpdate::Delete => TimerChanges::between(scheduled.next_at(), None),
-                    EntryUpdate::Save(_) if !customer.waits_as_before() => {
+                    EntryUpdate::Save(_) if !customer.is_schedule_untouched() => {
                         TimerChanges::between(scheduled.next_at(), customer.next_due())
                     }
                     EntryUpdate::Save(_) | EntryUpdate::Unchanged => TimerChanges::default(),
@@ -152,7 +152,7 @@ fn become_alias(pointer: &Pointer, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
     let alias = Alias {
         customer: pointer.customer.clone(),
         line: pointer.line.clone(),
-        proof: pointer.proof,
+        link_number: pointer.proof,
         since: turn.now,
         merged: None,
     };
@@ -174,12 +174,12 @@ fn freeze(customer: &Customer, merge: &MergeRef, turn: Turn<'_>) -> (Outcome, En
     let alias = Alias {
         customer: merge.into.clone(),
         line: None,
-        proof: merge.proof,
+        link_number: merge.proof,
         since: turn.now,
         merged: Some(Merged {
             merge_id: merge.merge_id.clone(),
             joined: false,
-            kept: ByteBuf::from(snapshot),
+            frozen_state: ByteBuf::from(snapshot),
         }),
     };
     (Outcome::changed(Reply::Identity(frozen)), EntryUpdate::Save(alias.encode()))
@@ -195,7 +195,7 @@ impl Alias {
             }
             _ => return (self.redirect(id), EntryUpdate::Unchanged),
         };
-        let is_own_link = |link_number: &u64| *link_number == self.proof;
+        let is_own_link = |link_number: &u64| *link_number == self.link_number;
         match (&**step, &mut self.merged) {
             (IdentityStep::BecomeAlias(pointer), None) => self.renew(pointer),
             (IdentityStep::BecomeAlias(_), Some(_)) => {
@@ -204,11 +204,11 @@ impl Alias {
             }
             // Keep the link if it is newer than the one being removed.
             (IdentityStep::EndAlias(removed), _) => {
-                let is_match = self.customer == removed.customer && self.proof <= removed.proof;
+                let is_match = self.customer == removed.customer && self.link_number <= removed.proof;
                 (done(), if is_match { EntryUpdate::Delete } else { EntryUpdate::Unchanged })
             }
             (IdentityStep::Freeze(merge), Some(merged)) if is_own_link(&merge.proof) => {
-                let reply = IdentityReply::Frozen(Arc::from(merged.kept.as_slice()));
+                let reply = IdentityReply::Frozen(Arc::from(merged.frozen_state.as_slice()));
                 (Outcome::unchanged(Reply::Identity(reply)), EntryUpdate::Unchanged)
             }
             (IdentityStep::Join { proof }, Some(merged)) if is_own_link(proof) && !merged.joined => {
@@ -216,7 +216,7 @@ impl Alias {
                 (Outcome { changed: true, ..done() }, EntryUpdate::Save(self.encode()))
             }
             (IdentityStep::Thaw { proof }, Some(merged)) if is_own_link(proof) && !merged.joined => {
-                match Snapshot::check(merged.kept.as_slice().into()) {
+                match Snapshot::check(merged.frozen_state.as_slice().into()) {
                     Ok(snapshot) => (Outcome { changed: true, ..done() }, EntryUpdate::Save(snapshot)),
                     Err(_) => (
                         Outcome::refused("corrupt", "the stored state can't be read"),
@@ -227,7 +227,7 @@ impl Alias {
             (IdentityStep::Restore { proof, released }, Some(merged))
                 if is_own_link(proof) && merged.joined =>
             {
-                let restored = Customer::decode(id, &merged.kept).and_then(|mut customer| {
+                let restored = Customer::decode(id, &merged.frozen_state).and_then(|mut customer| {
                     customer.restore_after_split(*proof, released)?;
                     customer.end_log_chain();
                     Ok(customer.snapshot())
@@ -251,14 +251,14 @@ impl Alias {
     /// Redirects the caller.
     fn redirect(&self, id: &CustomerId) -> Outcome {
         let redirect = match &self.merged {
-            Some(Merged { merge_id, joined: false, kept }) => {
+            Some(Merged { merge_id, joined: false, frozen_state }) => {
                 let merge = MergeRef {
                     merge_id: merge_id.clone(),
                     into: self.customer.clone(),
                     from: id.clone(),
-                    proof: self.proof,
+                    proof: self.link_number,
                 };
-                let stage = UnfinishedStage::Frozen(Arc::from(kept.as_slice()));
+                let stage = UnfinishedStage::Frozen(Arc::from(frozen_state.as_slice()));
                 Elsewhere::Unfinished(Unfinished { merge, stage })
             }
             _ => Elsewhere::AliasOf(self.pointer()),
@@ -276,10 +276,10 @@ impl Alias {
             return (refused, EntryUpdate::Unchanged);
         }
         let done = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
-        if self.proof > pointer.proof || self.pointer() == *pointer {
+        if self.link_number > pointer.proof || self.pointer() == *pointer {
             return (done, EntryUpdate::Unchanged);
         }
-        (self.line, self.proof) = (pointer.line.clone(), pointer.proof);
+        (self.line, self.link_number) = (pointer.line.clone(), pointer.proof);
         let snapshot = self.encode();
         (Outcome { changed: true, ..done }, EntryUpdate::Save(snapshot))
     }

@@ -44,8 +44,8 @@ impl Customer {
             Ok(declared) => declared,
             Err(refusal) => return EventOutcome::Rejected(refusal),
         };
-        let local_now = self.present(playbook, turn.now);
-        self.refresh_for(event_type, playbook, &local_now);
+        let local_now = self.local_now(playbook, turn.now);
+        self.refresh_for_event(event_type, playbook, &local_now);
         let applied_event = AppliedEvent { playbook, data: &event.data, at, local_now };
         if let Err(refusal) = self.check_values(event_type, &applied_event) {
             return EventOutcome::Rejected(refusal);
@@ -152,7 +152,7 @@ impl Customer {
                 if let Some(tag) = event.playbook.tags.get(tag)
                     && self.unset(tag, event.at, &event.local_now) == TagWrite::Changed
                 {
-                    self.note_change(tag.number, event.playbook);
+                    self.record_tag_change(tag.number, event.playbook);
                 }
             }
             EventChange::Own(formula) | EventChange::Disown(formula) => {
@@ -200,8 +200,8 @@ impl Customer {
         }
         let changed = if owned { self.products.insert(product) } else { self.products.remove(&product) };
         if changed {
-            self.changed_for_decisions();
-            self.stirred.products = true;
+            self.invalidate_recommendations();
+            self.pending_changes.products = true;
         }
     }
 
@@ -233,7 +233,7 @@ impl Customer {
             self.tags.set_apart(number);
         }
         if write == TagWrite::Changed {
-            self.note_change(number, event.playbook);
+            self.record_tag_change(number, event.playbook);
         }
     }
 
@@ -271,7 +271,7 @@ impl Customer {
         self.tags.put(number, value, as_of, source);
         self.tags.set_apart(number);
         if changed {
-            self.note_change(number, event.playbook);
+            self.record_tag_change(number, event.playbook);
         }
     }
 
@@ -279,7 +279,7 @@ impl Customer {
     fn record_tag_input(&mut self, number: TagNumber, input: TagInput, event: &AppliedEvent<'_>) {
         let Some(tag) = event.playbook.tags.get(&number) else { return };
         if self.update_derived_tag(tag, input, event.at, &event.local_now) {
-            self.note_change(number, event.playbook);
+            self.record_tag_change(number, event.playbook);
         }
     }
 

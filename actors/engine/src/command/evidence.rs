@@ -34,7 +34,7 @@ impl Customer {
             return None;
         }
         let outcomes =
-            self.exposures.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
+            self.impressions.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
         let impression = Impression {
             lean: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
             silent_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
@@ -78,7 +78,7 @@ impl Customer {
         let (id, arm) =
             (turn.active.phases.report_id(&assignment.experiment.id), Name::clone(&assignment.arm.id));
         for change in &outcome.evidence {
-            self.trials.count(&id, &arm, change.outcomes, turn.now);
+            self.experiments.count(&id, &arm, change.outcomes, turn.now);
         }
     }
 }

@@ -8,21 +8,21 @@ use crate::customer::addresses::UsedAddresses;
 use crate::customer::billing::Billing;
 use crate::customer::dedupe::RecentIds;
 use crate::customer::derived_tags::Derivations;
+use crate::customer::experiments::Trials;
 use crate::customer::exposure::Exposures;
 use crate::customer::hours::Hours;
 use crate::customer::identity::Identity;
 use crate::customer::journey::Journeys;
-use crate::customer::life::Life;
+use crate::customer::lifecycle::Life;
 use crate::customer::orders::Orders;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Overrides;
 use crate::customer::plans::Plans;
+use crate::customer::recommendations::{PresentedOffer, StandingOffer};
 use crate::customer::results::Results;
-use crate::customer::standing::{PresentedOffer, StandingOffer};
 use crate::customer::suppression::Refusals;
 use crate::customer::targets::Targets;
 use crate::customer::trace::Trace;
-use crate::customer::trials::Trials;
 use crate::large_content::expand;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::timestamp::Timestamp;
@@ -131,17 +131,17 @@ impl Customer {
             refusals,
             products: _,
             recent,
-            standing,
+            recommendations,
             decision_count,
             feedback,
-            life,
+            lifecycle,
             swept_on: _,
             identity,
-            exposures,
+            impressions,
             plans,
             outbox,
             billing,
-            trials,
+            experiments,
             overrides,
             journeys,
             hours,
@@ -149,7 +149,7 @@ impl Customer {
             targets,
             log_chain: _,
             test_release: _,
-            stirred: _,
+            pending_changes: _,
         } = self;
         let undeclared = tags.iter().filter(|entry| {
             !playbook.tags.contains_key(&entry.number) && !playbook.is_list_tag(entry.number)
@@ -169,21 +169,21 @@ impl Customer {
         let state = ExportState {
             undeclared_tags: undeclared_tags.collect(),
             derivations: (**derivations).clone(),
-            deactivated_consents: consents.given_back().to_vec(),
+            deactivated_consents: consents.deactivated().to_vec(),
             refusals: (**refusals).clone(),
             recent: (**recent).clone(),
-            recommendations: standing.to_vec(),
-            presented: standing.presented(now).cloned().collect(),
+            recommendations: recommendations.to_vec(),
+            presented: recommendations.presented(now).cloned().collect(),
             decision_count: **decision_count,
-            lifecycle: (**life).clone(),
+            lifecycle: (**lifecycle).clone(),
             identity: (**identity).clone(),
-            impressions: (**exposures).clone(),
+            impressions: (**impressions).clone(),
             plans: (**plans).clone(),
             outbox,
             billing: Billing::clone(billing),
             orders: billing.orders.clone(),
-            trials: Trials::clone(trials),
-            results: trials.results.clone(),
+            trials: Trials::clone(experiments),
+            results: experiments.results.clone(),
             overrides: (**overrides).clone(),
             journeys: (**journeys).clone(),
             hours: (**hours).clone(),

@@ -6,7 +6,7 @@ use crate::command::tags::check_timestamp;
 use crate::command::{Reply, facts};
 use crate::customer::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
 use crate::customer::journey::JourneyInstance;
-use crate::customer::{Customer, contact_kept_ms};
+use crate::customer::{Customer, contact_retention_ms};
 use crate::decision::clearance::caps_matched;
 use playbook::Playbook;
 use playbook::base::decision_request::Direction;
@@ -27,7 +27,7 @@ impl Customer {
         let id = external_contact_id(&report.source, &report.id);
         let reply = |applied| Reply::ContactRecorded { contact_id: id.clone(), applied };
         // A contact older than every window has no effect.
-        let is_too_old = turn.now.since_ms(report.at) > contact_kept_ms(playbook);
+        let is_too_old = turn.now.since_ms(report.at) > contact_retention_ms(playbook);
         if let Some(existing) = self.contacts.get(&id).filter(|existing| !is_same_contact(existing, report)) {
             let detail = format!(
                 "{} already reported a contact {} of campaign {} by {}; use a new id for this one",
@@ -50,8 +50,8 @@ impl Customer {
         contact.charge = Some(Charge::new(1, &contact.channel, playbook));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact.record(ResponseKind::Sent, report.at);
-        self.contacts.add_at_its_time(contact.clone());
-        self.changed_for_decisions();
+        self.contacts.insert_by_time(contact.clone());
+        self.invalidate_recommendations();
         let mut outcome = Outcome::changed(reply(true));
         outcome.emit(facts::from_contact(&contact, "sent", report.at));
         outcome.contacts.push(contact);
@@ -61,7 +61,7 @@ impl Customer {
     /// Until when our own contacts keep the customer engaged, or `None` if not engaged. Service messages do not count.
     pub fn engaged_until(&self, playbook: &Playbook, now: Timestamp) -> Option<Timestamp> {
         let engaged_for_ms = playbook.off_limits.as_ref()?.engaged_for_ms;
-        let own_contacts = self.contacts.about(|contact| {
+        let own_contacts = self.contacts.filter_by_subject(|contact| {
             let engages =
                 *contact.kind != *EXTERNAL && !matches!(&*contact.purpose, "service" | "regulatory");
             engages && contact.direction == Direction::Outbound
@@ -114,7 +114,7 @@ fn to_contact(id: String, report: &ExternalContact, playbook: &Playbook) -> Cont
         expires_at: report.at.plus_ms(1),
         matched_caps: Vec::new(),
         units: Vec::new(),
-        answer_within_ms: None,
+        response_window_ms: None,
     };
     let subject = ContactSubject {
         offer: Name::clone(&report.campaign),

@@ -32,7 +32,7 @@ impl Customer {
             // A decision fact already has its arm.
             let is_holdout = |id: &str| playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
             let arm_at = |at| {
-                self.trials
+                self.experiments
                     .results
                     .experiment_at(at, WITHIN_MS, |id| !is_holdout(id) && turn.active.phases.includes(id, at))
             };

@@ -114,7 +114,7 @@ impl JournalRecord {
             StoredEntry::Customer(customer) if !turn.before.is_empty() => customer.snapshot(),
             StoredEntry::Customer(_) => {
                 let customer = CustomerId::new("rapport:journal").expect("a short id");
-                Alias { customer, line: None, proof: 0, since: turn.now, merged: None }.encode()
+                Alias { customer, line: None, link_number: 0, since: turn.now, merged: None }.encode()
             }
         };
         let body = match self {

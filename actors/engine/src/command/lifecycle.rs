@@ -11,9 +11,9 @@ impl Customer {
         // Transitions may depend on model scores, and models on the stage.
         self.score_again(applied_event.playbook, applied_event.local_now.now);
         let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
-        let before = self.life.stage();
+        let before = self.lifecycle.stage();
         if before.is_none() {
-            self.life.begin(lifecycle, applied_event.at);
+            self.lifecycle.begin(lifecycle, applied_event.at);
         }
         let holds = |customer: &Customer, transition: &&Move| {
             transition
@@ -26,11 +26,11 @@ impl Customer {
         };
         let fired: Vec<&Move> = lifecycle.moves.iter().filter(fires).collect();
         if !fired.is_empty() {
-            self.life.may_move(lifecycle, fired.into_iter(), applied_event.at);
+            self.lifecycle.may_move(lifecycle, fired.into_iter(), applied_event.at);
         }
         // Bounded by the number of stages, so that a cycle of conditions terminates.
         for _ in 0..lifecycle.stages.len() {
-            let Some(current) = self.life.stage() else { break };
+            let Some(current) = self.lifecycle.stage() else { break };
             let ix = lifecycle.stages.iter().position(|stage| stage.name == current.name);
             let applies = |transition: &&Move| {
                 let from_here =
@@ -39,8 +39,8 @@ impl Customer {
             };
             let Some(next) = lifecycle.moves.iter().find(applies) else { break };
             let at = applied_event.at.max(current.since);
-            self.life.may_move(lifecycle, std::iter::once(next), at);
-            if self.life.stage().as_ref() == Some(&current) {
+            self.lifecycle.may_move(lifecycle, std::iter::once(next), at);
+            if self.lifecycle.stage().as_ref() == Some(&current) {
                 break;
             }
         }
@@ -57,12 +57,12 @@ impl Customer {
         let lifecycle = applied_event.playbook.life_cycle.as_ref()?;
         let TagValue::Enum(value) = value else { return None };
         let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
-        let before = self.life.stage();
-        if !self.life.set(&stage.name, applied_event.at) {
+        let before = self.lifecycle.stage();
+        if !self.lifecycle.set(&stage.name, applied_event.at) {
             return Some(TagWrite::Kept);
         }
         self.show_stage(lifecycle, applied_event.playbook);
-        let is_same_stage = before.map(|stage| stage.name) == self.life.stage().map(|stage| stage.name);
+        let is_same_stage = before.map(|stage| stage.name) == self.lifecycle.stage().map(|stage| stage.name);
         Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
     }
 }

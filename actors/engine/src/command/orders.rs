@@ -109,8 +109,9 @@ impl Customer {
             return None;
         }
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-        let impression_channel = || self.exposures.only_channel(&offer.id).cloned();
-        let presented = self.standing.presented(turn.now).find(|presented| presented.first.offer == offer.id);
+        let impression_channel = || self.impressions.only_channel(&offer.id).cloned();
+        let presented =
+            self.recommendations.presented(turn.now).find(|presented| presented.first.offer == offer.id);
         let cause = OrderCause {
             key: format!("{decision_id}\n{}", offer.id),
             offer: Some(offer),
@@ -217,7 +218,7 @@ impl Customer {
                     None if needs_address => order.reason = Some(NO_ADDRESS.into()),
                     _ => outcome
                         .dispatches
-                        .push(OutboundMessage { to: address.map(|address| address.written), ..message }),
+                        .push(OutboundMessage { to: address.map(|address| address.raw), ..message }),
                 }
                 return;
             }

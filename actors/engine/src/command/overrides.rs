@@ -27,7 +27,7 @@ impl Customer {
             return Outcome::refused("too_many_overrides", detail);
         }
         *self.overrides = overrides;
-        self.changed_for_decisions();
+        self.invalidate_recommendations();
         let mut outcome = Outcome::changed(Reply::Overridden { applied: true });
         outcome.emit(fact);
         outcome
@@ -38,7 +38,7 @@ impl Customer {
             return Outcome::unchanged(Reply::Overridden { applied: false });
         }
         self.overrides.remove(offer);
-        self.changed_for_decisions();
+        self.invalidate_recommendations();
         let mut outcome = Outcome::changed(Reply::Overridden { applied: true });
         outcome.emit(facts::from_override_removal(offer, turn.now));
         outcome

@@ -80,7 +80,7 @@ impl Customer {
                 self.plans.mark_presented(terms, &decision.decision_id, &item.offer);
             }
         }
-        let (recommendations, contacts) = (&self.standing, &self.contacts);
+        let (recommendations, contacts) = (&self.recommendations, &self.contacts);
         let is_current = |offered: &OfferedPlan| {
             let presented = recommendations.presented(decision.at).map(|offer| &offer.first);
             let mut plans = recommendations
@@ -94,7 +94,8 @@ impl Customer {
                 contact.direction == Direction::Outbound
                     && offered.presentations().any(|(_, offer)| *contact.offer == *offer)
             };
-            let mut sent = contacts.about(presents_plan).filter(|contact| contact.progress.holds_slot());
+            let mut sent =
+                contacts.filter_by_subject(presents_plan).filter(|contact| contact.progress.holds_slot());
             sent.any(|contact| offered.presentations().any(|(decision_id, _)| contact.is_of(decision_id)))
         };
         self.plans.evict_surplus(|offered| is_current(offered) || was_sent(offered));
@@ -133,7 +134,7 @@ pub fn expected_ledger_entries(id: &CustomerId, stored: &Arc<[u8]>) -> Result<u6
     let snapshot = Snapshot::check_entry(Arc::clone(stored))?;
     match StoredEntry::open(id, &snapshot) {
         StoredEntry::Customer(customer) => Ok(customer.plans.entered()),
-        StoredEntry::Alias(alias) => match alias.kept_customer() {
+        StoredEntry::Alias(alias) => match alias.pre_merge_state() {
             Some(bytes) => Ok(Customer::decode(id, bytes)?.plans.entered()),
             None => Ok(0),
         },

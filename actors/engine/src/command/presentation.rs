@@ -6,7 +6,7 @@
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::standing::{ChannelPresentation, PresentedOffer, StandingOffer};
+use crate::customer::recommendations::{ChannelPresentation, PresentedOffer, StandingOffer};
 use crate::customer::suppression::Subject;
 use playbook::arms::Arm;
 use playbook::base::decision_request::Direction;
@@ -45,8 +45,8 @@ impl Customer {
                 };
                 let is_answered =
                     |presented: &PresentedOffer| presented.first.offer == *offer || is_same_plan(presented);
-                if self.standing.presented(turn.now).any(is_answered) {
-                    self.standing.end(is_answered);
+                if self.recommendations.presented(turn.now).any(is_answered) {
+                    self.recommendations.end(is_answered);
                 }
             }
             Failed | Expired | Cancelled => {
@@ -54,13 +54,13 @@ impl Customer {
                 let failed_channel = contact
                     .filter(|contact| !contact.holds_slot())
                     .map(|contact| Name::clone(&contact.channel));
-                if let Some(channel) = failed_channel.filter(|_| self.standing.has_presented(offer)) {
-                    self.standing.take_back(offer, &channel);
+                if let Some(channel) = failed_channel.filter(|_| self.recommendations.has_presented(offer)) {
+                    self.recommendations.take_back(offer, &channel);
                 }
             }
             Sent | Delivered | Seen | Clicked => {
                 if let Some((presented, was_sent)) = self.newly_presented_offer(response, target, turn) {
-                    self.standing.mark_presented(presented, was_sent, turn.now);
+                    self.recommendations.mark_presented(presented, was_sent, turn.now);
                 }
             }
         }
@@ -84,7 +84,7 @@ impl Customer {
         let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
         let source = self.channel_presentation(response, target, turn)?;
         let mut existing =
-            self.standing.presented(turn.now).filter(|presented| presented.first.offer == *offer);
+            self.recommendations.presented(turn.now).filter(|presented| presented.first.offer == *offer);
         if existing.any(|presented| {
             presented
                 .presented_by(&source.presentation.channel)
@@ -107,7 +107,7 @@ impl Customer {
                 && recommendation.at <= window.from
                 && instance(recommendation) == presented_instance
         };
-        let original = match self.standing.iter().find(is_repeated) {
+        let original = match self.recommendations.iter().find(is_repeated) {
             Some(original) => StandingOffer { expires_at: until, ..original.clone() },
             None => StandingOffer {
                 decision_id: source.decision_id,
@@ -156,7 +156,7 @@ impl Customer {
         let was_sent = contact.direction == Direction::Outbound;
         let is_presented = !contact.decision_id.is_empty()
             && contact.holds_slot()
-            && contact.answer().is_none()
+            && contact.response().is_none()
             && (was_sent || is_read_out(&contact.channel));
         is_presented.then(|| PresentationSource {
             decision_id: contact.decision_id.clone(),

@@ -16,7 +16,7 @@ use crate::customer::fact::{Fact, FactKind};
 use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
 use crate::customer::plans::{Acceptance, LedgerEntry};
-use crate::customer::standing::StandingOffer;
+use crate::customer::recommendations::StandingOffer;
 use crate::customer::suppression::{Subject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
@@ -155,7 +155,7 @@ impl Customer {
             self.hours.note(hour);
         }
         if is_new && (is_verdict(response.kind) || !suppressed.is_empty()) {
-            self.changed_for_decisions();
+            self.invalidate_recommendations();
         }
         if is_new {
             self.record_presentation(response, &target, turn);
@@ -184,7 +184,7 @@ impl Customer {
             ..Outcome::unchanged(reply)
         };
         if let Some(contact) = updated_contact {
-            Outbox::await_answer(&mut self.outbox, &contact.id, contact.silent_at());
+            Outbox::await_answer(&mut self.outbox, &contact.id, contact.ignored_at());
             self.revise_not_sent(&contact, turn.now, &mut outcome);
             outcome.contacts.push(contact);
         }
@@ -345,11 +345,11 @@ impl Customer {
         let decision_id = response.decision_id.as_deref().or(contact_decision_id)?;
         let offer = &target.subject.offer;
         let is_positive = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
-        if !is_positive || !self.exposures.knows(offer) {
+        if !is_positive || !self.impressions.knows(offer) {
             return None;
         }
-        let shown_at = self.exposures.shown_at(offer, decision_id)?;
-        let (channel, outcomes) = self.exposures.record(offer, decision_id, response.kind)?;
+        let shown_at = self.impressions.shown_at(offer, decision_id)?;
+        let (channel, outcomes) = self.impressions.record(offer, decision_id, response.kind)?;
         let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
         let impression = Impression {
             lean: 0.0,
@@ -375,7 +375,7 @@ impl Customer {
                 Some(contact) => Some(contact),
                 None => return refused("unknown_contact", format!("this customer has no contact {id}")),
             },
-            (None, Some(id)) => self.contacts.of_decision(id, response.offer.as_deref()),
+            (None, Some(id)) => self.contacts.for_decision(id, response.offer.as_deref()),
             (None, None) => {
                 return refused("nothing_named", "name the contact_id or the decision_id".to_owned());
             }
@@ -400,7 +400,7 @@ impl Customer {
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
         let is_same_decision = |recommendation: &&StandingOffer| recommendation.decision_id == decision_id;
         let top_offer =
-            self.standing.iter().find(is_same_decision).map(|recommendation| &recommendation.offer);
+            self.recommendations.iter().find(is_same_decision).map(|recommendation| &recommendation.offer);
         let from_state = top_offer.filter(|offer| {
             response.offer.as_deref().is_none_or(|requested_offer| *requested_offer == ***offer)
         });

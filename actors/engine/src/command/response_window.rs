@@ -4,7 +4,7 @@
 
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::standing::StandingOffer;
+use crate::customer::recommendations::StandingOffer;
 use crate::decision::log::LoggedDecision;
 use playbook::Playbook;
 use playbook::base::decision_request::{Delivery, Direction};
@@ -53,8 +53,8 @@ impl Customer {
         let (window, is_configured, decision_id) = match contact {
             Some(contact) if contact.decision_id.is_empty() => return None,
             Some(contact) => {
-                let window = ResponseWindow { from: contact.reserved_at, until: contact.answer_until() };
-                (window, contact.answer_within_ms.is_some(), Some(&contact.decision_id))
+                let window = ResponseWindow { from: contact.reserved_at, until: contact.response_deadline() };
+                (window, contact.response_window_ms.is_some(), Some(&contact.decision_id))
             }
             None => {
                 let presentation = self.presentation(response)?;
@@ -85,7 +85,7 @@ impl Customer {
         let is_same_decision = |recommendation: &&StandingOffer| {
             Some(&recommendation.decision_id) == response.decision_id.as_ref()
         };
-        let recommendation = self.standing.iter().find(is_same_decision);
+        let recommendation = self.recommendations.iter().find(is_same_decision);
         let from_state = recommendation.map(|recommendation| Presentation {
             at: recommendation.at,
             channel: Name::clone(&recommendation.channel),

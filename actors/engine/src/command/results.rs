@@ -79,7 +79,7 @@ impl Customer {
         let is_counted =
             code.is_none() && matches!(response.kind, ResponseKind::Accepted | ResponseKind::Clicked);
         let has_outcomes = !playbook.results.outcomes.is_empty();
-        if !is_counted && stages.is_empty() || !has_outcomes && self.trials.results.is_empty() {
+        if !is_counted && stages.is_empty() || !has_outcomes && self.experiments.results.is_empty() {
             return fact;
         }
         let channel = contact.map_or(impression_channel, |contact| &contact.channel);
@@ -193,11 +193,11 @@ impl Customer {
                     ..ReportOutcome::of(&late)
                 }));
             };
-        if let Some(membership) = run.and_then(|run_round| self.trials.results.place_in_run(run_round)) {
+        if let Some(membership) = run.and_then(|run_round| self.experiments.results.place_in_run(run_round)) {
             credit(membership);
         }
-        self.trials.results.places_mut().filter(is_credited).for_each(credit);
-        counts.extend(self.trials.results.credit_programme(
+        self.experiments.results.places_mut().filter(is_credited).for_each(credit);
+        counts.extend(self.experiments.results.credit_programme(
             &holdouts,
             days(context.at, turn),
             report_outcome,
@@ -224,7 +224,7 @@ impl Customer {
                 value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.of(amount)));
             let worth = value(&rule.worth);
             let dedupe_key = format!("{}\n{}\n{}", rule.id, event.source, event.id);
-            if !self.trials.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
+            if !self.experiments.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
                 continue;
             }
             let (metric, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
@@ -233,7 +233,7 @@ impl Customer {
             let mut counts = self.assign_universal_holdouts(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
-                let results = &mut self.trials.results;
+                let results = &mut self.experiments.results;
                 let observing = results.places_mut().filter(|membership| {
                     membership.observes(applied_event.at, rule.within_ms)
                         && is_in_phase(membership, applied_event.at, turn)
@@ -249,7 +249,7 @@ impl Customer {
             let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);
             if worth.is_some() && playbook.objective.window_ms().is_some() {
                 let matched_trials =
-                    self.trials.results.open_trials.record_outcome(applied_event.at, rule.within_ms);
+                    self.experiments.results.open_trials.record_outcome(applied_event.at, rule.within_ms);
                 if let Some(&(_, last_at)) = matched_trials.last() {
                     let fields = |(offer, at): &(Name, Timestamp)| {
                         FactFields::new().with("offer", offer).with("at", *at)
@@ -264,11 +264,11 @@ impl Customer {
 
     /// Credits a reached goal to the journey's report.
     pub(super) fn attribute_goal(&mut self, journey: &Name, goal: &Name) -> Vec<FactFields> {
-        if self.trials.results.is_empty() {
+        if self.experiments.results.is_empty() {
             return Vec::new();
         }
         let metric = format!("goal:{goal}").into();
-        let memberships = self.trials.results.places_mut();
+        let memberships = self.experiments.results.places_mut();
         let journey_memberships = memberships
             .filter(|membership| membership.kind == ReportKind::Journey && membership.id == *journey);
         journey_memberships.map(|membership| membership.credit(ReportOutcome::of(&metric))).collect()

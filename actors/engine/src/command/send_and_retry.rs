@@ -13,7 +13,7 @@ use crate::command::not_sent::DECIDED_AGAIN;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::command::unit_reuse::unit_limits;
-use crate::command::waiting::KeptBack;
+use crate::command::waiting::DelayReason;
 use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::billing::Instruction;
@@ -263,7 +263,7 @@ impl Customer {
             expires_at: turn.now.plus_ms(CONTACT_LIVES_MS),
             matched_caps: Vec::new(),
             units: Vec::new(),
-            answer_within_ms: None,
+            response_window_ms: None,
         };
         let subject = ContactSubject {
             offer: Name::clone(&message.subject),
@@ -401,7 +401,7 @@ impl Customer {
     fn await_blocklist(&mut self, contact_id: &str, until: Timestamp) {
         if let Some(message) = self.outbox.message_mut(contact_id) {
             message.next_at = until.min(message.give_up_at);
-            message.last_error = Some(KeptBack::Blocklist.sentence().into());
+            message.last_error = Some(DelayReason::Blocklist.as_str().into());
         }
     }
 

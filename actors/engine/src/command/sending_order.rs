@@ -5,7 +5,7 @@
 //! see [`super::send_and_retry`].
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::waiting::KeptBack;
+use crate::command::waiting::DelayReason;
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::outbox::{DeliveryState, WaitingMessage};
@@ -95,8 +95,8 @@ impl Customer {
             DeliveryState::InFlight => true,
             DeliveryState::Doubtful if message.attempts >= DOUBTFUL_ATTEMPTS_MAX => false,
             DeliveryState::Doubtful | DeliveryState::NotSent => {
-                message.last_error.as_deref() != Some(KeptBack::Blocklist.sentence())
-                    && !self.rests(contact, playbook, turn.now)
+                message.last_error.as_deref() != Some(DelayReason::Blocklist.as_str())
+                    && !self.awaits_quiet_hours_end(contact, playbook, turn.now)
                     && hold_against(contact, self, playbook, &turn.active.holds).is_none()
             }
         }
@@ -105,7 +105,7 @@ impl Customer {
     fn mark_blocked(&mut self, contact_id: &str, until: Timestamp) {
         if let Some(message) = self.outbox.message_mut(contact_id) {
             message.next_at = until;
-            message.last_error = Some(KeptBack::InOrder.sentence().into());
+            message.last_error = Some(DelayReason::InOrder.as_str().into());
         }
     }
 
@@ -117,7 +117,7 @@ impl Customer {
 }
 
 fn is_blocked(message: &WaitingMessage) -> bool {
-    message.last_error.as_deref().map(KeptBack::of) == Some(Some(KeptBack::InOrder))
+    message.last_error.as_deref().map(DelayReason::parse) == Some(Some(DelayReason::InOrder))
 }
 
 fn is_to_be_sent(contact: &Contact, now: Timestamp) -> bool {

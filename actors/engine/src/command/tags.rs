@@ -67,7 +67,7 @@ impl Customer {
             return Outcome { rejected_tag, ..Outcome::unchanged(Reply::Refused(refusal)) };
         }
         let source: Name = source.into();
-        let local_now = self.present(playbook, turn.now);
+        let local_now = self.local_now(playbook, turn.now);
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
         let mut writes = self.tags.merge(plain, as_of, &source);
         for (tag, value) in others {
@@ -88,7 +88,7 @@ impl Customer {
             if write == TagWrite::Changed {
                 outcome.changed += 1;
                 affects_decisions = affects_decisions || playbook.read_tags.contains(&number);
-                self.stir(number, playbook);
+                self.notify_journeys(number, playbook);
             } else {
                 outcome.unchanged += 1;
                 refreshed |= write == TagWrite::Refreshed;
@@ -98,7 +98,7 @@ impl Customer {
             self.advance_lifecycle(None, &applied_event);
         }
         if affects_decisions {
-            self.changed_for_decisions();
+            self.invalidate_recommendations();
         }
         let changed = outcome.changed > 0 || refreshed;
         let mut outcome = Outcome { changed, ..Outcome::unchanged(Reply::Tags(outcome)) };

@@ -5,7 +5,7 @@
 use crate::command::dispatch_report::DispatchResult;
 use crate::command::outcome::{ContactTrace, Outcome, Turn};
 use crate::command::response_window::EXPIRED;
-use crate::command::waiting::KeptBack;
+use crate::command::waiting::DelayReason;
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::contact_history::MESSAGE;
@@ -51,8 +51,8 @@ impl Customer {
                     DispatchResult::Sent => (TraceEvent::Response(ResponseKind::Sent), None),
                     DispatchResult::NotSent { reason, .. } => {
                         // The gateway's own last error is more informative.
-                        let keeps_earlier_error =
-                            KeptBack::of(reason).is_some() && self.feedback.trace.of(id).next().is_some();
+                        let keeps_earlier_error = DelayReason::parse(reason).is_some()
+                            && self.feedback.trace.of(id).next().is_some();
                         (TraceEvent::NotTaken, (!keeps_earlier_error).then(|| reason.clone()))
                     }
                     DispatchResult::Doubtful { reason } => (TraceEvent::PerhapsTaken, Some(reason.clone())),
@@ -65,7 +65,7 @@ impl Customer {
             {
                 let offer = response.offer.as_deref();
                 let find_contact_id =
-                    |id: &String| self.contacts.of_decision(id, offer).map(|contact| contact.id.clone());
+                    |id: &String| self.contacts.for_decision(id, offer).map(|contact| contact.id.clone());
                 let contact = response
                     .contact_id
                     .clone()

@@ -8,7 +8,7 @@ use crate::customer::journey::{JourneyInstance, MissedJourney};
 use crate::customer::orders::Order;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Override;
-use crate::customer::standing::{ChannelPresentation, StandingOffer};
+use crate::customer::recommendations::{ChannelPresentation, StandingOffer};
 use crate::customer::suppression::Suppressed;
 use crate::customer::tags::TagEntry;
 use crate::customer::trace::{TraceEvent, TraceStep};
@@ -253,10 +253,12 @@ impl Customer {
     /// The unanswered top recommendations, with when and where they were presented.
     fn open_decisions(&self, now: Timestamp, title: impl Fn(&str) -> Option<Name>) -> Vec<OpenDecision> {
         let is_shown = |recommendation: &&StandingOffer| {
-            now < recommendation.expires_at && !self.standing.has_presented(&recommendation.offer)
+            now < recommendation.expires_at && !self.recommendations.has_presented(&recommendation.offer)
         };
-        let shown = self.standing.iter().filter(is_shown).map(|recommendation| (recommendation, Vec::new()));
-        let presented = self.standing.presented(now).map(|offer| (&offer.first, offer.presentations.clone()));
+        let shown =
+            self.recommendations.iter().filter(is_shown).map(|recommendation| (recommendation, Vec::new()));
+        let presented =
+            self.recommendations.presented(now).map(|offer| (&offer.first, offer.presentations.clone()));
         let open =
             |(recommendation, presentations): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
                 title: title(&recommendation.offer),
@@ -294,7 +296,7 @@ impl Customer {
             Some(OfferResponseView {
                 offer: Name::clone(offer),
                 title: title(offer),
-                channel: self.exposures.only_channel(offer).cloned(),
+                channel: self.impressions.only_channel(offer).cloned(),
                 contact_id: None,
                 response: step.event.word(),
                 at: step.at,

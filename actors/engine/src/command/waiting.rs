@@ -23,23 +23,23 @@ use playbook::contact_rules::OnQuiet;
 use playbook::lawful::needs_consent;
 
 playbook::word_enum! {
-    /// Why a message has not left.
+    /// The reason why a message has not been sent yet.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum WaitReason {
-        /// Its gateway takes no messages; it is tried again by itself.
+        /// The gateway is unavailable. The message is retried automatically.
         GatewayDown = "gateway_down",
-        /// Its last attempt failed; the next one has its time.
+        /// The last attempt failed, and a retry is scheduled.
         Retry = "retry",
-        /// It was passed to its gateway, and has no result yet.
+        /// The message was dispatched and has no result yet.
         InFlight = "in_hand",
-        /// More messages wait for the gateway than there is room for.
+        /// The gateway's queue is full.
         QueueFull = "queue_full",
         QuietHours = "quiet_hours",
-        /// It leaves at the hour at which the customer looks at messages.
+        /// The message waits for the hour at which the customer is most responsive.
         BestHour = "best_hour",
-        /// Another one comes before it: a message in its channel, or an instruction to billing.
+        /// An earlier message in the channel, or an earlier billing instruction, must be sent first.
         InOrder = "in_order",
-        /// Somebody stopped the sending.
+        /// A hold has paused sending.
         Held = CODE,
         /// A blocklist is stale, or could not be read.
         Blocklist = "blocklist",
@@ -47,8 +47,8 @@ playbook::word_enum! {
 }
 
 impl WaitReason {
-    /// Whether it leaves as soon as its gateway takes it.
-    pub fn is_up_to_gateway(self) -> bool {
+    /// Whether the message waits only for its gateway.
+    pub fn awaits_gateway(self) -> bool {
         matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InFlight)
     }
 }
@@ -56,65 +56,65 @@ impl WaitReason {
 /// Why a message was delayed without calling its gateway. The text is stored as the message's last error, so it must never
 /// change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeptBack {
-    /// The gateway is left alone for a while.
-    GatewayFails,
-    /// There was no room in a queue.
+pub enum DelayReason {
+    /// The gateway's circuit breaker is open.
+    GatewayFailing,
+    /// A dispatch queue was full.
     QueueFull,
-    /// Too many attempts of the channel were under way.
-    NoFreePlace,
-    /// A message that comes before it has not left.
+    /// The channel had too many attempts in flight.
+    ConcurrencyLimit,
+    /// An earlier message has not been sent yet.
     InOrder,
     /// A blocklist is stale, or could not be read.
     Blocklist,
 }
 
-impl KeptBack {
-    const ALL: [KeptBack; 5] = [
-        KeptBack::GatewayFails,
-        KeptBack::QueueFull,
-        KeptBack::NoFreePlace,
-        KeptBack::InOrder,
-        KeptBack::Blocklist,
+impl DelayReason {
+    const ALL: [DelayReason; 5] = [
+        DelayReason::GatewayFailing,
+        DelayReason::QueueFull,
+        DelayReason::ConcurrencyLimit,
+        DelayReason::InOrder,
+        DelayReason::Blocklist,
     ];
 
-    /// For people, and for [`KeptBack::of`].
-    pub fn sentence(self) -> &'static str {
+    /// The human-readable, stored text, which [`DelayReason::parse`] parses.
+    pub fn as_str(self) -> &'static str {
         match self {
-            KeptBack::GatewayFails => "the gateway has failed several times in a row",
-            KeptBack::QueueFull => "too many messages wait for their gateways",
-            KeptBack::NoFreePlace => "it waited too long for capacity on its channel",
-            KeptBack::Blocklist => "a blocklist is older than its max_age, or could not be read",
-            KeptBack::InOrder => "an earlier message has not been sent yet",
+            DelayReason::GatewayFailing => "the gateway has failed several times in a row",
+            DelayReason::QueueFull => "too many messages wait for their gateways",
+            DelayReason::ConcurrencyLimit => "it waited too long for capacity on its channel",
+            DelayReason::Blocklist => "a blocklist is older than its max_age, or could not be read",
+            DelayReason::InOrder => "an earlier message has not been sent yet",
         }
     }
 
-    /// What a message's last error says; `None`: it is the gateway's.
-    pub fn of(last_error: &str) -> Option<Self> {
-        KeptBack::ALL.into_iter().find(|one| one.sentence() == last_error)
+    /// Parses a message's last error. Returns `None` for an error from the gateway.
+    pub fn parse(last_error: &str) -> Option<Self> {
+        DelayReason::ALL.into_iter().find(|reason| reason.as_str() == last_error)
     }
 
-    fn reason(self) -> WaitReason {
+    fn to_wait_reason(self) -> WaitReason {
         match self {
-            KeptBack::GatewayFails => WaitReason::GatewayDown,
-            KeptBack::QueueFull | KeptBack::NoFreePlace => WaitReason::QueueFull,
-            KeptBack::InOrder => WaitReason::InOrder,
-            KeptBack::Blocklist => WaitReason::Blocklist,
+            DelayReason::GatewayFailing => WaitReason::GatewayDown,
+            DelayReason::QueueFull | DelayReason::ConcurrencyLimit => WaitReason::QueueFull,
+            DelayReason::InOrder => WaitReason::InOrder,
+            DelayReason::Blocklist => WaitReason::Blocklist,
         }
     }
 }
 
-/// Something that waits to leave.
+/// A message, deferred request, order or billing instruction that has not been sent yet.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PendingDispatch {
-    /// Its contact, or the key of an order or an instruction to billing; `None`: a question that is decided again has none yet.
+    /// The contact id, or the key of an order or billing instruction. `None` for a deferred request.
     pub contact_id: Option<String>,
     pub channel: Name,
-    /// What for; `None`: whatever is best then.
+    /// `None` for a deferred request that allows any purpose.
     pub purpose: Option<Name>,
-    /// The offer; `None`: it is chosen when the message may leave, or a journey writes without one.
+    /// `None` for a deferred request, or a journey message without an offer.
     pub offer: Option<Name>,
-    /// The journey that writes, or that offers this.
+    /// The journey that sends the message or makes the offer.
     pub journey: Option<Name>,
     /// The campaign run that decided or deferred it.
     pub run: Option<Name>,
@@ -123,30 +123,31 @@ pub struct PendingDispatch {
     /// When it was decided.
     pub since: Timestamp,
     pub reason: WaitReason,
-    /// How often it was handed to its gateway.
+    /// The number of send attempts so far.
     pub attempts: u32,
-    /// When it is tried, or decided, again.
+    /// The time of the next attempt or decision.
     pub next_at: Timestamp,
-    /// It is given up at this; `None`: never.
+    /// When it is abandoned, or `None` for never.
     pub give_up_at: Option<Timestamp>,
     pub last_error: Option<Name>,
 }
 
 impl Customer {
-    /// Everything that waits to leave to this customer, or to billing for it, in the order in which it was decided.
+    /// All pending messages, orders and billing instructions of this customer, oldest first.
     pub fn pending_dispatches(&self, playbook: &Playbook, now: Timestamp) -> Vec<PendingDispatch> {
         let messages = self.outbox.waiting().filter_map(|message| {
             // A message without its contact, or with a receipt, is dropped when it is next due.
-            let contact = self.contacts.get(&message.contact_id).filter(|one| one.sent_at.is_none())?;
+            let contact =
+                self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
             Some(self.pending_message(message, contact, playbook, now))
         });
-        let questions = self.outbox.deferred().map(|deferred| self.pending_request(deferred, playbook, now));
-        let instructions = self.billing.waiting().iter().enumerate().map(PendingDispatch::of_instruction);
+        let requests = self.outbox.deferred().map(|deferred| self.pending_request(deferred, playbook, now));
+        let instructions = self.billing.waiting().iter().enumerate().map(PendingDispatch::from_instruction);
         let orders = self.orders().all().iter().filter(|order| order.state == OrderState::Waiting);
-        let orders = orders.map(PendingDispatch::of_order);
+        let orders = orders.map(PendingDispatch::from_order);
         let mut pending: Vec<PendingDispatch> =
-            messages.chain(questions).chain(instructions).chain(orders).collect();
-        pending.shared_sort_by_key(|one| one.since);
+            messages.chain(requests).chain(instructions).chain(orders).collect();
+        pending.shared_sort_by_key(|dispatch| dispatch.since);
         pending
     }
 
@@ -157,21 +158,24 @@ impl Customer {
         playbook: &Playbook,
         now: Timestamp,
     ) -> PendingDispatch {
-        let kept_back = message.last_error.as_deref().and_then(KeptBack::of);
-        let reason = match (message.standing, kept_back) {
-            (_, Some(kept_back @ (KeptBack::InOrder | KeptBack::Blocklist))) => kept_back.reason(),
+        let delay = message.last_error.as_deref().and_then(DelayReason::parse);
+        let reason = match (message.standing, delay) {
+            (_, Some(delay @ (DelayReason::InOrder | DelayReason::Blocklist))) => delay.to_wait_reason(),
             _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
             (DeliveryState::InFlight, _) => WaitReason::InFlight,
-            (_, Some(kept_back)) => kept_back.reason(),
-            _ if self.rests(contact, playbook, now) => WaitReason::QuietHours,
+            (_, Some(delay)) => delay.to_wait_reason(),
+            _ if self.awaits_quiet_hours_end(contact, playbook, now) => WaitReason::QuietHours,
             _ if message.attempts > 0 && message.last_error.is_none() => WaitReason::InFlight,
             _ => WaitReason::Retry,
         };
-        let writes = *contact.kind == *MESSAGE;
-        let about = Some(Name::clone(&contact.offer));
-        let (offer, journey) = match writes {
-            true => (None, about),
-            false => (about, self.journeys.offering(&contact.offer).map(|one| Name::clone(&one.journey))),
+        let is_journey_message = *contact.kind == *MESSAGE;
+        let subject = Some(Name::clone(&contact.offer));
+        let (offer, journey) = match is_journey_message {
+            true => (None, subject),
+            false => (
+                subject,
+                self.journeys.offering(&contact.offer).map(|instance| Name::clone(&instance.journey)),
+            ),
         };
         PendingDispatch {
             contact_id: Some(message.contact_id.clone()),
@@ -190,13 +194,18 @@ impl Customer {
         }
     }
 
-    /// Whether quiet hours alone speak against sending it now.
-    pub(super) fn rests(&self, contact: &Contact, playbook: &Playbook, now: Timestamp) -> bool {
+    /// Whether quiet hours are the only objection to sending the contact now.
+    pub(super) fn awaits_quiet_hours_end(
+        &self,
+        contact: &Contact,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> bool {
         let objections = may_send(contact, self, playbook, now);
-        !objections.is_empty() && objections.iter().all(|one| one.on_hit == Some(OnQuiet::Defer))
+        !objections.is_empty() && objections.iter().all(|objection| objection.on_hit == Some(OnQuiet::Defer))
     }
 
-    /// A question waits for the end of quiet hours, or for the best hour where none are now.
+    /// A deferred request waits for a blocklist, for quiet hours to end, or otherwise for the best hour.
     fn pending_request(&self, deferred: &Deferred, playbook: &Playbook, now: Timestamp) -> PendingDispatch {
         let zone = self.zone(playbook, now);
         let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
@@ -206,7 +215,7 @@ impl Customer {
             purpose: deferred.question.purpose.clone(),
             offer: None,
             journey: None,
-            run: deferred.question.run.as_ref().map(|terms| Name::clone(&terms.run)),
+            run: deferred.question.run.as_ref().map(|params| Name::clone(&params.run)),
             origin: Some(deferred.question.origin()),
             since: deferred.since,
             reason: match is_quiet {
@@ -225,46 +234,48 @@ impl Customer {
 impl PendingDispatch {
     /// Applies a matching hold, which takes precedence over every other reason.
     #[must_use]
-    pub fn held_by(self, holds: &Holds, playbook: &Playbook) -> Self {
+    pub fn with_holds(self, holds: &Holds, playbook: &Playbook) -> Self {
         if *self.channel == *BILLING || self.purpose.as_deref() == Some(ORDER) {
             return self;
         }
-        let about = self.offer.as_ref().and_then(|offer| playbook.offer(offer));
-        let marks = HoldMarks {
+        let offer = self.offer.as_ref().and_then(|offer| playbook.offer(offer));
+        let hold_attributes = HoldMarks {
             channel: Name::clone(&self.channel),
             offer: self.offer.clone(),
-            campaign: about.and_then(|offer| offer.campaign()).cloned(),
+            campaign: offer.and_then(|offer| offer.campaign()).cloned(),
             journeys: self.journey.iter().cloned().collect(),
             run: self.run.clone(),
             needs_consent: self.purpose.as_deref().is_some_and(needs_consent),
             customer: Vec::new(),
         };
         let deadline = self.run.as_ref().and_then(|run| holds.deadline(run));
-        match holds.against(&marks) {
+        match holds.against(&hold_attributes) {
             Some(hold) => PendingDispatch {
                 reason: WaitReason::Held,
                 last_error: Some(hold.description().into()),
                 ..self
             },
-            None if self.contact_id.is_none() && deadline.is_some_and(|one| one.at <= self.next_at) => {
+            None if self.contact_id.is_none()
+                && deadline.is_some_and(|deadline| deadline.at <= self.next_at) =>
+            {
                 PendingDispatch { last_error: Some(RUN_ENDED_DETAIL.into()), ..self }
             }
             None => self,
         }
     }
 
-    fn of_order(order: &Order) -> Self {
-        let kept_back = order.reason.as_deref().and_then(KeptBack::of);
+    fn from_order(order: &Order) -> Self {
+        let delay = order.reason.as_deref().and_then(DelayReason::parse);
         let reason = match &order.reason {
             None => WaitReason::InFlight,
-            Some(_) => kept_back.map_or(WaitReason::Retry, KeptBack::reason),
+            Some(_) => delay.map_or(WaitReason::Retry, DelayReason::to_wait_reason),
         };
         PendingDispatch {
             contact_id: Some(order.key.to_string()),
             channel: Name::clone(&order.channel),
             purpose: Some(ORDER.into()),
             offer: order.offer.clone(),
-            journey: order.journey.as_ref().map(|way| Name::clone(&way.journey)),
+            journey: order.journey.as_ref().map(|journey_ref| Name::clone(&journey_ref.journey)),
             run: None,
             origin: None,
             since: order.made_at,
@@ -276,11 +287,11 @@ impl PendingDispatch {
         }
     }
 
-    fn of_instruction((place, pending): (usize, &PendingInstruction)) -> Self {
-        let kept_back = pending.last_error.as_deref().and_then(KeptBack::of);
-        let reason = match (place, &pending.last_error) {
+    fn from_instruction((ix, pending): (usize, &PendingInstruction)) -> Self {
+        let delay = pending.last_error.as_deref().and_then(DelayReason::parse);
+        let reason = match (ix, &pending.last_error) {
             (0, None) => WaitReason::InFlight,
-            (0, Some(_)) => kept_back.map_or(WaitReason::Retry, KeptBack::reason),
+            (0, Some(_)) => delay.map_or(WaitReason::Retry, DelayReason::to_wait_reason),
             _ => WaitReason::InOrder,
         };
         PendingDispatch {

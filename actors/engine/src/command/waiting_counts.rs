@@ -15,7 +15,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::collections::BTreeMap;
 
-/// The sections that determine what waits. Decoded lazily.
+/// The sections that determine the waiting messages. Decoded lazily.
 pub(super) struct QueueState {
     outbox: Section<OutboxWithDrafts>,
     contacts: Section<ContactHistory>,
@@ -28,7 +28,7 @@ impl Customer {
 
     /// Whether a message of a campaign or a journey waits.
     pub(super) fn has_counted_waiting(&self) -> bool {
-        waiting(&self.outbox, &self.contacts).next().is_some()
+        waiting_origins(&self.outbox, &self.contacts).next().is_some()
     }
 
     pub(super) fn count_waiting(&self, before: &QueueState, now: Timestamp, outcome: &mut Outcome) {
@@ -36,17 +36,19 @@ impl Customer {
             return;
         }
         let mut changes = BTreeMap::<(Name, Option<&Name>), i32>::new();
-        let earlier = waiting(&before.outbox, &before.contacts).map(|origin| (origin, -1));
-        for (origin, change) in waiting(&self.outbox, &self.contacts).map(|origin| (origin, 1)).chain(earlier)
+        let earlier = waiting_origins(&before.outbox, &before.contacts).map(|origin| (origin, -1));
+        for (origin, change) in
+            waiting_origins(&self.outbox, &self.contacts).map(|origin| (origin, 1)).chain(earlier)
         {
-            *changes.entry((origin.to_string().into(), origin.run().map(|of| &of.run))).or_default() +=
-                change;
+            *changes
+                .entry((origin.to_string().into(), origin.run().map(|run_round| &run_round.run)))
+                .or_default() += change;
         }
         for ((origin, campaign), change) in changes.into_iter().filter(|(_, change)| *change != 0) {
-            let is_of_origin = |fact: &&mut Fact| {
+            let has_same_origin = |fact: &&mut Fact| {
                 fact.body.text("origin") == Some(&origin) && fact.body.text("campaign") == campaign
             };
-            if let Some(fact) = outcome.facts.iter_mut().rfind(is_of_origin) {
+            if let Some(fact) = outcome.facts.iter_mut().rfind(has_same_origin) {
                 fact.body = std::mem::take(&mut fact.body).with("waiting", f64::from(change));
                 continue;
             }
@@ -58,12 +60,13 @@ impl Customer {
 }
 
 /// The origin of each waiting message. One that a receipt has proved sent no longer waits, even while it is still queued.
-fn waiting<'a>(
+fn waiting_origins<'a>(
     outbox: &'a Outbox,
     contacts: &'a Section<ContactHistory>,
 ) -> impl Iterator<Item = &'a Origin> {
     let queued = outbox.waiting().filter_map(move |message| contacts.get(&message.contact_id));
-    let messages = queued.filter(|contact| contact.sent_at.is_none()).filter_map(|one| one.origin.as_ref());
+    let messages =
+        queued.filter(|contact| contact.sent_at.is_none()).filter_map(|contact| contact.origin.as_ref());
     let requests = outbox.deferred().filter_map(|deferred| deferred.question.made_by.as_deref());
     messages.chain(requests).filter(|origin| matches!(origin, Origin::Campaign(_) | Origin::Journey { .. }))
 }

@@ -10,7 +10,7 @@ use playbook::base::value::Name;
 use playbook::{Playbook, TagValue};
 use serde::{Deserialize, Serialize};
 
-/// Addresses kept for one customer at most, of all channels together.
+/// Maximum addresses stored per customer, across all channels.
 const ADDRESSES_MAX: usize = 32;
 
 /// An address that a channel has sent to.
@@ -32,18 +32,19 @@ impl UsedAddresses {
         self.0.is_empty()
     }
 
-    /// Where the contact went that was reserved at this time.
-    pub fn of_contact(&self, channel: &str, reserved_at: Timestamp) -> Option<&str> {
-        let used = self.0.iter().rfind(|one| *one.channel == *channel && one.since <= reserved_at)?;
+    /// The address used by the contact that was reserved at this time.
+    pub fn for_contact(&self, channel: &str, reserved_at: Timestamp) -> Option<&str> {
+        let used =
+            self.0.iter().rfind(|existing| *existing.channel == *channel && existing.since <= reserved_at)?;
         Some(&used.address)
     }
 
     /// Adds an address. Returns the evicted addresses that no longer occur in the list.
     pub(crate) fn add(&mut self, used: UsedAddress) -> Vec<String> {
-        self.0.insert(self.0.partition_point(|one| one.since <= used.since), used);
+        self.0.insert(self.0.partition_point(|existing| existing.since <= used.since), used);
         let surplus = self.0.len().saturating_sub(ADDRESSES_MAX);
-        let mut dropped: Vec<String> = self.0.drain(..surplus).map(|one| one.address).collect();
-        dropped.retain(|address| self.0.iter().all(|one| one.address != *address));
+        let mut dropped: Vec<String> = self.0.drain(..surplus).map(|existing| existing.address).collect();
+        dropped.retain(|address| self.0.iter().all(|existing| existing.address != *address));
         dropped
     }
 
@@ -51,47 +52,47 @@ impl UsedAddresses {
     pub(crate) fn absorb(&mut self, other: &UsedAddresses) {
         for used in &other.0 {
             if !self.0.contains(used) {
-                self.0.insert(self.0.partition_point(|one| one.since <= used.since), used.clone());
+                self.0.insert(self.0.partition_point(|existing| existing.since <= used.since), used.clone());
             }
         }
     }
 }
 
-/// Where a channel reaches a customer now.
+/// A customer's current address on a channel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
-    /// As the gateway gets it.
-    pub written: String,
-    /// As it is compared.
+    /// The form passed to the gateway.
+    pub raw: String,
+    /// The form used for comparison.
     pub normalized: String,
 }
 
 impl Customer {
-    /// The customer's address on a channel with `to`. It needs no consent to profiling, and may be in a private tag. A value that
-    /// one of the channel's blocklists could not be checked for is no address.
+    /// The customer's address on a channel with `to`. It needs no consent to profiling, and may be in a private tag. Returns `None` for a
+    /// value that can't be checked against any of the channel's blocklists.
     pub fn address(&self, channel: &Name, playbook: &Playbook, now: Timestamp) -> Option<Address> {
-        let written = match playbook.address_source(channel)? {
+        let raw = match playbook.address_source(channel)? {
             AddressSource::Tag(tag) => match self.fresh_tag(tag, playbook, now)? {
                 TagValue::Text(text) => text.trim().to_owned(),
                 TagValue::Int(number) => number.to_string(),
                 _ => return None,
             },
-            AddressSource::Alias(kind) => self.newest_id_of(kind, playbook)?,
+            AddressSource::Alias(kind) => self.address_from_ids(kind, playbook)?,
         };
-        let (normalized, kind) = playbook.normalize_address(&written);
+        let (normalized, kind) = playbook.normalize_address(&raw);
         let mut lists = playbook.blocklists.iter().filter(|list| list.channels.contains(channel)).peekable();
         let can_be_checked = lists.peek().is_none() || lists.any(|list| Some(list.kind) == kind);
-        let is_text = (1..=ADDRESS_BYTES_MAX).contains(&written.len()) && !written.contains(char::is_control);
-        (can_be_checked && is_text).then_some(Address { written, normalized })
+        let is_well_formed = (1..=ADDRESS_BYTES_MAX).contains(&raw.len()) && !raw.contains(char::is_control);
+        (can_be_checked && is_well_formed).then_some(Address { raw, normalized })
     }
 
     /// Bare digits count as a phone number only where `aliases` says so: they may be a customer number. An anonymous id is never
     /// an address: any web page can choose one.
-    fn newest_id_of(&self, kind: AddressKind, playbook: &Playbook) -> Option<String> {
+    fn address_from_ids(&self, kind: AddressKind, playbook: &Playbook) -> Option<String> {
         let as_address = |id: &str| {
             let id = playbook.spelling(id).unwrap_or_else(|| id.to_owned());
-            let is_marked = kind == AddressKind::Email || id.starts_with('+') || id.contains(':');
-            kind.normalize(&id, playbook.phone_country()).filter(|_| is_marked)
+            let is_unambiguous = kind == AddressKind::Email || id.starts_with('+') || id.contains(':');
+            kind.normalize(&id, playbook.phone_country()).filter(|_| is_unambiguous)
         };
         as_address(self.id()).filter(|_| !self.is_visitor()).or_else(|| {
             let links = self.identity.links(&self.id).filter(|link| {

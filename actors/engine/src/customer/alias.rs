@@ -15,14 +15,15 @@ use serde_bytes::ByteBuf;
 
 /// The first byte of an alias record, well clear of snapshot versions.
 pub const ALIAS_VERSION: u8 = 0xA1;
-pub(crate) const WHAT: &str = "alias";
+pub(crate) const FORMAT_NAME: &str = "alias";
 
 /// A pointer from an additional id to its customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Alias {
     pub customer: CustomerId,
     pub(crate) line: Option<Name>,
-    pub(crate) proof: u64,
+    #[serde(rename = "proof")]
+    pub(crate) link_number: u64,
     pub(crate) since: Timestamp,
     /// Set if this id was a customer of its own before a merge.
     pub(crate) merged: Option<Merged>,
@@ -34,21 +35,22 @@ pub(crate) struct Merged {
     pub(crate) merge_id: Name,
     /// Whether the survivor has absorbed the state. No request is served until then.
     pub(crate) joined: bool,
-    pub(crate) kept: ByteBuf,
+    #[serde(rename = "kept")]
+    pub(crate) frozen_state: ByteBuf,
 }
 
 impl Alias {
-    /// The customer that it was before it was merged into another.
-    pub fn kept_customer(&self) -> Option<&[u8]> {
-        self.merged.as_ref().map(|merged| &merged.kept[..]).filter(|kept| !kept.is_empty())
+    /// The encoded state that this id's customer had before the merge.
+    pub fn pre_merge_state(&self) -> Option<&[u8]> {
+        self.merged.as_ref().map(|merged| &merged.frozen_state[..]).filter(|state| !state.is_empty())
     }
 
-    /// Reads an alias' entry.
+    /// Decodes an alias record.
     ///
     /// # Errors
-    /// [`Unreadable`] when it is damaged or of a newer version.
+    /// [`Unreadable`] if the record is corrupt or from a newer version.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Alias, Unreadable> {
-        msgpack::from_slice(&bytes[1..]).map_err(|error| Unreadable::new(WHAT, error))
+        msgpack::from_slice(&bytes[1..]).map_err(|error| Unreadable::new(FORMAT_NAME, error))
     }
 
     pub(crate) fn encode(&self) -> Snapshot {
@@ -59,8 +61,8 @@ impl Alias {
 
     /// A customer frozen for a merge keeps its timer, which completes the merge when it fires. Other aliases have no timer.
     pub(crate) fn next_due(&self, id: &CustomerId) -> Option<Timestamp> {
-        let waits = self.merged.as_ref().filter(|_| self.is_frozen())?;
-        Customer::decode(id, &waits.kept).ok()?.next_due()
+        let frozen = self.merged.as_ref().filter(|_| self.is_frozen())?;
+        Customer::decode(id, &frozen.frozen_state).ok()?.next_due()
     }
 
     /// Whether this is a customer whose merge is still pending.
@@ -70,6 +72,6 @@ impl Alias {
 
     /// The customer and line that it points to.
     pub fn pointer(&self) -> Pointer {
-        Pointer { customer: self.customer.clone(), line: self.line.clone(), proof: self.proof }
+        Pointer { customer: self.customer.clone(), line: self.line.clone(), proof: self.link_number }
     }
 }

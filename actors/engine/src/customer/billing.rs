@@ -27,7 +27,7 @@ pub struct Billing {
 /// A ledger entry as sent to billing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Instruction {
-    /// The id under which the ledger holds it.
+    /// The customer id under which the ledger stores the entry.
     pub holder: CustomerId,
     pub entry: LedgerEntry,
 }
@@ -70,7 +70,7 @@ impl Billing {
 
     /// When the head of the queue is due.
     pub fn next_at(&self) -> Option<Timestamp> {
-        self.waiting.first().map(|one| one.next_at)
+        self.waiting.first().map(|pending| pending.next_at)
     }
 
     /// The queue, in sending order.
@@ -82,32 +82,31 @@ impl Billing {
         let first = self.waiting.first();
         BillingState {
             waiting: self.waiting.len(),
-            attempts: first.map_or(0, |one| one.attempts),
-            last_error: first.and_then(|one| one.last_error.clone()),
+            attempts: first.map_or(0, |pending| pending.attempts),
+            last_error: first.and_then(|pending| pending.last_error.clone()),
         }
     }
 
-    /// Enqueues an instruction.
-    pub fn wait(&mut self, instruction: Instruction, now: Timestamp) {
+    pub fn enqueue(&mut self, instruction: Instruction, now: Timestamp) {
         self.waiting.push(PendingInstruction { instruction, attempts: 0, next_at: now, last_error: None });
     }
 
     /// Appends a merged customer's queue. Nothing is dropped, so the limit may be exceeded.
     pub fn absorb(&mut self, other: &Billing) {
-        for one in &other.waiting {
-            if !self.waiting.iter().any(|known| known.instruction == one.instruction) {
-                self.waiting.push(one.clone());
+        for pending in &other.waiting {
+            if !self.waiting.iter().any(|existing| existing.instruction == pending.instruction) {
+                self.waiting.push(pending.clone());
             }
         }
     }
 
     /// Clears the queue after an unmerge: the survivor sends it.
-    pub fn leave_to_other(&mut self) {
+    pub fn clear_after_unmerge(&mut self) {
         self.waiting.clear();
     }
 
-    pub(crate) fn place(&self, key: &str) -> Option<usize> {
-        self.waiting.iter().position(|one| one.instruction.key() == key)
+    pub(crate) fn position(&self, key: &str) -> Option<usize> {
+        self.waiting.iter().position(|pending| pending.instruction.key() == key)
     }
 }
 

@@ -24,18 +24,19 @@ pub const RECORDS_MAX: usize = 512;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Consents {
     records: Vec<ConsentRecord>,
-    /// Consents that may be another person's. They stopped counting when a wrong merge was undone, and are kept to prove
-    /// what was sent on them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    given_back: Vec<ConsentRecord>,
+    /// Grants that may belong to another person. They were deactivated when a wrong merge was undone, and are kept as proof for the
+    /// messages sent under them.
+    #[serde(rename = "given_back", default, skip_serializing_if = "Vec::is_empty")]
+    deactivated: Vec<ConsentRecord>,
 }
 
 impl Consents {
     /// Whether messages of this purpose may go by this channel now.
     pub fn permits(&self, purpose: &str, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
         !needs_consent(purpose)
-            || self.granted(purpose, channel, now)
-            || bases.of(purpose).is_some() && !self.about(purpose, channel).any(|record| objects(record, now))
+            || self.is_granted(purpose, channel, now)
+            || bases.of(purpose).is_some()
+                && !self.records_for(purpose, channel).any(|record| forbids(record, now))
     }
 
     /// Whether tags may be used to decide.
@@ -48,9 +49,9 @@ impl Consents {
         self.permits(LOCATION, ANY_CHANNEL, bases, now)
     }
 
-    /// Whether what was consented to under this purpose, whatever the channel, may be kept and used.
+    /// Whether data collected for this purpose may be stored and used, regardless of channel.
     pub fn permits_use(&self, purpose: &str, now: Timestamp) -> bool {
-        self.granted(purpose, ANY_CHANNEL, now)
+        self.is_granted(purpose, ANY_CHANNEL, now)
     }
 
     /// All records, oldest first.
@@ -73,153 +74,169 @@ impl Consents {
     }
 
     /// Whether the record is not a duplicate.
-    pub fn is_news(&self, record: &ConsentRecord) -> bool {
+    pub fn is_new(&self, record: &ConsentRecord) -> bool {
         !self.records.contains(record)
     }
 
     /// Inserts a record in time order. The latest `at` wins, and on a tie the most restrictive, so arrival order is irrelevant.
     pub fn add(&mut self, record: ConsentRecord) {
-        let place = self.records.partition_point(|other| weight(other) <= weight(&record));
-        self.records.insert(place, record);
+        let ix = self.records.partition_point(|other| precedence(other) <= precedence(&record));
+        self.records.insert(ix, record);
     }
 
     /// The oldest opt-out that an undated grant would wrongly override if it were dated now: a withdrawal, or a denial from
     /// another source. Resending an old grant is not fresh consent.
-    pub fn standing_against(&self, undated: &ConsentRecord) -> Option<&ConsentRecord> {
-        let may_undo = |no: &ConsentRecord| no.state == ConsentState::Denied && no.source == undated.source;
-        let is_no = |one: &&ConsentRecord| {
-            matches!(one.state, ConsentState::Denied | ConsentState::Withdrawn) && !may_undo(one)
+    pub fn prevailing_opt_out(&self, undated: &ConsentRecord) -> Option<&ConsentRecord> {
+        let may_undo = |opt_out: &ConsentRecord| {
+            opt_out.state == ConsentState::Denied && opt_out.source == undated.source
         };
-        let is_of_one = !is_same_word(&undated.channel, ANY_CHANNEL);
-        let is_undone = |no: &ConsentRecord| {
+        let is_binding_opt_out = |record: &&ConsentRecord| {
+            matches!(record.state, ConsentState::Denied | ConsentState::Withdrawn) && !may_undo(record)
+        };
+        let is_channel_specific = !is_same_word(&undated.channel, ANY_CHANNEL);
+        let is_undone = |opt_out: &ConsentRecord| {
             let reaches = |channel: &str| {
-                covers(channel, &no.channel) || is_of_one && covers(channel, &undated.channel)
+                covers(channel, &opt_out.channel) || is_channel_specific && covers(channel, &undated.channel)
             };
-            self.records.iter().any(|one| {
-                one.state == ConsentState::Granted
-                    && weight(one) > weight(no)
-                    && is_same_word(&one.purpose, &no.purpose)
-                    && reaches(&one.channel)
+            self.records.iter().any(|record| {
+                record.state == ConsentState::Granted
+                    && precedence(record) > precedence(opt_out)
+                    && is_same_word(&record.purpose, &opt_out.purpose)
+                    && reaches(&record.channel)
             })
         };
-        let meets = |no: &&ConsentRecord| {
-            is_same_word(&no.purpose, &undated.purpose)
-                && (covers(&no.channel, &undated.channel) || covers(&undated.channel, &no.channel))
+        let overlaps = |opt_out: &&ConsentRecord| {
+            is_same_word(&opt_out.purpose, &undated.purpose)
+                && (covers(&opt_out.channel, &undated.channel) || covers(&undated.channel, &opt_out.channel))
         };
-        self.records.iter().filter(is_no).filter(meets).find(|no| !is_undone(no))
+        self.records.iter().filter(is_binding_opt_out).filter(overlaps).find(|opt_out| !is_undone(opt_out))
     }
 
     /// The grants, one per purpose, that STOP revoked on this channel and that have not been superseded since. Where a default
     /// basis applied, the STOP record takes the grant's place.
-    pub fn taken_by_stop(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> Vec<&ConsentRecord> {
-        let stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
-        let mut taken: Vec<&ConsentRecord> = Vec::new();
+    pub fn revoked_by_stop(
+        &self,
+        channel: &str,
+        bases: &DefaultBases,
+        now: Timestamp,
+    ) -> Vec<&ConsentRecord> {
+        let stops =
+            self.records.iter().filter(|record| is_stop(record) && is_same_word(&record.channel, channel));
+        let mut revoked: Vec<&ConsentRecord> = Vec::new();
         for stop in stops {
-            let said = || self.about(&stop.purpose, channel);
-            let is_last = said().max_by_key(|one| weight(one)).is_some_and(is_stop);
-            let others = || said().filter(|one| !is_stop(one));
+            let applicable = || self.records_for(&stop.purpose, channel);
+            let is_last = applicable().max_by_key(|record| precedence(record)).is_some_and(is_stop);
+            let others = || applicable().filter(|record| !is_stop(record));
             let was_granted = others()
-                .max_by_key(|one| weight(one))
-                .filter(|one| one.state == ConsentState::Granted && !objects(one, now));
-            let had_default = bases.of(&stop.purpose).is_some() && !others().any(|one| objects(one, now));
+                .max_by_key(|record| precedence(record))
+                .filter(|record| record.state == ConsentState::Granted && !forbids(record, now));
+            let had_default =
+                bases.of(&stop.purpose).is_some() && !others().any(|record| forbids(record, now));
             if let Some(grant) = was_granted.or(had_default.then_some(stop)).filter(|_| is_last)
-                && !taken.iter().any(|one| is_same_word(&one.purpose, &grant.purpose))
+                && !revoked.iter().any(|record| is_same_word(&record.purpose, &grant.purpose))
             {
-                taken.push(grant);
+                revoked.push(grant);
             }
         }
-        taken
+        revoked
     }
 
     /// Whether the customer wrote STOP after this time.
     pub fn has_stop_after(&self, at: Timestamp) -> bool {
-        self.records.iter().any(|one| is_stop(one) && one.at > at)
+        self.records.iter().any(|record| is_stop(record) && record.at > at)
     }
 
     /// Whether a START restored a consent after this time.
     pub fn has_start_after(&self, at: Timestamp) -> bool {
-        self.records.iter().any(|one| one.state == ConsentState::Granted && is_reply(one) && one.at > at)
+        self.records
+            .iter()
+            .any(|record| record.state == ConsentState::Granted && is_reply(record) && record.at > at)
     }
 
     /// Whether a consent that a STOP withdrew on this channel was granted again after `since`. Only such a grant is known to be
     /// new: an undated one never overrides the customer's own STOP.
     pub fn has_resubscribed(&self, channel: &str, since: Timestamp) -> bool {
-        let mut stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
+        let mut stops =
+            self.records.iter().filter(|record| is_stop(record) && is_same_word(&record.channel, channel));
         stops.any(|stop| {
-            self.about(&stop.purpose, channel)
-                .any(|one| one.state == ConsentState::Granted && one.at > since.max(stop.at))
+            self.records_for(&stop.purpose, channel)
+                .any(|record| record.state == ConsentState::Granted && record.at > since.max(stop.at))
         })
     }
 
-    /// The time of the latest grant that an opt-out has to end although it is dated after `now`: its sender's clock ran ahead.
-    pub fn grant_ahead_of(&self, opt_out: &ConsentRecord, now: Timestamp) -> Option<Timestamp> {
-        let ahead = self.records.iter().filter(|one| one.state == ConsentState::Granted && one.at > now);
-        let overlaps = |one: &ConsentRecord| {
-            covers(&one.channel, &opt_out.channel) || covers(&opt_out.channel, &one.channel)
+    /// The time of the latest grant dated after `now`, due to its sender's clock skew, that this opt-out must override.
+    pub fn latest_future_grant(&self, opt_out: &ConsentRecord, now: Timestamp) -> Option<Timestamp> {
+        let future_grants =
+            self.records.iter().filter(|record| record.state == ConsentState::Granted && record.at > now);
+        let overlaps = |record: &ConsentRecord| {
+            covers(&record.channel, &opt_out.channel) || covers(&opt_out.channel, &record.channel)
         };
-        ahead
-            .filter(|one| is_same_word(&one.purpose, &opt_out.purpose) && overlaps(one))
-            .map(|one| one.at)
+        future_grants
+            .filter(|record| is_same_word(&record.purpose, &opt_out.purpose) && overlaps(record))
+            .map(|record| record.at)
             .max()
     }
 
     /// The missing records implied by opt-outs on channels that the playbook does not declare.
-    pub fn unheeded(&self, words: &Vocabulary) -> Vec<ConsentRecord> {
-        let named = self.records.iter().filter(|record| !words.purposes.lacks(&record.purpose));
-        named.flat_map(|record| words.meanings(record, &[])).filter(|meant| self.is_news(meant)).collect()
+    pub fn missing_implied_opt_outs(&self, vocabulary: &Vocabulary) -> Vec<ConsentRecord> {
+        let declared = self.records.iter().filter(|record| !vocabulary.purposes.lacks(&record.purpose));
+        declared
+            .flat_map(|record| vocabulary.meanings(record, &[]))
+            .filter(|implied| self.is_new(implied))
+            .collect()
     }
 
     /// Adds the new records and returns the grants among them.
     pub fn absorb<'a>(&mut self, records: impl Iterator<Item = &'a ConsentRecord>) -> Vec<ConsentRecord> {
-        let news: Vec<&ConsentRecord> = records.filter(|record| self.is_news(record)).collect();
-        for record in &news {
+        let new_records: Vec<&ConsentRecord> = records.filter(|record| self.is_new(record)).collect();
+        for record in &new_records {
             self.add((*record).clone());
         }
-        news.into_iter().filter(|record| record.state == ConsentState::Granted).cloned().collect()
+        new_records.into_iter().filter(|record| record.state == ConsentState::Granted).cloned().collect()
     }
 
     /// Deactivates grants that another person gave.
-    pub fn give_back(&mut self, grants: &[ConsentRecord]) {
+    pub fn deactivate(&mut self, grants: &[ConsentRecord]) {
         self.records.retain(|record| !grants.contains(record));
         for grant in grants {
-            if !self.given_back.contains(grant) {
-                self.given_back.push(grant.clone());
+            if !self.deactivated.contains(grant) {
+                self.deactivated.push(grant.clone());
             }
         }
-        let surplus = self.given_back.len().saturating_sub(RECORDS_MAX);
-        self.given_back.drain(..surplus);
+        let surplus = self.deactivated.len().saturating_sub(RECORDS_MAX);
+        self.deactivated.drain(..surplus);
     }
 
     /// Grants that were deactivated because another person gave them.
-    pub fn given_back(&self) -> &[ConsentRecord] {
-        &self.given_back
+    pub fn deactivated(&self) -> &[ConsentRecord] {
+        &self.deactivated
     }
 
     /// A denial applies immediately, even if the sender's clock runs ahead.
-    fn granted(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
-        self.about(purpose, channel)
+    fn is_granted(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
+        self.records_for(purpose, channel)
             .filter(|record| record.at <= now || record.state != ConsentState::Granted)
-            .max_by_key(|record| weight(record))
-            .is_some_and(|record| record.state == ConsentState::Granted && !objects(record, now))
+            .max_by_key(|record| precedence(record))
+            .is_some_and(|record| record.state == ConsentState::Granted && !forbids(record, now))
     }
 
     /// The records that apply to a purpose on a channel.
-    fn about<'a>(&'a self, purpose: &str, channel: &str) -> impl Iterator<Item = &'a ConsentRecord> {
+    fn records_for<'a>(&'a self, purpose: &str, channel: &str) -> impl Iterator<Item = &'a ConsentRecord> {
         self.records
             .iter()
-            .filter(move |one| is_same_word(&one.purpose, purpose) && covers(&one.channel, channel))
+            .filter(move |record| is_same_word(&record.purpose, purpose) && covers(&record.channel, channel))
     }
 }
 
-/// Whether a record speaks against its purpose: an opt-out, or a grant that has expired.
-fn objects(record: &ConsentRecord, now: Timestamp) -> bool {
+/// Whether a record forbids its purpose: an opt-out, or an expired grant.
+fn forbids(record: &ConsentRecord, now: Timestamp) -> bool {
     record.state.is_opt_out()
         || record.state == ConsentState::Granted && record.expires_at.is_some_and(|end| end <= now)
 }
 
-/// Whether a record for `said_of` applies to `channel`.
-fn covers(said_of: &str, channel: &str) -> bool {
-    is_same_word(said_of, channel) || is_same_word(said_of, ANY_CHANNEL)
+/// Whether a record for `record_channel` applies to `channel`.
+fn covers(record_channel: &str, channel: &str) -> bool {
+    is_same_word(record_channel, channel) || is_same_word(record_channel, ANY_CHANNEL)
 }
 
 /// Source prefix of consents from a text reply. The text's id follows.
@@ -234,14 +251,14 @@ fn is_reply(record: &ConsentRecord) -> bool {
 }
 
 /// Sort key: time, then restrictiveness. A grant that expires sooner is more restrictive.
-fn weight(record: &ConsentRecord) -> (Timestamp, u8, Reverse<Timestamp>) {
-    let no = match record.state {
+fn precedence(record: &ConsentRecord) -> (Timestamp, u8, Reverse<Timestamp>) {
+    let restrictiveness = match record.state {
         ConsentState::Granted => 0,
         ConsentState::Unknown => 1,
         ConsentState::Denied => 2,
         ConsentState::Withdrawn => 3,
     };
-    (record.ordered_at(), no, Reverse(record.expires_at.unwrap_or(Timestamp::from_ms(i64::MAX))))
+    (record.ordered_at(), restrictiveness, Reverse(record.expires_at.unwrap_or(Timestamp::from_ms(i64::MAX))))
 }
 
 #[cfg(test)]
@@ -294,14 +311,14 @@ mod tests {
 
     #[test]
     fn an_opt_out_applies_in_any_spelling_of_channel_and_purpose() {
-        let shouted = |channel: &str| ConsentRecord {
+        let capitalised_opt_out = |channel: &str| ConsentRecord {
             purpose: "Marketing".into(),
             ..record(channel, ConsentState::Withdrawn, 5, None)
         };
         for channel in ["SMS", "sms", "Any"] {
-            check(&[record("sms", ConsentState::Granted, 1, None), shouted(channel)], 10, false);
+            check(&[record("sms", ConsentState::Granted, 1, None), capitalised_opt_out(channel)], 10, false);
         }
-        check(&[record("sms", ConsentState::Granted, 1, None), shouted("email")], 10, true);
+        check(&[record("sms", ConsentState::Granted, 1, None), capitalised_opt_out("email")], 10, true);
     }
 
     #[test]

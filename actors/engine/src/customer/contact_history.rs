@@ -3,16 +3,15 @@
 //! A contact reserves its cap slot in the turn that decides. Receipts may be reordered or duplicated, so the state is a function
 //! of the set of receipts. For frequency caps, see `crate::decision::contact_policy`.
 
-mod answers;
+mod responses;
 mod history;
-mod older;
-mod findings;
+mod packed_contacts;
+mod summary;
 
-pub use findings::{CapFinding, ContactFindings, ContactPressure};
 pub use history::ContactHistory;
 pub(in crate::customer) use history::PlainContacts;
 use learning::Outcomes;
-pub use older::ContactEntry;
+pub use packed_contacts::ContactEntry;
 use playbook::base::decision_request::Direction;
 use playbook::base::msgpack;
 use playbook::base::origin::Origin;
@@ -22,6 +21,7 @@ use playbook::base::value::Name;
 use playbook::base::word::Word;
 pub use playbook::fields::{EXTERNAL, MESSAGE};
 use serde::{Deserialize, Serialize};
+pub use summary::{CapSummary, ContactPressure, ContactSummary};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Contact {
@@ -39,13 +39,14 @@ pub struct Contact {
     pub direction: Direction,
     /// When the slot was taken.
     pub reserved_at: Timestamp,
-    /// It must not be sent at or after this.
+    /// The message must not be sent at or after this time.
     pub expires_at: Timestamp,
-    /// The earliest moment by which it had certainly been sent, as far as is known.
+    /// The earliest time by which the message is known to have been sent.
     pub sent_at: Option<Timestamp>,
     /// Caps that read tags and matched when the slot was taken.
     pub matched_caps: Vec<Name>,
-    heard: ReceivedReceipts,
+    #[serde(rename = "heard")]
+    receipts: ReceivedReceipts,
     /// The target line; `None`: any.
     #[serde(default)]
     pub line: Option<Name>,
@@ -56,17 +57,17 @@ pub struct Contact {
     #[serde(default)]
     pub units: Vec<Unit>,
     /// The response window, if the playbook set one.
-    #[serde(default)]
-    pub answer_within_ms: Option<i64>,
-    /// `None`: it was made before origins were recorded.
+    #[serde(rename = "answer_within_ms", default)]
+    pub response_window_ms: Option<i64>,
+    /// `None` for a contact created before origins were recorded.
     #[serde(default)]
     pub origin: Option<Origin>,
-    /// `None`: it is inbound, or has no origin.
+    /// `None` for an inbound contact, or one without an origin.
     #[serde(default)]
     pub charge: Option<Charge>,
 }
 
-/// What a message costs once it is sent.
+/// The cost of a message, incurred when it is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Charge {
     /// The parts of an SMS; 1 for any other message.
@@ -94,13 +95,13 @@ impl ReceivedReceipts {
         self.0 != before
     }
 
-    /// A failure, an expiry or a cancellation gives the slot back, unless the contact reached the customer after all.
-    fn gave_slot_back(self) -> bool {
-        let back = [ResponseKind::Failed, ResponseKind::Expired, ResponseKind::Cancelled];
-        back.iter().any(|kind| self.has(*kind)) && !self.arrived()
+    /// A failure, expiry or cancellation releases the slot, unless the message reached the customer anyway.
+    fn has_released_slot(self) -> bool {
+        let releasing_kinds = [ResponseKind::Failed, ResponseKind::Expired, ResponseKind::Cancelled];
+        releasing_kinds.iter().any(|kind| self.has(*kind)) && !self.has_arrived()
     }
 
-    fn arrived(self) -> bool {
+    fn has_arrived(self) -> bool {
         use ResponseKind::{Accepted, Clicked, Delivered, Rejected, Seen};
         [Delivered, Seen, Clicked, Accepted, Rejected].iter().any(|kind| self.has(*kind))
     }
@@ -126,22 +127,22 @@ impl ReceivedReceipts {
 pub struct ContactProgress {
     /// When the slot was taken.
     pub reserved_at: Timestamp,
-    /// It must not be sent at or after this.
+    /// The message must not be sent at or after this time.
     pub expires_at: Timestamp,
-    /// The earliest moment by which it had certainly been sent, as far as is known.
+    /// The earliest time by which the message is known to have been sent.
     pub sent_at: Option<Timestamp>,
-    heard: ReceivedReceipts,
+    receipts: ReceivedReceipts,
 }
 
 impl ContactProgress {
     /// Whether it occupies a cap slot. Only a receipt releases the slot, so a gateway without receipts cannot cause a cap to be
     /// exceeded.
     pub fn holds_slot(self) -> bool {
-        !self.heard.gave_slot_back()
+        !self.receipts.has_released_slot()
     }
 
-    pub fn accepted(self) -> bool {
-        self.heard.has(ResponseKind::Accepted)
+    pub fn is_accepted(self) -> bool {
+        self.receipts.has(ResponseKind::Accepted)
     }
 
     /// The earliest and latest possible send time, inclusive. Only a `Sent` receipt gives the exact time; others give an upper
@@ -149,7 +150,7 @@ impl ContactProgress {
     pub fn span(self) -> (Timestamp, Timestamp) {
         let last = self.expires_at.plus_ms(-1).max(self.reserved_at);
         match self.sent_at {
-            Some(sent_at) if self.heard.has(ResponseKind::Sent) => (sent_at, sent_at),
+            Some(sent_at) if self.receipts.has(ResponseKind::Sent) => (sent_at, sent_at),
             Some(sent_by) => (self.reserved_at, sent_by.min(last)),
             None => (self.reserved_at, last),
         }
@@ -179,17 +180,17 @@ pub struct Reservation {
     pub provider: Option<Name>,
     pub direction: Direction,
     pub at: Timestamp,
-    /// It must not be sent at or after this.
+    /// The message must not be sent at or after this time.
     pub expires_at: Timestamp,
     /// Caps that read tags and match.
     pub matched_caps: Vec<Name>,
     /// Units reserved from global caps.
     pub units: Vec<Unit>,
     /// The response window, if the playbook sets one.
-    pub answer_within_ms: Option<i64>,
+    pub response_window_ms: Option<i64>,
 }
 
-/// What a contact is about: an offer, a journey's message, or a campaign of another tool.
+/// The subject of a contact: an offer, a journey's message, or an external campaign.
 #[derive(Clone, Debug)]
 pub struct ContactSubject {
     /// The offer's id; the name of the journey or campaign where there is none.
@@ -216,34 +217,34 @@ impl From<&playbook::offer::Offer> for ContactSubject {
 }
 
 impl Contact {
-    /// Takes a slot.
-    pub fn reserve(reservation: Reservation, about: ContactSubject) -> Self {
+    /// Creates a contact in the reserved state.
+    pub fn reserve(reservation: Reservation, subject: ContactSubject) -> Self {
         Contact {
             id: reservation.id,
             decision_id: reservation.decision_id,
-            offer: about.offer,
-            family: about.family,
-            group: about.group,
-            owner: about.owner,
-            kind: about.kind,
+            offer: subject.offer,
+            family: subject.family,
+            group: subject.group,
+            owner: subject.owner,
+            kind: subject.kind,
             channel: reservation.channel,
-            purpose: about.purpose,
+            purpose: subject.purpose,
             direction: reservation.direction,
             reserved_at: reservation.at,
             expires_at: reservation.expires_at,
             sent_at: None,
             matched_caps: reservation.matched_caps,
-            heard: ReceivedReceipts::default(),
+            receipts: ReceivedReceipts::default(),
             line: reservation.line,
             provider: reservation.provider,
             units: reservation.units,
-            answer_within_ms: reservation.answer_within_ms,
+            response_window_ms: reservation.response_window_ms,
             origin: None,
             charge: None,
         }
     }
 
-    /// Who carries it: the channel's provider, or the channel itself.
+    /// The channel's provider, or else the channel itself.
     pub fn provider(&self) -> &Name {
         self.provider.as_ref().unwrap_or(&self.channel)
     }
@@ -251,12 +252,12 @@ impl Contact {
     /// Records a receipt or response. Times before the reservation are clamped to it.
     pub fn record(&mut self, kind: ResponseKind, at: Timestamp) -> ReceiptEffect {
         let at = at.max(self.reserved_at);
-        let first = self.heard.add(kind);
-        let earlier = proves_sent(kind) && self.sent_at.is_none_or(|known| at < known);
-        if earlier {
+        let is_first = self.receipts.add(kind);
+        let is_earlier = proves_sent(kind) && self.sent_at.is_none_or(|sent_at| at < sent_at);
+        if is_earlier {
             self.sent_at = Some(at);
         }
-        match (first, earlier) {
+        match (is_first, is_earlier) {
             (true, _) => ReceiptEffect::First,
             (false, true) => ReceiptEffect::EarlierThanKnown,
             (false, false) => ReceiptEffect::Duplicate,
@@ -265,22 +266,22 @@ impl Contact {
 
     /// Merges the receipts of another copy of this contact.
     fn absorb(&mut self, other: &Contact) {
-        self.heard.0 |= other.heard.0;
+        self.receipts.0 |= other.receipts.0;
         self.sent_at = match (self.sent_at, other.sent_at) {
-            (Some(one), Some(other)) => Some(one.min(other)),
-            (one, other) => one.or(other),
+            (Some(ours), Some(theirs)) => Some(ours.min(theirs)),
+            (ours, theirs) => ours.or(theirs),
         };
     }
 
     /// The global cap units that it holds: those whose window overlaps its possible send time.
     pub fn units_held(&self) -> impl Iterator<Item = &Unit> {
         let span = self.span();
-        self.units.iter().filter(move |unit| self.holds_slot() && unit.reached_by(span))
+        self.units.iter().filter(move |unit| self.holds_slot() && unit.overlaps(span))
     }
 
     pub fn progress(&self) -> ContactProgress {
-        let Contact { reserved_at, expires_at, sent_at, heard, .. } = *self;
-        ContactProgress { reserved_at, expires_at, sent_at, heard }
+        let Contact { reserved_at, expires_at, sent_at, receipts, .. } = *self;
+        ContactProgress { reserved_at, expires_at, sent_at, receipts }
     }
 
     /// Whether its slot is taken ([`ContactProgress::holds_slot`]).
@@ -289,7 +290,7 @@ impl Contact {
     }
 
     pub fn has_received(&self, kind: ResponseKind) -> bool {
-        self.heard.has(kind)
+        self.receipts.has(kind)
     }
 
     /// When it was, or may yet be, sent ([`ContactProgress::span`]).
@@ -300,10 +301,10 @@ impl Contact {
     /// The furthest state reached.
     pub fn state(&self, now: Timestamp) -> &'static str {
         use ResponseKind::{Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Seen, Sent};
-        let any = |kinds: &[ResponseKind]| kinds.iter().any(|kind| self.heard.has(*kind));
+        let any = |kinds: &[ResponseKind]| kinds.iter().any(|kind| self.receipts.has(*kind));
         if any(&[Clicked, Accepted]) {
             "clicked"
-        } else if any(&[Seen]) || self.heard.has(ResponseKind::Rejected) {
+        } else if any(&[Seen]) || self.receipts.has(ResponseKind::Rejected) {
             "seen"
         } else if any(&[Delivered]) {
             "delivered"
@@ -325,9 +326,9 @@ impl Contact {
     /// Its contribution to the outcome counts. It is an impression once sent, unless it never arrived. If the offer has a
     /// response window, an unanswered contact counts only after the window closes.
     pub fn outcomes(&self) -> Outcomes {
-        let one = |kind| i64::from(self.heard.has(kind));
-        let shown = self.sent_at.is_some() && self.holds_slot() && self.silent_at().is_none();
-        Outcomes::new(i64::from(shown), one(ResponseKind::Clicked), one(ResponseKind::Accepted))
+        let count = |kind| i64::from(self.receipts.has(kind));
+        let shown = self.sent_at.is_some() && self.holds_slot() && self.ignored_at().is_none();
+        Outcomes::new(i64::from(shown), count(ResponseKind::Clicked), count(ResponseKind::Accepted))
     }
 
     pub fn view(&self, now: Timestamp) -> ContactView {
@@ -339,7 +340,7 @@ impl Contact {
             line: self.line.clone(),
             state: self.state(now),
             at: self.reserved_at,
-            answer: self.answer(),
+            response: self.response(),
             title: None,
             journey: (*self.kind == *MESSAGE).then(|| Name::clone(&self.offer)),
             text: None,
@@ -349,14 +350,14 @@ impl Contact {
         }
     }
 
-    /// The contact as a row beside its customer.
+    /// Encodes the contact as a store row.
     pub fn to_row(&self) -> Vec<u8> {
         msgpack::to_vec(self)
     }
 
-    /// Whether something shows that it reached the customer.
+    /// Whether a receipt or response proves that the message reached the customer.
     pub fn has_arrived(&self) -> bool {
-        self.heard.arrived()
+        self.receipts.has_arrived()
     }
 }
 
@@ -389,39 +390,39 @@ impl Unit {
         self.cap.rsplit_once('/').is_some_and(|(_, hash)| hash.len() == 32)
     }
 
-    /// Whether a contact sent in this stretch of time (first and last moment) counts in the window.
-    pub fn reached_by(&self, (first, last): (Timestamp, Timestamp)) -> bool {
+    /// Whether the inclusive range of possible send times overlaps the unit's window.
+    pub fn overlaps(&self, (first, last): (Timestamp, Timestamp)) -> bool {
         self.from.is_none_or(|from| last >= from) && self.to.is_none_or(|to| first < to)
     }
 }
 
-/// A contact as read by a person.
+/// A contact in human-readable form.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct ContactView {
     pub contact_id: String,
     pub offer: Name,
     pub channel: Name,
     pub purpose: Name,
-    /// To which line; `None`: whichever.
+    /// The target line, or `None` for any line.
     pub line: Option<Name>,
     /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
     #[serde(deserialize_with = "playbook::base::word::known")]
     pub state: Word,
     /// When it was reserved.
     pub at: Timestamp,
-    /// What the customer answered: accepted, accepted_late, rejected or ignored; `None`: nothing yet.
-    #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
-    pub answer: Option<Word>,
+    /// The customer's response, if any: accepted, accepted_late, rejected or ignored.
+    #[serde(rename = "answer", default, deserialize_with = "playbook::base::word::known_if_any")]
+    pub response: Option<Word>,
     /// The offer's title in the active playbook; `None`: no such offer, or not looked up.
     #[serde(default)]
     pub title: Option<Name>,
-    /// The journey whose own message it is.
+    /// The sending journey, if this is a journey message.
     #[serde(default)]
     pub journey: Option<Name>,
     /// The text of a journey's message; `None`: it is in the offer's decision, or no longer known.
     #[serde(default)]
     pub text: Option<Name>,
-    /// By when it had been sent, as far as is known.
+    /// The earliest time by which the message is known to have been sent.
     #[serde(default)]
     pub sent_at: Option<Timestamp>,
     #[serde(default)]
@@ -453,11 +454,11 @@ mod tests {
             expires_at: Timestamp::from_ms(1000),
             sent_at: None,
             matched_caps: vec![],
-            heard: ReceivedReceipts::default(),
+            receipts: ReceivedReceipts::default(),
             line: None,
             provider: None,
             units: vec![],
-            answer_within_ms: None,
+            response_window_ms: None,
             origin: None,
             charge: None,
         }
@@ -496,22 +497,22 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_contact_keeps_its_slot_and_reads_as_expired() {
-        let silent = contact();
-        assert!(silent.holds_slot());
-        assert_eq!(silent.state(Timestamp::from_ms(999)), "reserved");
-        assert_eq!(silent.state(Timestamp::from_ms(1_000)), "expired");
+    fn a_contact_without_receipts_expires_but_keeps_its_slot() {
+        let unconfirmed = contact();
+        assert!(unconfirmed.holds_slot());
+        assert_eq!(unconfirmed.state(Timestamp::from_ms(999)), "reserved");
+        assert_eq!(unconfirmed.state(Timestamp::from_ms(1_000)), "expired");
     }
 
     #[test]
-    fn nothing_was_sent_before_it_was_reserved() {
+    fn send_time_is_clamped_to_the_reservation() {
         let mut contact = contact();
         contact.record(Sent, Timestamp::from_ms(-9_000_000));
         assert_eq!(contact.sent_at, Some(contact.reserved_at));
     }
 
     #[test]
-    fn a_receipt_of_reading_says_only_that_it_was_sent_before() {
+    fn a_read_receipt_only_bounds_the_send_time() {
         let check = |receipts: &[(ResponseKind, i64)], expected: (i64, i64)| {
             let mut contact = contact();
             for (kind, at) in receipts {

@@ -12,9 +12,9 @@ pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
 pub(crate) use place::CountedPlace;
 pub use programme::period_id;
 
+use crate::customer::experiments::Trials;
 use crate::customer::fact::FactFields;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
-use crate::customer::trials::Trials;
 use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
 use playbook::base::origin::RunRound;

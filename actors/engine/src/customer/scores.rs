@@ -12,7 +12,7 @@ impl Customer {
     pub(crate) fn score_again(&mut self, playbook: &Playbook, now: Timestamp) {
         for model in &playbook.models {
             if self.score(model, playbook, now) {
-                self.note_change(model.tag, playbook);
+                self.record_tag_change(model.tag, playbook);
             }
         }
     }

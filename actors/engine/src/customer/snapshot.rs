@@ -42,7 +42,7 @@ macro_rules! sections {
 
         /// A customer backed by these ranges. Decodes nothing.
         fn with_sections(id: &CustomerId, places: &SectionPlaces) -> Customer {
-            Customer { id: id.clone(), $($field: places.section($number)),+, stirred: ChangedTags::default() }
+            Customer { id: id.clone(), $($field: places.section($number)),+, pending_changes: ChangedTags::default() }
         }
 
         /// Decodes every section.
@@ -70,20 +70,20 @@ sections! {
     5 => refusals,
     6 => products,
     7 => recent,
-    8 => standing,
+    8 => recommendations,
     9 => decision_count,
     10 => swept_on,
     11 => identity,
-    12 => life,
+    12 => lifecycle,
     13 => feedback,
     16 => journeys,
     17 => plans,
     18 => overrides,
-    20 => exposures,
+    20 => impressions,
     23 => outbox,
     24 => hours,
     25 => billing,
-    26 => trials,
+    26 => experiments,
     28 => addresses,
     31 => targets,
     40 => log_chain,

@@ -258,7 +258,7 @@ mod tests {
             expires_at: at(1_000),
             matched_caps: Vec::new(),
             units: Vec::new(),
-            answer_within_ms: None,
+            response_window_ms: None,
         };
         let none = || Name::from("");
         let about = ContactSubject {

@@ -28,8 +28,8 @@ impl Customer {
         if !other.outbox.is_empty() {
             self.outbox.absorb(&other.outbox);
         }
-        if !other.trials.is_empty() {
-            self.trials.absorb(&other.trials);
+        if !other.experiments.is_empty() {
+            self.experiments.absorb(&other.experiments);
         }
         if !other.billing.is_empty() {
             self.billing.absorb(&other.billing);
@@ -47,15 +47,15 @@ impl Customer {
         if other.hours.count() > 0 {
             self.hours.absorb(&other.hours);
         }
-        if !other.exposures.is_empty() {
-            self.exposures.absorb(&other.exposures);
+        if !other.impressions.is_empty() {
+            self.impressions.absorb(&other.impressions);
         }
-        self.changed_for_decisions();
-        if other.standing.presented(now).next().is_some() {
-            self.standing.absorb_presented(&other.standing, now);
+        self.invalidate_recommendations();
+        if other.recommendations.presented(now).next().is_some() {
+            self.recommendations.absorb_presented(&other.recommendations, now);
         }
         let (mut taken, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));
-        let present = self.present(playbook, now);
+        let present = self.local_now(playbook, now);
         for tag in other.tags_known() {
             let as_of = other.known_at(tag);
             if as_of.is_none_or(|as_of| self.derivations.marks.outdate(tag, as_of)) {
@@ -89,13 +89,13 @@ impl Customer {
 
     /// Reverts the merged values that are unchanged since. Returns the other customer's products that were dropped while merged.
     pub(crate) fn give_up(&mut self, over: &MergeUndo, stacked: &mut [&mut MergeUndo]) -> Vec<Name> {
-        self.changed_for_decisions();
-        self.consents.give_back(&over.grants);
+        self.invalidate_recommendations();
+        self.consents.deactivate(&over.grants);
         let (Some(taken), Some(replaced)) = (over.taken(&self.id), over.replaced(&self.id)) else {
             return Vec::new();
         };
-        if self.life == taken.life {
-            *self.life = (*replaced.life).clone();
+        if self.lifecycle == taken.lifecycle {
+            *self.lifecycle = (*replaced.lifecycle).clone();
         }
         for later in stacked.iter_mut() {
             later.forget_replaced_life(&self.id, &taken, &replaced);
@@ -127,7 +127,7 @@ impl Customer {
             self.outbox.leave_to_other();
         }
         if !self.billing.is_empty() {
-            self.billing.leave_to_other();
+            self.billing.clear_after_unmerge();
         }
         if self.orders().all().iter().any(Order::is_open) {
             self.billing.orders.leave_to_other();
@@ -137,7 +137,7 @@ impl Customer {
             self.targets.0.clear();
         }
         self.journeys.leave(&survivor.journeys);
-        self.changed_for_decisions();
+        self.invalidate_recommendations();
         for product in lost {
             self.products.remove(product);
         }
@@ -198,12 +198,12 @@ impl Customer {
     /// Merges the life-cycle histories and updates the stage.
     fn unite_life(&mut self, other: &Customer, playbook: &Playbook, noted: [&mut Customer; 2]) {
         let [taken, replaced] = noted;
-        *replaced.life = (*self.life).clone();
-        let united = self.life.united(&other.life);
-        if united != *self.life {
-            *self.life = united;
+        *replaced.lifecycle = (*self.lifecycle).clone();
+        let united = self.lifecycle.united(&other.lifecycle);
+        if united != *self.lifecycle {
+            *self.lifecycle = united;
         }
-        *taken.life = (*self.life).clone();
+        *taken.lifecycle = (*self.lifecycle).clone();
         let Some(cycle) = &playbook.life_cycle else { return };
         if !taken.tags_known().contains(&cycle.tag) {
             replaced.take_tag(self, cycle.tag);
@@ -283,8 +283,8 @@ impl MergeUndo {
 
     fn forget_replaced_life(&mut self, id: &CustomerId, taken: &Customer, instead: &Customer) {
         let Some(mut replaced) = self.replaced(id) else { return };
-        if replaced.life == taken.life {
-            *replaced.life = (*instead.life).clone();
+        if replaced.lifecycle == taken.lifecycle {
+            *replaced.lifecycle = (*instead.lifecycle).clone();
             self.replaced = ByteBuf::from(replaced.encode());
         }
     }

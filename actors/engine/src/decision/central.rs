@@ -104,7 +104,7 @@ pub(crate) fn pressure(case: &Case<'_>) -> ContactPressure {
         if is_marketing && days < PRESSURE_DAYS && one.progress.holds_slot() {
             pressure.week += i64::from(days < 7);
             pressure.month += 1;
-            pressure.accepted += i64::from(one.progress.accepted());
+            pressure.accepted += i64::from(one.progress.is_accepted());
             pressure.days_since = pressure.days_since.min(days);
         }
     }

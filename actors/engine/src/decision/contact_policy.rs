@@ -101,7 +101,8 @@ fn counting<'a>(
     match cap.matches.reads_clock() {
         true => history.entries().filter(|one| counts(cap, one, words)).filter_map(taken).collect(),
         false => {
-            let of_cap = history.about(move |contact| counts(cap, &ContactEntry::of(contact), words));
+            let of_cap =
+                history.filter_by_subject(move |contact| counts(cap, &ContactEntry::of(contact), words));
             of_cap.filter_map(taken).collect()
         }
     }

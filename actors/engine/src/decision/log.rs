@@ -7,7 +7,7 @@ pub use crate::customer::log_chain::CHAIN_SPAN_MS;
 pub use frames::Frame;
 
 use crate::customer::Customer;
-use crate::customer::contact_history::{CapFinding, ContactFindings};
+use crate::customer::contact_history::{CapSummary, ContactSummary};
 use crate::decision::answer::Lineage;
 use crate::decision::blocklists::AddressCheck;
 use crate::decision::explanation::{Explanation, explain};
@@ -161,7 +161,7 @@ impl LoggedDecision {
     pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
         let (mut customer, mut moment) = self.before(customer, &active.playbook, &active.priors)?;
         moment.revision = Revision::active();
-        customer.changed_for_decisions();
+        customer.invalidate_recommendations();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &moment).decision)
     }
@@ -221,21 +221,21 @@ fn is_same_choice(one: &Decision, other: &Decision) -> bool {
 }
 
 /// What a decision found in the customer's contacts, where they are too many for the log.
-pub(crate) fn found_in_contacts(case: &Case<'_>, lineage: Option<&Lineage>) -> Option<ContactFindings> {
+pub(crate) fn found_in_contacts(case: &Case<'_>, lineage: Option<&Lineage>) -> Option<ContactSummary> {
     let contacts = &case.facts.customer.contacts;
     if contacts.len() <= CONTACTS_LOGGED_MAX {
         return None;
     }
     let counted = case.caps.iter().filter(|(cap, _)| !is_total(cap));
-    let finding = |used: &CapUse| CapFinding {
+    let finding = |used: &CapUse| CapSummary {
         cap: Name::clone(&used.id),
         used: used.used,
         next_free_at: used.next_free_at,
     };
-    Some(ContactFindings {
+    Some(ContactSummary {
         caps: counted.map(|(_, used)| finding(used)).collect(),
         off_limits: case.off_limits,
-        told: lineage.and_then(|lineage| lineage.told.clone()),
+        presented: lineage.and_then(|lineage| lineage.told.clone()),
         accepted: contacts.accepted_offers().into_iter().cloned().collect(),
         pressure: central::is_asked(case).then(|| central::pressure(case)),
     })

@@ -4,7 +4,7 @@
 //! new contact, subject to all contact limits. A journey may still send another offer.
 
 use crate::customer::Customer;
-use crate::customer::standing::PresentedOffer;
+use crate::customer::recommendations::PresentedOffer;
 use crate::decision::answer::Item;
 use crate::decision::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::context::CaseFacts;
@@ -26,7 +26,7 @@ pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, S
     let facts = &case.facts;
     let is_outbound = facts.request.direction == Direction::Outbound;
     let asked = |told: &PresentedOffer| !is_outbound || !asks_for_others(facts.customer, &told.first.offer);
-    facts.customer.standing.presented(facts.now).filter(|told| asked(told)).find_map(|told| {
+    facts.customer.recommendations.presented(facts.now).filter(|told| asked(told)).find_map(|told| {
         let ix = facts.playbook.offer_ix(&told.first.offer)?;
         let offer = &facts.playbook.offers[ix];
         let leads = may_still_have(case, offer)

@@ -77,7 +77,8 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
 /// quoted.
 pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
-    let mut told = facts.customer.standing.presented(facts.now).filter_map(|told| told.first.plan.as_ref());
+    let mut told =
+        facts.customer.recommendations.presented(facts.now).filter_map(|told| told.first.plan.as_ref());
     if let Some(told) = told.find(|told| told.plan == plan.id && told.line == facts.request.line) {
         return Some(told.clone());
     }
@@ -111,7 +112,7 @@ pub struct UsageFacts<'a, 'b> {
 impl Facts for UsageFacts<'_, '_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         let CaseFacts { customer, playbook, now, .. } = self.facts;
-        self.facts.tag(tag).filter(|_| !customer.lacks_a_month(tag, playbook, *now))
+        self.facts.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {

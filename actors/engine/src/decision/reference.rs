@@ -42,7 +42,7 @@ pub(crate) fn best_offer<'p>(
             untreated.tags = customer.tags.clone();
             untreated.derivations = customer.derivations.clone();
             untreated.consents = customer.consents.clone();
-            untreated.products.extend(customer.trials.results.baseline_products().iter().cloned());
+            untreated.products.extend(customer.experiments.results.baseline_products().iter().cloned());
             best(Case::new(&untreated, playbook, request, moment).consenting_to(opted_out_of(customer)))
         }
     };

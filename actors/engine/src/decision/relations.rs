@@ -38,7 +38,7 @@ pub fn check(relations: &Relations, facts: &CaseFacts<'_>) -> Result<(), Exclusi
 
 /// Owned, or accepted in a contact that is remembered. Without consent to profiling only what is owned counts.
 fn was_taken(id: &str, facts: &CaseFacts<'_>) -> bool {
-    facts.customer.owns(id) || (facts.basis == Basis::Full && facts.customer.contacts.accepted(id))
+    facts.customer.owns(id) || (facts.basis == Basis::Full && facts.customer.contacts.has_accepted(id))
 }
 
 /// The first of the listed offers that never stands in one list with this one. Offers are named by their places in the

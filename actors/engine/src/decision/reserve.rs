@@ -58,7 +58,7 @@ pub(crate) fn reserve(
                 expires_at: ends_at(case, offer).map_or(lives_until, |ends| ends.min(lives_until)),
                 matched_caps: asked_now.map(|cap| Name::clone(&cap.id)).collect(),
                 units: takings.iter().map(|taking| taking.unit.clone()).collect(),
-                answer_within_ms: offer.answer_within_ms(&decision.channel),
+                response_window_ms: offer.answer_within_ms(&decision.channel),
             },
             offer.into(),
         );

@@ -82,7 +82,7 @@ impl Trial {
         }
         trial.probability *= run.map_or(1.0, |run| 1.0 - f64::from(run.control_buckets) / BUCKETS as f64);
         let period = |at| arms::period(customer.id(), window_ms, at);
-        let last_at = customer.trials.results.open_trials.last_at(&trial.offer);
+        let last_at = customer.experiments.results.open_trials.last_at(&trial.offer);
         let is_first = last_at.is_none_or(|at| period(at) < period(moment.now));
         (is_first && trial.probability > 0.0 && trial.probability < 1.0).then_some(trial)
     }

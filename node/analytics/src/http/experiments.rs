@@ -6,8 +6,8 @@
 use actix_web::web;
 use engine::command::results::OFFERED;
 use engine::customer::Customer;
+use engine::customer::experiments::Trial;
 use engine::customer::results::ReportKind;
-use engine::customer::trials::Trial;
 use learning::active::Active;
 use learning::lift::TrialReach;
 use node_api::experiment::{ExperimentReport, ReportProgress, ReportQuery};
@@ -75,8 +75,8 @@ fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress
 /// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
 /// alone, and without learning there is none.
 fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> Option<TrialReach> {
-    let trial = customer.trials.of(report_id, arm).map(Trial::reached);
-    let results = &customer.trials.results;
+    let trial = customer.experiments.of(report_id, arm).map(Trial::reached);
+    let results = &customer.experiments.results;
     if results.group(ReportKind::Experiment, report_id).is_none_or(|group| **group != *arm) {
         return trial.filter(|_| !of.is_content_test());
     }

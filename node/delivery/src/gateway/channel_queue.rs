@@ -21,7 +21,7 @@ use actors::serving::span::{SpanKind, TraceSpan};
 use engine::command::at_most_once::AttemptClaim;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::send_and_retry::OutboundMessage;
-use engine::command::waiting::KeptBack;
+use engine::command::waiting::DelayReason;
 use engine::command::{Command, Reply};
 use engine::customer::orders::Order;
 use engine::decision::blocklists::BLOCKLISTED;
@@ -223,7 +223,7 @@ impl QueueWorker {
         if now >= queued.message.begin_by {
             // Queued too long: the customer must recheck whether it may be sent.
             metrics::count_message("too_late");
-            let why = KeptBack::NoFreePlace.sentence().to_owned();
+            let why = DelayReason::ConcurrencyLimit.as_str().to_owned();
             return self.report(queued, DispatchResult::NotSent { reason: why, not_before: None }, now).await;
         }
         if let Err(why) = self.check_still_wanted(&queued.message, now).await {
@@ -234,7 +234,7 @@ impl QueueWorker {
         if let Err(open_ms) = admitted {
             metrics::count_message("held_back");
             let not_before = Some(now.plus_ms(i64::try_from(open_ms).unwrap_or(i64::MAX)));
-            let why = KeptBack::GatewayFails.sentence().to_owned();
+            let why = DelayReason::GatewayFailing.as_str().to_owned();
             return self.report(queued, DispatchResult::NotSent { reason: why, not_before }, now).await;
         }
         let is_ready = route.kind.as_ref().map_or(Ok(()), |kind| kind.check_ready());

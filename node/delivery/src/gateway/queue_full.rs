@@ -5,7 +5,7 @@ use actors::serving::options::Clock;
 use engine::command::Command;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::send_and_retry::OutboundMessage;
-use engine::command::waiting::KeptBack;
+use engine::command::waiting::DelayReason;
 use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
 use node_runtime::routing::{Priority, Router};
@@ -58,7 +58,7 @@ impl UnsentInbox {
 }
 
 async fn report(router: Arc<Router>, clock: Clock, unsent: UnsentAttempt) {
-    let why = KeptBack::QueueFull.sentence().to_owned();
+    let why = DelayReason::QueueFull.as_str().to_owned();
     let report = DispatchReport {
         contact_id: unsent.contact_id,
         attempt: unsent.attempt,

@@ -230,11 +230,11 @@ impl Customer {
             // This customer contains merges itself, so a consent granted since can't be attributed and must be obtained again.
             self.leave(&survivor, &[], &released.lost);
             let later_grants: Vec<ConsentRecord> =
-                grants.iter().filter(|grant| self.consents.is_news(grant)).cloned().collect();
-            self.consents.give_back(&later_grants);
+                grants.iter().filter(|grant| self.consents.is_new(grant)).cloned().collect();
+            self.consents.deactivate(&later_grants);
         }
-        if !self.trials.results.is_empty() {
-            self.trials.results.leave_places();
+        if !self.experiments.results.is_empty() {
+            self.experiments.results.leave_places();
         }
         self.identity.aliases.retain(|alias_link| released.links.contains(&alias_link.proof));
         Ok(())

@@ -49,7 +49,7 @@ impl Customer {
         }
         let grants = self.consents.history().iter().filter(|record| record.state == ConsentState::Granted);
         let grants: Vec<ConsentRecord> = grants.cloned().collect();
-        self.consents.give_back(&grants);
+        self.consents.deactivate(&grants);
         Ok(())
     }
 

@@ -140,7 +140,7 @@ impl Customer {
         let subscribed = turn.active.playbook.journeys.on_event(kind);
         let journeys: Vec<&Arc<Journey>> =
             subscribed.filter(|journey| !journey.entry.is_history(applied_event.at, turn.now)).collect();
-        if journeys.is_empty() && self.stirred.is_still() && self.journeys.is_idle() {
+        if journeys.is_empty() && self.pending_changes.is_still() && self.journeys.is_idle() {
             return;
         }
         // Journey rules may also read tags that change with time alone.
@@ -154,15 +154,15 @@ impl Customer {
     /// Resumes and enters journeys after tags or products changed.
     pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         for _ in 0..ROUNDS_MAX {
-            if self.stirred.is_still() {
+            if self.pending_changes.is_still() {
                 return;
             }
-            let changes = std::mem::take(&mut self.stirred);
+            let changes = std::mem::take(&mut self.pending_changes);
             self.resume_on_change(turn, outcome);
             let journeys = turn.active.playbook.journeys.on_change(&changes.tags, changes.products);
             self.enter_eligible(&journeys, None, turn, outcome);
         }
-        self.stirred = crate::customer::journey::ChangedTags::default();
+        self.pending_changes = crate::customer::journey::ChangedTags::default();
     }
 
     fn enter_eligible(

@@ -271,7 +271,7 @@ impl Customer {
         outcome.changed = true;
         if instance.offer.is_some() {
             // Another offer may be the top recommendation now.
-            self.changed_for_decisions();
+            self.invalidate_recommendations();
         }
     }
 
@@ -405,7 +405,7 @@ impl Customer {
             instance.asks_at = None;
             withhold(self, instance, "cap");
         }
-        self.changed_for_decisions();
+        self.invalidate_recommendations();
         NextStep::Stay
     }
 
@@ -441,7 +441,7 @@ impl Customer {
     fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
         let playbook = &turn.active.playbook;
         let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
-        let local_now = self.present(playbook, turn.now);
+        let local_now = self.local_now(playbook, turn.now);
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now };
         let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
         let stage_write = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &applied_event));
@@ -452,7 +452,7 @@ impl Customer {
             None => self.unset(tag, turn.now, &applied_event.local_now),
         });
         if write == TagWrite::Changed {
-            self.note_change(number, playbook);
+            self.record_tag_change(number, playbook);
             self.advance_lifecycle(None, &applied_event);
         }
     }

@@ -64,7 +64,7 @@ impl Customer {
 
     /// A tag load carries no instance key, so a keyed journey follows a changed date only if the instance is unambiguous.
     pub(crate) fn reschedule_date_waits(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        if self.stirred.is_still() {
+        if self.pending_changes.is_still() {
             return;
         }
         self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {

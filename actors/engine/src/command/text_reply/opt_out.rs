@@ -77,7 +77,7 @@ impl Customer {
         };
         let mut grants: Vec<ConsentRecord> = Vec::new();
         for channel in [&text.channel].into_iter().chain(other_channels) {
-            let revoked = self.consents.taken_by_stop(channel, &turn.active.playbook.default_bases, at);
+            let revoked = self.consents.revoked_by_stop(channel, &turn.active.playbook.default_bases, at);
             grants.extend(revoked.into_iter().map(|previous| grant(previous, channel)));
         }
         if grants.is_empty() {
@@ -114,7 +114,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<String> {
         let used = replied_contact
-            .and_then(|contact| self.addresses.of_contact(&contact.channel, contact.reserved_at));
+            .and_then(|contact| self.addresses.for_contact(&contact.channel, contact.reserved_at));
         text.address.as_deref().or(used).map(str::to_owned).or_else(|| self.destination(&text.channel, turn))
     }
 

@@ -1,11 +1,11 @@
-//! A customer's contacts: the newest in full, older ones packed ([`super::older`]).
+//! A customer's contacts: the newest in full, older ones packed ([`super::packed_contacts`]).
 //!
 //! Thousands of contacts may still count in caps or be answered, and decoding them is expensive. Caps therefore read entries,
 //! which need no unpacking; a contact is unpacked only when all its fields are needed.
 
 use super::Contact;
-use super::findings::ContactFindings;
-use super::older::{ContactEntry, OlderContacts};
+use super::packed_contacts::{ContactEntry, OlderContacts};
+use super::summary::ContactSummary;
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::base::decision_request::Direction;
 use playbook::base::msgpack;
@@ -21,7 +21,7 @@ use std::sync::OnceLock;
 /// Packing starts above this many contacts. Few customers have more.
 const UNPACKED_MAX: usize = 128;
 /// Maximum unpacked contacts once some are packed. Above it, all but the [`NEWEST`] are packed.
-const BESIDE_PACKED_MAX: usize = 16;
+const UNPACKED_TAIL_MAX: usize = 16;
 const NEWEST: usize = 4;
 
 /// A customer's contacts inside the longest window, oldest first.
@@ -30,20 +30,20 @@ pub struct ContactHistory {
     older: OlderContacts,
     newer: Vec<Contact>,
     /// Caches the first packed contact that was looked up.
-    asked_for: OnceLock<Contact>,
-    /// In the log row of a decision: what it found here, in place of the contacts.
-    findings: Option<Box<ContactFindings>>,
+    cached_contact: OnceLock<Contact>,
+    /// In a logged decision, the query results that replace the contacts.
+    summary: Option<Box<ContactSummary>>,
 }
 
 impl ContactHistory {
-    /// What a decision found, to be logged in place of the contacts.
-    pub fn of_findings(findings: ContactFindings) -> Self {
-        ContactHistory { findings: Some(Box::new(findings)), ..ContactHistory::default() }
+    /// A history that holds only a decision's query results, for the decision log.
+    pub fn from_summary(summary: ContactSummary) -> Self {
+        ContactHistory { summary: Some(Box::new(summary)), ..ContactHistory::default() }
     }
 
-    /// The findings, if they replace the contacts.
-    pub fn findings(&self) -> Option<&ContactFindings> {
-        self.findings.as_deref()
+    /// The summary, if it replaces the contacts.
+    pub fn findings(&self) -> Option<&ContactSummary> {
+        self.summary.as_deref()
     }
 
     pub fn len(&self) -> usize {
@@ -64,13 +64,13 @@ impl ContactHistory {
         self.older.entries().chain(self.newer.iter().map(ContactEntry::of))
     }
 
-    /// Filters by subject. `is_meant` is called once per kind of packed contact, so it must not read ids, times or receipts.
-    pub fn about<'a>(
+    /// Filters by subject. `predicate` is called once per kind of packed contact, so it must not read ids, times or receipts.
+    pub fn filter_by_subject<'a>(
         &'a self,
-        is_meant: impl Fn(&Contact) -> bool + 'a,
+        predicate: impl Fn(&Contact) -> bool + 'a,
     ) -> impl Iterator<Item = ContactEntry<'a>> + 'a {
-        let older = self.older.about(&is_meant);
-        older.chain(self.newer.iter().filter(move |contact| is_meant(contact)).map(ContactEntry::of))
+        let older = self.older.about(&predicate);
+        older.chain(self.newer.iter().filter(move |contact| predicate(contact)).map(ContactEntry::of))
     }
 
     pub fn add(&mut self, contact: Contact) {
@@ -78,19 +78,19 @@ impl ContactHistory {
     }
 
     /// Adds a contact that was made earlier.
-    pub fn add_at_its_time(&mut self, contact: Contact) {
+    pub fn insert_by_time(&mut self, contact: Contact) {
         if self.older.reach_to() > Some(contact.reserved_at) && self.older.add(&contact) {
             return;
         }
-        let place = self
+        let ix = self
             .newer
-            .partition_point(|one| (one.reserved_at, &one.id) <= (contact.reserved_at, &contact.id));
-        self.newer.insert(place, contact);
+            .partition_point(|other| (other.reserved_at, &other.id) <= (contact.reserved_at, &contact.id));
+        self.newer.insert(ix, contact);
     }
 
     pub fn get(&self, id: &str) -> Option<&Contact> {
         let newer = self.newer.iter().find(|contact| contact.id == id);
-        newer.or_else(|| self.unpacked(self.older.entries().find(|one| one.is_named(id))?))
+        newer.or_else(|| self.unpacked(self.older.entries().find(|contact| contact.is_named(id))?))
     }
 
     pub fn get_mut(&mut self, id: &str) -> Option<&mut Contact> {
@@ -101,65 +101,72 @@ impl ContactHistory {
     }
 
     /// The contact that a decision reserved for an offer (for any offer when none is named).
-    pub fn of_decision(&self, decision_id: &str, offer: Option<&str>) -> Option<&Contact> {
-        let fits = |one: &ContactEntry<'_>| {
-            one.is_of(decision_id) && offer.is_none_or(|offer| *one.about.offer == *offer)
+    pub fn for_decision(&self, decision_id: &str, offer: Option<&str>) -> Option<&Contact> {
+        let is_match = |contact: &ContactEntry<'_>| {
+            contact.is_of(decision_id) && offer.is_none_or(|offer| *contact.about.offer == *offer)
         };
-        match self.older.entries().find(fits) {
+        match self.older.entries().find(is_match) {
             Some(older) => self.unpacked(older),
-            None => self.newer.iter().find(|contact| fits(&ContactEntry::of(contact))),
+            None => self.newer.iter().find(|contact| is_match(&ContactEntry::of(contact))),
         }
     }
 
     /// Channel and time of the offer's latest outbound contact.
     pub fn last_presented(&self, offer: &str) -> Option<(Name, Timestamp)> {
-        if let Some(findings) = &self.findings {
-            return findings.told.clone();
+        if let Some(summary) = &self.summary {
+            return summary.presented.clone();
         }
-        let ours = self.about(|one| *one.offer == *offer && one.direction == Direction::Outbound);
-        let last = ours
-            .filter(|one| one.progress.holds_slot())
-            .max_by_key(|one| (one.progress.reserved_at, one.progress.sent_at))?;
+        let outbound = self.filter_by_subject(|contact| {
+            *contact.offer == *offer && contact.direction == Direction::Outbound
+        });
+        let last = outbound
+            .filter(|contact| contact.progress.holds_slot())
+            .max_by_key(|contact| (contact.progress.reserved_at, contact.progress.sent_at))?;
         let at = last.progress.sent_at.unwrap_or(last.progress.reserved_at);
         Some((Name::clone(&last.about.channel), at))
     }
 
-    pub fn accepted(&self, offer: &str) -> bool {
-        match &self.findings {
-            Some(findings) => findings.accepted.iter().any(|one| **one == *offer),
-            None => self.about(|one| *one.offer == *offer).any(|one| one.progress.accepted()),
+    pub fn has_accepted(&self, offer: &str) -> bool {
+        match &self.summary {
+            Some(summary) => summary.accepted.iter().any(|accepted| **accepted == *offer),
+            None => self
+                .filter_by_subject(|contact| *contact.offer == *offer)
+                .any(|contact| contact.progress.is_accepted()),
         }
     }
 
     pub fn accepted_offers(&self) -> BTreeSet<&Name> {
-        self.entries().filter(|one| one.progress.accepted()).map(|one| &one.about.offer).collect()
+        self.entries()
+            .filter(|contact| contact.progress.is_accepted())
+            .map(|contact| &contact.about.offer)
+            .collect()
     }
 
     /// Merges another history. A contact that occurs in both gets the union of its receipts.
     pub fn absorb(&mut self, other: &ContactHistory) {
-        let mut all: Vec<Contact> = self.iter().cloned().collect();
-        let places: BTreeMap<String, usize> =
-            all.iter().enumerate().map(|(place, contact)| (contact.id.clone(), place)).collect();
+        let mut contacts: Vec<Contact> = self.iter().cloned().collect();
+        let index_by_id: BTreeMap<String, usize> =
+            contacts.iter().enumerate().map(|(ix, contact)| (contact.id.clone(), ix)).collect();
         for contact in other.iter() {
-            match places.get(&contact.id) {
-                Some(place) => all[*place].absorb(contact),
+            match index_by_id.get(&contact.id) {
+                Some(ix) => contacts[*ix].absorb(contact),
                 // Global cap units stay with the copy that reserved them, or they could be released twice.
-                None => all.push(Contact { units: Vec::new(), ..contact.clone() }),
+                None => contacts.push(Contact { units: Vec::new(), ..contact.clone() }),
             }
         }
-        all.shared_sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
-        *self = ContactHistory { newer: all, ..ContactHistory::default() };
+        contacts.shared_sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
+        *self = ContactHistory { newer: contacts, ..ContactHistory::default() };
     }
 
-    /// Drops contacts that no window of `kept_ms` can reach any more.
-    pub fn forget_old(&mut self, kept_ms: i64, now: Timestamp) {
-        self.retain(|one| now.since_ms(one.progress.span().1) <= kept_ms);
+    /// Drops contacts older than `retention_ms`.
+    pub fn remove_expired(&mut self, retention_ms: i64, now: Timestamp) {
+        self.retain(|contact| now.since_ms(contact.progress.span().1) <= retention_ms);
     }
 
-    pub fn retain(&mut self, is_kept: impl Fn(&ContactEntry<'_>) -> bool) {
-        self.older.retain(&is_kept);
-        self.newer.retain(|contact| is_kept(&ContactEntry::of(contact)));
-        self.asked_for = OnceLock::new();
+    pub fn retain(&mut self, predicate: impl Fn(&ContactEntry<'_>) -> bool) {
+        self.older.retain(&predicate);
+        self.newer.retain(|contact| predicate(&ContactEntry::of(contact)));
+        self.cached_contact = OnceLock::new();
     }
 
     /// Packs all but the `newest` contacts.
@@ -171,32 +178,34 @@ impl ContactHistory {
 
     /// Unpacks one contact. Few turns need a second one.
     fn unpacked(&self, entry: ContactEntry<'_>) -> Option<&Contact> {
-        let asked_for = self.asked_for.get_or_init(|| entry.to_contact());
-        match entry.is_named(&asked_for.id) {
-            true => Some(asked_for),
+        let cached_contact = self.cached_contact.get_or_init(|| entry.to_contact());
+        match entry.is_named(&cached_contact.id) {
+            true => Some(cached_contact),
             false => self.older.unpacked().iter().find(|contact| entry.is_named(&contact.id)),
         }
     }
 
     /// Moves a contact out of the packed list, with the others of its decision so that they keep their order.
     fn unpack(&mut self, id: &str) {
-        let found = self.older.entries().find(|one| one.is_named(id)).map(|one| one.to_contact());
+        let found =
+            self.older.entries().find(|contact| contact.is_named(id)).map(|contact| contact.to_contact());
         let Some(Contact { decision_id, reserved_at, .. }) = found else { return };
-        let is_meant =
-            |one: &ContactEntry<'_>| one.is_named(id) || (!decision_id.is_empty() && one.is_of(&decision_id));
+        let should_unpack = |contact: &ContactEntry<'_>| {
+            contact.is_named(id) || (!decision_id.is_empty() && contact.is_of(&decision_id))
+        };
         let unpacked: Vec<Contact> =
-            self.older.entries().filter(is_meant).map(|one| one.to_contact()).collect();
-        self.older.retain(|one| !is_meant(one));
-        let place = self.newer.partition_point(|one| one.reserved_at < reserved_at);
-        self.newer.splice(place..place, unpacked);
-        self.asked_for = OnceLock::new();
+            self.older.entries().filter(should_unpack).map(|contact| contact.to_contact()).collect();
+        self.older.retain(|contact| !should_unpack(contact));
+        let ix = self.newer.partition_point(|contact| contact.reserved_at < reserved_at);
+        self.newer.splice(ix..ix, unpacked);
+        self.cached_contact = OnceLock::new();
     }
 
     fn write(&self, out: &mut Vec<u8>) {
         if self.older.is_empty() {
             return write_plain(out, &PlainContacts { contacts: &self.newer });
         }
-        out.push(PACKED);
+        out.push(PACKED_MARKER);
         self.older.write(out);
         write_plain(out, &self.newer);
     }
@@ -205,13 +214,13 @@ impl ContactHistory {
 /// Ignores which contacts are packed.
 impl PartialEq for ContactHistory {
     fn eq(&self, other: &Self) -> bool {
-        self.findings == other.findings && self.len() == other.len() && self.iter().eq(other.iter())
+        self.summary == other.summary && self.len() == other.len() && self.iter().eq(other.iter())
     }
 }
 
 impl fmt::Debug for ContactHistory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(&self.findings).entries(self.iter()).finish()
+        f.debug_list().entries(&self.summary).entries(self.iter()).finish()
     }
 }
 
@@ -227,20 +236,20 @@ impl From<PlainContacts<Vec<Contact>>> for ContactHistory {
     }
 }
 
-/// The first byte of a history with packed contacts. [`PlainContacts`] never begin with it, nor with the next.
-const PACKED: u8 = 1;
-/// The first byte of findings.
-const FOUND: u8 = 2;
+/// The first byte of a history with packed contacts. [`PlainContacts`] never starts with this marker or that of a summary.
+const PACKED_MARKER: u8 = 1;
+/// The first byte of a summary.
+const SUMMARY_MARKER: u8 = 2;
 
-const WHAT: &str = "contacts";
+const FORMAT_NAME: &str = "contacts";
 
 impl SectionFormat for ContactHistory {
     fn write_form(&self, out: &mut Vec<u8>) {
-        if let Some(findings) = &self.findings {
-            out.push(FOUND);
-            return write_plain(out, findings);
+        if let Some(summary) = &self.summary {
+            out.push(SUMMARY_MARKER);
+            return write_plain(out, summary);
         }
-        let newer_max = if self.older.is_empty() { UNPACKED_MAX } else { BESIDE_PACKED_MAX };
+        let newer_max = if self.older.is_empty() { UNPACKED_MAX } else { UNPACKED_TAIL_MAX };
         if self.newer.len() <= newer_max {
             return self.write(out);
         }
@@ -250,16 +259,20 @@ impl SectionFormat for ContactHistory {
     }
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let wrong = |error| Unreadable::new(WHAT, error);
+        let unreadable = |error| Unreadable::new(FORMAT_NAME, error);
         let rest = || section.part(1..section.len());
         match section.first() {
-            Some(&PACKED) => {
-                let (older, newer) = OlderContacts::read(&rest(), WHAT)?;
-                let newer = msgpack::from_slice(&newer).map_err(wrong)?;
+            Some(&PACKED_MARKER) => {
+                let (older, newer) = OlderContacts::read(&rest(), FORMAT_NAME)?;
+                let newer = msgpack::from_slice(&newer).map_err(unreadable)?;
                 Ok(ContactHistory { older, newer, ..ContactHistory::default() })
             }
-            Some(&FOUND) => msgpack::from_slice(&rest()).map(ContactHistory::of_findings).map_err(wrong),
-            _ => msgpack::from_slice::<PlainContacts<_>>(section).map(ContactHistory::from).map_err(wrong),
+            Some(&SUMMARY_MARKER) => {
+                msgpack::from_slice(&rest()).map(ContactHistory::from_summary).map_err(unreadable)
+            }
+            _ => {
+                msgpack::from_slice::<PlainContacts<_>>(section).map(ContactHistory::from).map_err(unreadable)
+            }
         }
     }
 }

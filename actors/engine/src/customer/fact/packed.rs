@@ -115,7 +115,7 @@ fn unpack_list(input: &mut Input<'_>, out: &mut Vec<u8>, depth: u8) -> Result<()
     put_header(out, MSGPACK_LIST, left);
     while left > 0 {
         let rows = input.count()?;
-        left = left.checked_sub(rows).filter(|_| depth < DEPTH_MAX).ok_or_else(|| input.damaged())?;
+        left = left.checked_sub(rows).filter(|_| depth < DEPTH_MAX).ok_or_else(|| input.corrupt_error())?;
         unpack_table(input, out, rows, depth + 1)?;
     }
     Ok(())
@@ -152,7 +152,7 @@ fn unpack_table(input: &mut Input<'_>, out: &mut Vec<u8>, rows: usize, depth: u8
                     }
                 }
                 LIST => unpack_list(input, out, depth)?,
-                _ => return Err(input.damaged()),
+                _ => return Err(input.corrupt_error()),
             }
         }
     }
@@ -190,7 +190,7 @@ fn put_word(out: &mut Vec<u8>, word: &str) {
 fn take_word(input: &mut Input<'_>) -> Result<std::borrow::Cow<'static, str>, Unreadable> {
     match input.index()?.checked_sub(1) {
         None => input.text("").map(Into::into),
-        Some(position) => WORDS.get(position).map(|word| (*word).into()).ok_or_else(|| input.damaged()),
+        Some(position) => WORDS.get(position).map(|word| (*word).into()).ok_or_else(|| input.corrupt_error()),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::customer::consent::Consents;
 use crate::customer::contact_history::{Contact, ContactHistory, PlainContacts};
 use crate::customer::dedupe::{RecentIds, RecentIdsOfVersion1};
 use crate::customer::derived_tags::{Derivations, DerivationsOfVersion1};
-use crate::customer::standing::{StandingOffer, StandingOffers};
+use crate::customer::recommendations::{StandingOffer, StandingOffers};
 use crate::customer::suppression::Refusals;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
@@ -49,7 +49,7 @@ pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadabl
         refusals: body.refusals.into(),
         products: body.products.into(),
         recent: RecentIds::from(body.recent).into(),
-        standing: StandingOffers::from(body.standing).into(),
+        recommendations: StandingOffers::from(body.standing).into(),
         decision_count: body.decision_count.into(),
         ..Customer::new(id)
     })

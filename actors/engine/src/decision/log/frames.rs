@@ -195,10 +195,10 @@ pub(super) fn decode(frames: &[u8]) -> Result<LoggedDecision, Unreadable> {
         last.advance(&mut input)?;
     }
     let [stable, playbook, evidence, lineage, varying, sections @ ..] = &last.parts[..] else {
-        return Err(input.damaged());
+        return Err(input.corrupt_error());
     };
     let unreadable = |error| Unreadable::new(WHAT, error);
-    let name = |bytes: &[u8]| str::from_utf8(bytes).map(Arc::<str>::from).map_err(|_| input.damaged());
+    let name = |bytes: &[u8]| str::from_utf8(bytes).map(Arc::<str>::from).map_err(|_| input.corrupt_error());
     let mut logged = LoggedDecision::decode_whole(stable)?;
     let decision = Arc::make_mut(&mut logged.decision);
     decision.decision_id = last.decision_id;
@@ -227,7 +227,7 @@ impl Decoded {
         known.retain(|part| part.len() >= HASHED_BYTES_MIN);
         let take_part = |input: &mut Input<'_>| match input.index()?.checked_sub(1) {
             None => input.bytes(&[]),
-            Some(slot) => known.get(slot).cloned().ok_or_else(|| input.damaged()),
+            Some(slot) => known.get(slot).cloned().ok_or_else(|| input.corrupt_error()),
         };
         for _ in 0..5 {
             self.parts.push(take_part(input)?);
@@ -251,7 +251,7 @@ impl Decoded {
             NO_TAGS => (self.tags, self.tag_deltas) = (Vec::new(), Vec::new()),
             WHOLE_TAGS => (self.tags, self.tag_deltas) = (input.bytes(&[])?, Vec::new()),
             TAG_DELTA => self.tag_deltas.extend(Some(input.bytes(&[])?).filter(|delta| !delta.is_empty())),
-            _ => return Err(input.damaged()),
+            _ => return Err(input.corrupt_error()),
         }
         if !are_inputs_last {
             self.items = take_items(input, &self.items)?;

@@ -88,7 +88,10 @@ pub(super) fn take_items(input: &mut Input<'_>, before: &[Item]) -> Result<Vec<I
     for _ in 0..input.count()? {
         let flags = input.byte()?;
         let slot = usize::from(flags & SLOT).checked_sub(1);
-        flagged.push((slot.map(|slot| before.get(slot).ok_or_else(|| input.damaged())).transpose()?, flags));
+        flagged.push((
+            slot.map(|slot| before.get(slot).ok_or_else(|| input.corrupt_error())).transpose()?,
+            flags,
+        ));
     }
     let repeated = || flagged.iter().filter_map(|(item, _)| *item);
     let mut reasons: Vec<ReasonText> = repeated().flat_map(|item| item.reasons.iter().cloned()).collect();
@@ -184,7 +187,7 @@ fn take_new(
             }
             known => known - KNOWN_REASONS,
         };
-        let reason = reasons.get(position).ok_or_else(|| input.damaged())?;
+        let reason = reasons.get(position).ok_or_else(|| input.corrupt_error())?;
         own.push(ReasonText { contribution: input.number(0.0)?, ..reason.clone() });
     }
     if header & 2 != 0 {

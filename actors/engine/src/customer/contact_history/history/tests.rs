@@ -27,7 +27,7 @@ fn contact(number: usize, offer: usize, direction: Direction) -> Contact {
         expires_at: at.plus_ms(DAY_MS - pair as i64),
         matched_caps: vec![],
         units: vec![],
-        answer_within_ms: None,
+        response_window_ms: None,
     };
     let subject = ContactSubject {
         offer: OFFERS[offer].into(),
@@ -88,11 +88,12 @@ fn observe(history: &ContactHistory, ids: &[(String, String)]) -> Observed {
     contacts.sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
     let by_id = ids
         .iter()
-        .map(|(id, decision)| [history.get(id).cloned(), history.of_decision(decision, None).cloned()])
+        .map(|(id, decision)| [history.get(id).cloned(), history.for_decision(decision, None).cloned()])
         .collect();
     let by_offer =
-        OFFERS.iter().map(|offer| (history.last_presented(offer), history.accepted(offer))).collect();
-    let counted = history.about(|one| &*one.offer == OFFERS[1]).filter(|one| one.progress.holds_slot());
+        OFFERS.iter().map(|offer| (history.last_presented(offer), history.has_accepted(offer))).collect();
+    let counted =
+        history.filter_by_subject(|one| &*one.offer == OFFERS[1]).filter(|one| one.progress.holds_slot());
     let mut spans: Vec<_> = counted.map(|one| one.progress.span()).collect();
     spans.sort_unstable();
     let accepted = history.accepted_offers().into_iter().cloned().collect();
@@ -121,8 +122,8 @@ proptest! {
                     late.reserved_at = late.reserved_at.plus_ms(-(ago as i64) * HOUR_MS - 1);
                     (late.id, late.decision_id) = (format!("x-{number:032x}"), String::new());
                     ids.push((late.id.clone(), "d-none".to_owned()));
-                    packed.add_at_its_time(late.clone());
-                    plain.add_at_its_time(late);
+                    packed.insert_by_time(late.clone());
+                    plain.insert_by_time(late);
                 }
                 Step::Receive(ago, kind) => {
                     let Some((id, _)) = number.checked_sub(ago + 1).map(|place| &ids[place]) else { continue };
@@ -133,8 +134,8 @@ proptest! {
                 }
                 Step::ForgetBefore(ago) => {
                     let now = contact(number, 0, Direction::Inbound).reserved_at;
-                    packed.forget_old(ago as i64 * 5 * HOUR_MS, now);
-                    plain.forget_old(ago as i64 * 5 * HOUR_MS, now);
+                    packed.remove_expired(ago as i64 * 5 * HOUR_MS, now);
+                    plain.remove_expired(ago as i64 * 5 * HOUR_MS, now);
                 }
                 Step::Pack(newest) => packed.pack(newest),
                 Step::SaveAndLoad => packed = loaded(&packed).expect("readable"),
@@ -180,7 +181,7 @@ fn a_few_contacts_are_written_as_release_0_1_0_reads_them() {
     let list_of_one_field = 0x91;
     check(1, list_of_one_field);
     check(UNPACKED_MAX, list_of_one_field);
-    check(UNPACKED_MAX + 1, PACKED);
+    check(UNPACKED_MAX + 1, PACKED_MARKER);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tags that require a specific consent. Without it they are rejected, ignored and deleted.
 //!
-//! Consent to profiling is separate and covers all tags in a decision. For lawful bases, see [`playbook::lawful`].
+//! Consent to profiling is separate and covers all tags in a decision. For lawful bases, see [`playbook::lawful_basis`].
 
 use crate::customer::Customer;
 use playbook::base::command_error::CommandError;
@@ -49,7 +49,7 @@ impl Customer {
             }
             self.derivations.forget(*number);
             self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
-            self.note_change(*number, playbook);
+            self.record_tag_change(*number, playbook);
             self.score_again(playbook, now);
         }
     }

@@ -9,25 +9,25 @@ use crate::customer::section::Section;
 use playbook::base::timestamp::Timestamp;
 
 /// The sections that schedule work, as of the start of a turn. Decoded lazily.
-pub(crate) struct Agenda {
+pub(crate) struct ScheduledWork {
     outbox: Section<OutboxWithDrafts>,
     journeys: Section<Journeys>,
     billing: Section<BillingWithOrders>,
 }
 
-impl Agenda {
+impl ScheduledWork {
     pub fn next_at(&self) -> Option<Timestamp> {
         earliest(&self.outbox, &self.journeys, &self.billing)
     }
 
-    /// Whether the customer has gained an unsent message since.
-    pub fn lacks_unsent_of(&self, customer: &Customer) -> bool {
+    /// Whether the customer has gained an unsent message since the start of the turn.
+    pub fn has_new_unsent(&self, customer: &Customer) -> bool {
         !Section::is_untouched(&customer.outbox)
             && customer
                 .outbox
                 .unsent()
                 .iter()
-                .any(|one| one.needs_attention() && !self.outbox.unsent().contains(one))
+                .any(|message| message.needs_attention() && !self.outbox.unsent().contains(message))
     }
 }
 
@@ -43,8 +43,12 @@ pub(crate) fn earliest(
 }
 
 impl Customer {
-    pub(crate) fn agenda(&self) -> Agenda {
-        Agenda { outbox: self.outbox.clone(), journeys: self.journeys.clone(), billing: self.billing.clone() }
+    pub(crate) fn scheduled_work(&self) -> ScheduledWork {
+        ScheduledWork {
+            outbox: self.outbox.clone(),
+            journeys: self.journeys.clone(),
+            billing: self.billing.clone(),
+        }
     }
 
     /// The customer's next timer, if any.
@@ -53,7 +57,7 @@ impl Customer {
     }
 
     /// Whether no section that schedules work was modified, so that the timer is unchanged.
-    pub(crate) fn waits_as_before(&self) -> bool {
+    pub(crate) fn is_schedule_untouched(&self) -> bool {
         Section::is_untouched(&self.outbox)
             && Section::is_untouched(&self.journeys)
             && Section::is_untouched(&self.billing)

@@ -81,14 +81,14 @@ impl<'a> ContactEntry<'a> {
     }
 
     pub(super) fn to_contact(self) -> Contact {
-        let ContactProgress { reserved_at, expires_at, sent_at, heard } = self.progress;
+        let ContactProgress { reserved_at, expires_at, sent_at, receipts } = self.progress;
         Contact {
             id: filled_in(&self.about.id, self.id_digits),
             decision_id: filled_in(&self.about.decision_id, self.decision_id_digits),
             reserved_at,
             expires_at,
             sent_at,
-            heard,
+            receipts,
             ..self.about.clone()
         }
     }
@@ -187,7 +187,7 @@ impl OlderContacts {
                 None => NOT_SENT as i64,
             },
         )?;
-        put(&mut record[RECEIPTS], i64::from(contact.heard.0))?;
+        put(&mut record[RECEIPTS], i64::from(contact.receipts.0))?;
         let (id, decision_id) = digits_of(contact);
         let (of_id, rest) = record[DIGITS].split_at_mut(id.len() / 2);
         hex::decode_to_slice(id, of_id).ok()?;
@@ -198,7 +198,7 @@ impl OlderContacts {
             reserved_at: Timestamp::from_ms(0),
             expires_at: Timestamp::from_ms(0),
             sent_at: None,
-            heard: ReceivedReceipts::default(),
+            receipts: ReceivedReceipts::default(),
             ..contact.clone()
         };
         let known = self.kinds.iter().position(|kind| kind.example == example);
@@ -255,7 +255,7 @@ fn entry<'a>(kinds: &'a [ContactKind], record: &'a Record) -> ContactEntry<'a> {
             reserved_at,
             expires_at: after(number(&record[LIVES_MS])),
             sent_at: sent_after_ms.map(after),
-            heard: ReceivedReceipts(number(&record[RECEIPTS]) as u16),
+            receipts: ReceivedReceipts(number(&record[RECEIPTS]) as u16),
         },
         id_digits,
         decision_id_digits: &rest[..kind.decision_id_bytes],

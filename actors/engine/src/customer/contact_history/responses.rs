@@ -11,33 +11,35 @@ const ACCEPTED_LATE: u16 = 1 << 10;
 
 impl Contact {
     /// The exclusive end of the response window, counted from the latest possible send time.
-    pub fn answer_until(&self) -> Timestamp {
-        let within_ms = self.answer_within_ms.unwrap_or(self.direction.answer_within_ms());
+    pub fn response_deadline(&self) -> Timestamp {
+        let within_ms = self.response_window_ms.unwrap_or(self.direction.answer_within_ms());
         self.span().1.plus_ms(within_ms)
     }
 
     /// When a sent outbound contact with a response window counts as ignored. `None` if it was answered or this does not apply.
-    pub fn silent_at(&self) -> Option<Timestamp> {
+    pub fn ignored_at(&self) -> Option<Timestamp> {
         use ResponseKind::{Accepted, Clicked, Ignored, Rejected};
-        let was_told = self.direction == Direction::Outbound && self.sent_at.is_some() && self.holds_slot();
-        let said = [Clicked, Accepted, Rejected, Ignored].iter().any(|kind| self.heard.has(*kind));
-        (was_told && !said && self.answer_within_ms.is_some()).then(|| self.answer_until())
+        let was_presented =
+            self.direction == Direction::Outbound && self.sent_at.is_some() && self.holds_slot();
+        let has_response = [Clicked, Accepted, Rejected, Ignored].iter().any(|kind| self.receipts.has(*kind));
+        (was_presented && !has_response && self.response_window_ms.is_some())
+            .then(|| self.response_deadline())
     }
 
     /// Returns whether this is the first late acceptance.
     pub fn record_late_acceptance(&mut self) -> bool {
-        let before = self.heard.0;
-        self.heard.0 |= ACCEPTED_LATE;
-        self.heard.0 != before
+        let before = self.receipts.0;
+        self.receipts.0 |= ACCEPTED_LATE;
+        self.receipts.0 != before
     }
 
     /// The customer's response; the most binding one if there are several.
-    pub fn answer(&self) -> Option<Word> {
-        match self.heard {
-            heard if heard.has(ResponseKind::Accepted) => Some("accepted"),
-            heard if heard.has(ResponseKind::Rejected) => Some("rejected"),
-            heard if heard.0 & ACCEPTED_LATE != 0 => Some("accepted_late"),
-            heard if heard.has(ResponseKind::Ignored) => Some("ignored"),
+    pub fn response(&self) -> Option<Word> {
+        match self.receipts {
+            receipts if receipts.has(ResponseKind::Accepted) => Some("accepted"),
+            receipts if receipts.has(ResponseKind::Rejected) => Some("rejected"),
+            receipts if receipts.0 & ACCEPTED_LATE != 0 => Some("accepted_late"),
+            receipts if receipts.has(ResponseKind::Ignored) => Some("ignored"),
             _ => None,
         }
     }
@@ -55,13 +57,13 @@ mod tests {
     }
 
     #[test]
-    fn the_time_to_answer_begins_when_it_was_sent_at_the_latest() {
+    fn response_window_starts_at_the_latest_possible_send_time() {
         let check = |within_ms, direction, receipts: &[(ResponseKind, i64)], expected: i64| {
-            let mut contact = Contact { answer_within_ms: within_ms, direction, ..contact() };
+            let mut contact = Contact { response_window_ms: within_ms, direction, ..contact() };
             for (kind, ms) in receipts {
                 contact.record(*kind, at(*ms));
             }
-            assert_eq!(contact.answer_until(), at(expected), "{within_ms:?} {direction:?} {receipts:?}");
+            assert_eq!(contact.response_deadline(), at(expected), "{within_ms:?} {direction:?} {receipts:?}");
         };
         check(None, Direction::Outbound, &[], 999 + 14 * DAY_MS);
         check(None, Direction::Outbound, &[(Sent, 700)], 700 + 14 * DAY_MS);
@@ -71,13 +73,13 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_an_answer_only_to_what_was_sent_has_a_time_and_was_not_answered() {
+    fn only_sent_unanswered_contacts_with_a_window_become_ignored() {
         let check = |within_ms, receipts: &[ResponseKind], expected: Option<i64>| {
-            let mut contact = Contact { answer_within_ms: within_ms, ..contact() };
+            let mut contact = Contact { response_window_ms: within_ms, ..contact() };
             for kind in receipts {
                 contact.record(*kind, at(5));
             }
-            assert_eq!(contact.silent_at(), expected.map(at), "{within_ms:?} {receipts:?}");
+            assert_eq!(contact.ignored_at(), expected.map(at), "{within_ms:?} {receipts:?}");
             let is_shown = within_ms.is_none() || expected.is_none();
             let counts = is_shown && !receipts.is_empty() && contact.holds_slot();
             assert_eq!(contact.outcomes().shown(), u64::from(counts), "{within_ms:?} {receipts:?}");
@@ -86,8 +88,8 @@ mod tests {
         check(Some(10), &[], None);
         check(Some(10), &[Sent, Delivered, Seen], Some(15));
         check(Some(10), &[Sent, Failed], None);
-        for answer in [Clicked, Accepted, Rejected, Ignored] {
-            check(Some(10), &[Sent, answer], None);
+        for response in [Clicked, Accepted, Rejected, Ignored] {
+            check(Some(10), &[Sent, response], None);
         }
     }
 
@@ -96,7 +98,7 @@ mod tests {
         let mut contact = contact();
         contact.record(Seen, at(5));
         assert!(contact.record_late_acceptance() && !contact.record_late_acceptance());
-        assert!(!contact.progress().accepted() && contact.outcomes().accepted() == 0);
-        assert_eq!((contact.answer(), contact.state(at(9))), (Some("accepted_late"), "seen"));
+        assert!(!contact.progress().is_accepted() && contact.outcomes().accepted() == 0);
+        assert_eq!((contact.response(), contact.state(at(9))), (Some("accepted_late"), "seen"));
     }
 }

@@ -9,13 +9,14 @@ use serde::{Deserialize, Serialize};
 
 /// The results of all queries that a decision makes on contacts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct ContactFindings {
+pub struct ContactSummary {
     /// Usage of the applicable caps.
-    pub caps: Vec<CapFinding>,
-    /// Until when another campaign's contact keeps our marketing away.
+    pub caps: Vec<CapSummary>,
+    /// The end of the marketing pause caused by an external contact.
     pub off_limits: Option<Timestamp>,
-    /// Channel and time at which the standing top recommendation was presented.
-    pub told: Option<(Name, Timestamp)>,
+    /// Channel and time at which the current top recommendation was presented.
+    #[serde(rename = "told")]
+    pub presented: Option<(Name, Timestamp)>,
     /// Accepted offers.
     pub accepted: Vec<Name>,
     /// Inputs of the central policy; `None` if it did not apply.
@@ -23,25 +24,25 @@ pub struct ContactFindings {
     pub pressure: Option<ContactPressure>,
 }
 
-/// How much marketing a customer has had of late.
+/// A customer's recent marketing volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ContactPressure {
-    /// Messages in 7 days.
+    /// Messages in the last 7 days.
     pub week: i64,
-    /// In 30 days.
+    /// Messages in the last 30 days.
     pub month: i64,
-    /// Of those, accepted.
+    /// Accepted messages in the last 30 days.
     pub accepted: i64,
-    /// Whole days since the last one, 30 at most.
+    /// Whole days since the last message, capped at 30.
     pub days_since: i64,
 }
 
-/// How far one cap was used.
+/// The usage of one cap.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct CapFinding {
+pub struct CapSummary {
     pub cap: Name,
     /// Contacts that count.
     pub used: u32,
-    /// When the next one becomes possible; `None`: now.
+    /// When the next contact is allowed, or `None` if it is allowed now.
     pub next_free_at: Option<Timestamp>,
 }

@@ -121,7 +121,7 @@ const SOURCE: &str = "lifecycle";
 impl Customer {
     /// Writes the stage into its tag.
     pub(crate) fn show_stage(&mut self, cycle: &LifeCycle, playbook: &Playbook) {
-        let Some(now) = self.life.stage() else { return };
+        let Some(now) = self.lifecycle.stage() else { return };
         let Some(stage) = cycle.stages.iter().find(|stage| stage.name == now.name) else { return };
         let value = TagValue::Enum(stage.value);
         let there = self.tags.get(cycle.tag);
@@ -130,7 +130,7 @@ impl Customer {
             self.tags.put(cycle.tag, value, now.since, &SOURCE.into());
         }
         if changed {
-            self.note_change(cycle.tag, playbook);
+            self.record_tag_change(cycle.tag, playbook);
         }
     }
 }
