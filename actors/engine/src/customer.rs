@@ -48,7 +48,7 @@ use contact_history::ContactHistory;
 use dedupe::RecentIds;
 use derived_tags::calendar::Calendar;
 use derived_tags::{Derivations, DerivedValue, LocalNow};
-use exposure::Exposures;
+use exposure::InboundImpressions;
 use feedback::Feedback;
 use hours::Hours;
 use identity::Identity;
@@ -101,7 +101,7 @@ pub struct Customer {
     /// Other ids of the same customer.
     pub identity: Section<Identity>,
     /// Inbound impressions of top recommendations.
-    pub impressions: Section<Exposures>,
+    pub impressions: Section<InboundImpressions>,
     /// Price plans presented and issued.
     pub plans: Section<Plans>,
     pub outbox: Section<OutboxWithDrafts>,
@@ -157,7 +157,7 @@ impl Customer {
     }
 
     fn refresh_time_dependent(&mut self, playbook: &Playbook, now: Timestamp) {
-        let time_dependent = self.derivations.moving_tags();
+        let time_dependent = self.derivations.time_dependent_tags();
         if time_dependent.is_empty() {
             return;
         }
@@ -177,12 +177,12 @@ impl Customer {
 
     /// Deletes all location data unless `location` is permitted.
     pub(crate) fn purge_location_data(&mut self, playbook: &Playbook, now: Timestamp) {
-        let location_tags = self.derivations.place_tags();
+        let location_tags = self.derivations.location_tags();
         if location_tags.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
             return;
         }
         for tag in location_tags {
-            self.derivations.forget(tag);
+            self.derivations.remove(tag);
             self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
         }
     }
@@ -196,7 +196,7 @@ impl Customer {
     ) {
         for number in event_type.updates.iter().flat_map(Update::tags) {
             let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
-            if let Some(tag) = derived.filter(|tag| self.derivations.moves(tag.number)) {
+            if let Some(tag) = derived.filter(|tag| self.derivations.is_time_dependent(tag.number)) {
                 self.refresh_derived(tag, local_now);
             }
         }
@@ -214,15 +214,15 @@ impl Customer {
 
     /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
     fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.recent.forget_old(now);
+        self.recent.remove_expired(now);
         self.refusals.forget_old(now);
         self.contacts.remove_expired(contact_retention_ms(playbook), now);
         self.recommendations.forget_old(now);
         let local_now = self.local_now(playbook, now);
         let declared = |number| playbook.tags.get(&number).map(|tag| tag.derived.as_ref());
-        self.derivations.forget_old(declared, &local_now);
+        self.derivations.remove_expired(declared, &local_now);
         if !self.impressions.is_empty() {
-            self.impressions.forget_old(now);
+            self.impressions.remove_expired(now);
         }
         if self.overrides.in_effect(now).count() < self.overrides.all().len() {
             self.overrides.forget_old(now);
@@ -262,7 +262,7 @@ impl Customer {
         let derived = playbook.tags.get(&number).and_then(|tag| tag.derived.as_ref());
         derived.is_some_and(|derived| {
             matches!(derived, Derived::Months(_))
-                && self.derivations.lacks_a_month(number, derived, &self.local_now(playbook, now))
+                && self.derivations.has_empty_month(number, derived, &self.local_now(playbook, now))
         })
     }
 
@@ -337,8 +337,8 @@ impl Customer {
             (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
             (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
             (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
-            (DerivedValue::Stay { lasted_ms, .. }, TagKind::Int) => TagValue::Int(lasted_ms / MINUTE_MS),
-            (DerivedValue::Stay { lasted_ms, .. }, _) => TagValue::Number((lasted_ms / MINUTE_MS) as f64),
+            (DerivedValue::Stay { duration_ms, .. }, TagKind::Int) => TagValue::Int(duration_ms / MINUTE_MS),
+            (DerivedValue::Stay { duration_ms, .. }, _) => TagValue::Number((duration_ms / MINUTE_MS) as f64),
         };
         let before = match derived {
             Derived::Ledger => self.tags.get(tag.number),

@@ -61,8 +61,9 @@ impl Selector {
         let (run, playbook, now) = (&self.run, &self.active.playbook, self.now);
         customer.refresh(playbook, now);
         let ids: Vec<CustomerId> = customer.ids().collect();
-        let was_asked_as =
-            |id: &CustomerId| customer.recent.answer(IdHash::request(&run.request_id(id.as_str()))).is_some();
+        let was_asked_as = |id: &CustomerId| {
+            customer.recent.decision_for(IdHash::request(&run.request_id(id.as_str()))).is_some()
+        };
         let was_asked =
             was_asked_as(&ids[0]) || run.entry().is_some_and(|entry| customer.has_entered_since(&entry));
         // The evaluation may have changed what the rule reads.

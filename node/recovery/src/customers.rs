@@ -118,7 +118,7 @@ impl CustomerPass {
         let numbers: Vec<_> = unknown.map(|tag| tag.number).chain(derived).collect();
         for number in &numbers {
             customer.tags.remove(*number, Timestamp::MAX);
-            customer.derivations.forget(*number);
+            customer.derivations.remove(*number);
         }
         !numbers.is_empty()
     }

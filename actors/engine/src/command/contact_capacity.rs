@@ -51,9 +51,9 @@ struct ContactRetention<'a> {
 impl ContactRetention<'_> {
     fn is_needed(&self, contact: &ContactEntry<'_>) -> bool {
         let age_ms = self.now.since_ms(contact.progress.span().1);
-        let offer = &contact.about.offer;
+        let offer = &contact.subject.offer;
         let off_limits = self.playbook.off_limits.as_ref();
-        age_ms <= contact.about.response_window_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
+        age_ms <= contact.subject.response_window_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
             || contact.progress.is_accepted()
             || off_limits
                 .is_some_and(|rule| age_ms <= window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)))

@@ -5,7 +5,7 @@ use crate::command::send_and_retry::PendingRequest;
 use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::ContactHistory;
-use crate::customer::dedupe::{IdHash, UsedFor};
+use crate::customer::dedupe::{FingerprintMatch, IdHash};
 use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
@@ -29,9 +29,9 @@ impl Customer {
             .as_deref()
             .map(|id| (id, IdHash::request(id), repeats::request_fingerprint(request)));
         if let Some((id, hash, fingerprint)) = dedupe_key
-            && let Some(decision_id) = self.recent.answer(hash)
+            && let Some(decision_id) = self.recent.decision_for(hash)
         {
-            if self.recent.used_for(hash, fingerprint) == UsedFor::Other {
+            if self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different {
                 return repeats::id_taken("request_id", id);
             }
             let decision_id = decision_id.to_owned();
@@ -60,7 +60,7 @@ impl Customer {
         let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
         let outcome = self.decide_and_reserve(&pending, turn.before, turn);
         if let Some((_, hash, fingerprint)) = dedupe_key {
-            self.recent.record_contents(hash, fingerprint, turn.now);
+            self.recent.record_fingerprint(hash, fingerprint, turn.now);
         }
         outcome
     }
@@ -161,7 +161,7 @@ impl Customer {
         self.present_plans(&effects.decision);
         self.set_targets(&effects.decision, &request, turn);
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
-            self.recent.answered(hash, &env.decision_id, turn.now);
+            self.recent.record_request(hash, &env.decision_id, turn.now);
         }
         let decision = Arc::new(effects.decision);
         let contact_summary = effects.found.map(ContactHistory::from_summary);

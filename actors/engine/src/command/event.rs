@@ -4,10 +4,10 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::check_timestamp;
 use crate::customer::Customer;
 use crate::customer::dedupe::IdHash;
-use crate::customer::derived_tags::dwell::{FENCES_MAX, Sighting};
+use crate::customer::derived_tags::dwell::{FENCES_MAX, LocationSample};
+use crate::customer::derived_tags::interval_join::JoinSide;
 use crate::customer::derived_tags::ledger::LedgerStep;
-use crate::customer::derived_tags::levels::LevelMeasure;
-use crate::customer::derived_tags::near::NearSide;
+use crate::customer::derived_tags::thresholds::ThresholdUnit;
 use crate::customer::derived_tags::{LocalNow, TagInput, value_hash};
 use crate::customer::tags::TagWrite;
 use playbook::base::command_error::CommandError;
@@ -35,7 +35,7 @@ impl Customer {
     pub(super) fn on_event(&mut self, event: &Event, turn: Turn<'_>, outcome: &mut Outcome) -> EventOutcome {
         let playbook = &turn.active.playbook;
         let hash = IdHash::event(&event.source, &event.id);
-        if self.recent.knows_event(hash) {
+        if self.recent.contains_event(hash) {
             return EventOutcome::Duplicate;
         }
         let at = event.at.unwrap_or(turn.now);
@@ -122,22 +122,22 @@ impl Customer {
             }
             EventChange::Thing(tag, formula) => {
                 if let Some(hash) = eval_hash(formula) {
-                    self.record_tag_input(*tag, TagInput::Thing(hash), event);
+                    self.record_tag_input(*tag, TagInput::DistinctValue(hash), event);
                 }
             }
             EventChange::Towards { tag, amount, percent_of } => {
                 if let Some(amount) = eval_number(amount).filter(is_plausible) {
                     let unit = match percent_of {
-                        Some(full) => LevelMeasure::PercentOf(eval_number(full)),
-                        None => LevelMeasure::Amount,
+                        Some(full) => ThresholdUnit::PercentOf(eval_number(full)),
+                        None => ThresholdUnit::Amount,
                     };
-                    self.record_tag_input(*tag, TagInput::Towards(amount, unit), event);
+                    self.record_tag_input(*tag, TagInput::ThresholdAmount(amount, unit), event);
                 }
             }
             EventChange::Counted { tag, key } | EventChange::Cause { tag, key } => {
                 let side = match &update.change {
-                    EventChange::Cause { .. } => NearSide::Cause,
-                    _ => NearSide::Counted,
+                    EventChange::Cause { .. } => JoinSide::Cause,
+                    _ => JoinSide::Counted,
                 };
                 if let Some(key) = key.as_ref().map_or(Some(0), eval_hash) {
                     self.record_tag_input(*tag, TagInput::Near(side, key), event);
@@ -185,17 +185,17 @@ impl Customer {
         {
             return;
         }
-        let mut sample = Sighting::default();
+        let mut sample = LocationSample::default();
         for nearby in event.playbook.fences.around(lat, lon, group.as_deref()).iter().take(FENCES_MAX) {
             let side = if nearby.inside { &mut sample.inside } else { &mut sample.near };
             side.push(Name::clone(&nearby.fence.id));
         }
-        self.record_tag_input(number, TagInput::Seen(sample), event);
+        self.record_tag_input(number, TagInput::Location(sample), event);
     }
 
     /// The latest timestamp wins, regardless of arrival order.
     fn record_product(&mut self, product: Name, owned: bool, at: Timestamp) {
-        if !self.derivations.marks.record_product(&product, at) {
+        if !self.derivations.tombstones.record_product(&product, at) {
             return;
         }
         let changed = if owned { self.products.insert(product) } else { self.products.remove(&product) };
@@ -254,15 +254,17 @@ impl Customer {
             Folding::Take => LedgerStep::Take(amount),
         };
         if tag.derived == Some(Derived::Ledger) {
-            self.record_tag_input(number, TagInput::Entry(step), event);
+            self.record_tag_input(number, TagInput::LedgerEntry(step), event);
             return;
         }
-        if self.derivations.marks.outdate(number, event.at) {
+        if self.derivations.tombstones.supersedes(number, event.at) {
             return;
         }
         let entry = self.tags.get(number);
         let as_of = entry.map_or(event.at, |entry| entry.as_of.max(event.at));
-        let Some(folded) = step.after(entry.and_then(|entry| affinity::number(&entry.value))) else { return };
+        let Some(folded) = step.apply_to(entry.and_then(|entry| affinity::number(&entry.value))) else {
+            return;
+        };
         let value = match tag.kind {
             TagKind::Int => TagValue::Int(folded.round() as i64),
             _ => TagValue::Number(folded),

@@ -33,8 +33,12 @@ impl Customer {
         if !is_learning_channel(playbook, &decision.channel) {
             return None;
         }
-        let outcomes =
-            self.impressions.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
+        let outcomes = self.impressions.record_impression(
+            &first.offer,
+            &decision.channel,
+            &decision.decision_id,
+            decision.at,
+        );
         let impression = Impression {
             lean: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
             silent_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),

@@ -9,7 +9,7 @@ use crate::customer::billing::Billing;
 use crate::customer::dedupe::RecentIds;
 use crate::customer::derived_tags::Derivations;
 use crate::customer::experiments::Trials;
-use crate::customer::exposure::Exposures;
+use crate::customer::exposure::InboundImpressions;
 use crate::customer::hours::Hours;
 use crate::customer::identity::Identity;
 use crate::customer::journey::Journeys;
@@ -78,7 +78,7 @@ pub struct ExportState {
     pub identity: Identity,
     /// Impressions of top recommendations that await a response.
     #[serde(rename = "exposures")]
-    pub impressions: Exposures,
+    pub impressions: InboundImpressions,
     /// Presented and issued price plans. The ledger is separate.
     pub plans: Plans,
     /// Queued and abandoned messages.

@@ -96,7 +96,9 @@ impl Customer {
             };
             let mut sent =
                 contacts.filter_by_subject(presents_plan).filter(|contact| contact.progress.holds_slot());
-            sent.any(|contact| offered.presentations().any(|(decision_id, _)| contact.is_of(decision_id)))
+            sent.any(|contact| {
+                offered.presentations().any(|(decision_id, _)| contact.has_decision_id(decision_id))
+            })
         };
         self.plans.evict_surplus(|offered| is_current(offered) || was_sent(offered));
     }

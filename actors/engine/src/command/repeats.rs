@@ -6,7 +6,7 @@
 use crate::command::outcome::Outcome;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::command::text_reply::TextReply;
-use crate::customer::dedupe::CallContents;
+use crate::customer::dedupe::CallFingerprint;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferChoice};
 use playbook::base::response::ResponseBy;
 use playbook::base::spelling::word_key;
@@ -19,7 +19,7 @@ pub(super) fn id_taken(field: &str, id: &str) -> Outcome {
     Outcome::refused("id_taken", detail)
 }
 
-pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallContents {
+pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallFingerprint {
     let delivery = match request.delivery {
         Delivery::Caller => "caller",
         Delivery::Outbox | Delivery::OutboxNow => "outbox",
@@ -45,13 +45,13 @@ pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallContents {
         Some(OfferChoice::Offers(ids)) => parts.extend(ids.iter().map(|id| &**id)),
         Some(OfferChoice::UseCase(id)) => parts.extend(["use case", id]),
     }
-    CallContents::of(&parts)
+    CallFingerprint::from_parts(&parts)
 }
 
 /// Uses the resolved target, because a response can identify the same contact in several ways.
-pub(super) fn response_fingerprint(response: &Response, target: &ResponseTarget) -> CallContents {
+pub(super) fn response_fingerprint(response: &Response, target: &ResponseTarget) -> CallFingerprint {
     let decision = response.decision_id.as_deref().unwrap_or_default();
-    CallContents::of(&[
+    CallFingerprint::from_parts(&[
         target.contact.as_deref().unwrap_or(decision),
         &target.subject.offer,
         response.kind.word(),
@@ -60,8 +60,8 @@ pub(super) fn response_fingerprint(response: &Response, target: &ResponseTarget)
     ])
 }
 
-pub(super) fn text_fingerprint(reply: &TextReply) -> CallContents {
-    CallContents::of(&[
+pub(super) fn text_fingerprint(reply: &TextReply) -> CallFingerprint {
+    CallFingerprint::from_parts(&[
         &word_key(&reply.channel),
         reply.text.trim(),
         reply.contact_id.as_deref().unwrap_or_default(),

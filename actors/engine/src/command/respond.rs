@@ -11,7 +11,7 @@ use crate::command::targets::NEEDS_EVENT;
 use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
-use crate::customer::dedupe::{IdHash, UsedFor};
+use crate::customer::dedupe::{FingerprintMatch, IdHash};
 use crate::customer::fact::{Fact, FactKind};
 use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
@@ -55,12 +55,12 @@ impl Customer {
         let (by_id, by_content) = dedupe_keys(response, &target);
         let fingerprint = repeats::response_fingerprint(response, &target);
         if let (Some(hash), Some(id)) = (by_id, &response.response_id)
-            && self.recent.knows_response(hash)
-            && self.recent.used_for(hash, fingerprint) == UsedFor::Other
+            && self.recent.contains_response(hash)
+            && self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different
         {
             return repeats::id_taken("response_id", id);
         }
-        let is_seen = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.knows_response(hash));
+        let is_seen = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.contains_response(hash));
         if is_seen(&by_id) || is_seen(&by_content) {
             return Outcome::unchanged(Reply::Response(ResponseOutcome {
                 contact_state: self.contact_state(&target, turn),
@@ -91,7 +91,7 @@ impl Customer {
         }
         if let Some(hash) = by_id {
             self.recent.record_response(hash, turn.now);
-            self.recent.record_contents(hash, fingerprint, turn.now);
+            self.recent.record_fingerprint(hash, fingerprint, turn.now);
         }
         if let Some(void_reason) = void_reason.filter(|_| response.kind == ResponseKind::Accepted) {
             return self.on_void_acceptance(response, &target, at, void_reason, turn);
@@ -345,7 +345,7 @@ impl Customer {
         let decision_id = response.decision_id.as_deref().or(contact_decision_id)?;
         let offer = &target.subject.offer;
         let is_positive = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
-        if !is_positive || !self.impressions.knows(offer) {
+        if !is_positive || !self.impressions.contains(offer) {
             return None;
         }
         let shown_at = self.impressions.shown_at(offer, decision_id)?;
@@ -457,7 +457,7 @@ fn dedupe_keys(response: &Response, target: &ResponseTarget) -> (Option<IdHash>,
             ResponseBy::Customer => response.kind.word().to_owned(),
             ResponseBy::Agent => format!("{} by agent", response.kind.word()),
         };
-        IdHash::nameless_response(decision, &target.subject.offer, &kind_label)
+        IdHash::response_without_id(decision, &target.subject.offer, &kind_label)
     });
     (by_id, by_content)
 }

@@ -125,7 +125,7 @@ impl Customer {
         tag.derived.is_none()
             && !tag.is_accumulated
             && !is_stage(playbook, tag)
-            && self.derivations.marks.begun_at(tag.number).is_none()
+            && self.derivations.tombstones.reset_at(tag.number).is_none()
     }
 
     /// Writes a tag unless a newer value exists. A derived tag restarts from the value.
@@ -137,7 +137,7 @@ impl Customer {
         source: &Name,
         local_now: &LocalNow,
     ) -> TagWrite {
-        if self.derivations.marks.outdate(tag.number, as_of) {
+        if self.derivations.tombstones.supersedes(tag.number, as_of) {
             return TagWrite::Kept;
         }
         let Some(derived) = &tag.derived else {
@@ -145,10 +145,10 @@ impl Customer {
             match (write, tag.is_accumulated) {
                 (TagWrite::Kept, _) => {}
                 (_, true) => {
-                    self.derivations.marks.begin(tag.number, as_of);
+                    self.derivations.tombstones.record_reset(tag.number, as_of);
                 }
-                (_, false) if self.derivations.marks.begun_at(tag.number).is_some() => {
-                    self.derivations.marks.settle(tag.number);
+                (_, false) if self.derivations.tombstones.reset_at(tag.number).is_some() => {
+                    self.derivations.tombstones.remove(tag.number);
                 }
                 (_, false) => {}
             }
@@ -163,7 +163,7 @@ impl Customer {
             let before = self.derivations.newest(tag.number);
             return match self.update_derived_tag(
                 tag,
-                TagInput::Entry(LedgerStep::Set(amount)),
+                TagInput::LedgerEntry(LedgerStep::Set(amount)),
                 as_of,
                 local_now,
             ) {
@@ -185,14 +185,14 @@ impl Customer {
         let is_recorded = match &tag.derived {
             Some(Derived::Ledger) => {
                 let before = self.derivations.newest(tag.number);
-                if self.update_derived_tag(tag, TagInput::Entry(LedgerStep::Unset), at, local_now) {
+                if self.update_derived_tag(tag, TagInput::LedgerEntry(LedgerStep::Unset), at, local_now) {
                     return TagWrite::Changed;
                 }
                 self.derivations.newest(tag.number) != before
             }
-            _ if self.derivations.marks.begun_at(tag.number) >= Some(at) => false,
+            _ if self.derivations.tombstones.reset_at(tag.number) >= Some(at) => false,
             Some(derived) => {
-                let is_recorded = self.derivations.begin(tag.number, derived, at, local_now);
+                let is_recorded = self.derivations.discard_before(tag.number, derived, at, local_now);
                 if self.refresh_derived(tag, local_now) {
                     return TagWrite::Changed;
                 }
@@ -206,7 +206,7 @@ impl Customer {
                 false
             }
             None => {
-                let is_recorded = self.derivations.marks.begin(tag.number, at);
+                let is_recorded = self.derivations.tombstones.record_reset(tag.number, at);
                 if self.tags.remove(tag.number, at) {
                     return TagWrite::Changed;
                 }

@@ -12,7 +12,7 @@ use crate::command::tags::check_timestamp;
 use crate::command::{Reply, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
-use crate::customer::dedupe::{IdHash, UsedFor};
+use crate::customer::dedupe::{FingerprintMatch, IdHash};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::response::ResponseKind;
@@ -46,13 +46,13 @@ impl Customer {
         };
         let (hash, fingerprint) =
             (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text_fingerprint(text));
-        let is_seen = self.recent.knows_response(hash);
-        let fingerprint_match = self.recent.used_for(hash, fingerprint);
+        let is_seen = self.recent.contains_response(hash);
+        let fingerprint_match = self.recent.compare_fingerprint(hash, fingerprint);
         let is_repeated = match (fingerprint_match, meaning) {
-            (UsedFor::Same, _) => true,
-            (UsedFor::Unknown, Meaning::Stop) => self.stopped_at(text).is_some(),
-            (UsedFor::Unknown, _) => true,
-            (UsedFor::Other, _) => false,
+            (FingerprintMatch::Same, _) => true,
+            (FingerprintMatch::Unknown, Meaning::Stop) => self.stopped_at(text).is_some(),
+            (FingerprintMatch::Unknown, _) => true,
+            (FingerprintMatch::Different, _) => false,
         };
         let explicit_contact = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
         let contact = explicit_contact.clone().or_else(|| self.find_replied_contact(text, meaning, at));
@@ -83,7 +83,7 @@ impl Customer {
             _ => Vec::new(),
         };
         self.recent.record_response(hash, turn.now);
-        self.recent.record_contents(hash, fingerprint, turn.now);
+        self.recent.record_fingerprint(hash, fingerprint, turn.now);
         let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail =
@@ -245,7 +245,7 @@ impl Customer {
         let fields =
             [("channel", &*text.channel), ("text", &text.text), ("means", meaning.word()), ("offer", offer)];
         // A STOP that reuses an id must not be dropped as a duplicate.
-        let is_used = self.recent.knows_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
+        let is_used = self.recent.contains_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
         let id =
             if is_used { format!("{} {}", text.reply_id, meaning.word()) } else { text.reply_id.clone() };
         let event = Event {

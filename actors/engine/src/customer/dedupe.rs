@@ -1,6 +1,6 @@
 //! Deduplication of recent events, responses and requests by id.
 //!
-//! I9: an id takes effect once, for 48 hours or until newer ids evict it.
+//! An id is deduplicated for 48 hours, or until newer ids evict it.
 
 use crate::customer::packed::SectionReader;
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Maximum hashes that one call adds to the response ring: its id, its contents and what it answers.
+/// Maximum hashes that one call adds to the response ring: its id, its contents and the offer that it responds to.
 const HASHES_PER_CALL: usize = 3;
 
 /// Recent ids as 64-bit hashes, oldest first. With 4,096 ids, one customer in 10^12 has a collision.
@@ -25,7 +25,7 @@ pub struct RecentIds {
     answered: Section<Vec<AnsweredRequest>>,
 }
 
-/// A request, the decision that answered it, and when.
+/// A request id's hash, the id of the resulting decision, and its time.
 type AnsweredRequest = (u64, String, Timestamp);
 
 /// Eight-byte hashes in arrival order, so that a lookup scans the stored bytes directly.
@@ -59,9 +59,9 @@ impl Serialize for RecentHashes {
 }
 
 impl FromIterator<(i64, HashBytes)> for RecentHashes {
-    fn from_iter<I: IntoIterator<Item = (i64, HashBytes)>>(heard: I) -> Self {
+    fn from_iter<I: IntoIterator<Item = (i64, HashBytes)>>(hashes: I) -> Self {
         let mut ring = RecentHashes::default();
-        heard.into_iter().for_each(|(hour, hash)| ring.add(hour, hash));
+        hashes.into_iter().for_each(|(hour, hash)| ring.add(hour, hash));
         ring
     }
 }
@@ -75,10 +75,10 @@ impl RecentHashes {
         self.stored().iter().chain(&self.added).copied()
     }
 
-    fn knows(&self, hash: u64) -> bool {
+    fn contains(&self, hash: u64) -> bool {
         let bytes = hash.to_le_bytes();
         // Most ids are new, and a loop without early exit vectorises.
-        self.hashes().fold(false, |is_known, known| is_known | (known == bytes))
+        self.hashes().fold(false, |found, other| found | (other == bytes))
     }
 
     fn record(&mut self, hash: u64, now: Timestamp, ids_max: usize) {
@@ -98,11 +98,11 @@ impl RecentHashes {
 
     /// Merges another ring. The hashes are kept until they expire, even if that exceeds the limit for a while.
     fn absorb(&mut self, other: &RecentHashes) {
-        let known: BTreeSet<HashBytes> = self.hashes().collect();
-        let mut all: Vec<_> =
-            self.by_hour().chain(other.by_hour().filter(|(_, hash)| !known.contains(hash))).collect();
-        all.shared_sort_by_key(|(hour, _)| *hour);
-        *self = all.into_iter().collect();
+        let existing: BTreeSet<HashBytes> = self.hashes().collect();
+        let mut merged: Vec<_> =
+            self.by_hour().chain(other.by_hour().filter(|(_, hash)| !existing.contains(hash))).collect();
+        merged.shared_sort_by_key(|(hour, _)| *hour);
+        *self = merged.into_iter().collect();
     }
 
     /// Each hash with its hour of arrival.
@@ -112,7 +112,7 @@ impl RecentHashes {
     }
 
     /// Drops the hours that ended more than 48 hours ago.
-    fn forget_old(&mut self, now: Timestamp) {
+    fn remove_expired(&mut self, now: Timestamp) {
         let is_old = |hour: i64| {
             now.ms().saturating_sub(hour.saturating_add(1).saturating_mul(HOUR_MS)) > EVENT_ID_KEPT_MS
         };
@@ -161,7 +161,7 @@ impl RecentHashes {
     }
 }
 
-/// Two rings, then the answers.
+/// The event ring, the response ring, then the answered requests.
 impl SectionFormat for RecentIds {
     fn write_form(&self, out: &mut Vec<u8>) {
         self.events.write(out);
@@ -183,20 +183,20 @@ impl SectionFormat for RecentIds {
 
 /// As written by version 1: hashes by the hour.
 #[derive(Deserialize)]
-pub(super) struct RecentIdsOfVersion1 {
-    events: RingOfVersion1,
-    responses: RingOfVersion1,
+pub(super) struct RecentIdsV1 {
+    events: RingV1,
+    responses: RingV1,
     answered: Vec<AnsweredRequest>,
 }
 
 #[derive(Deserialize)]
-struct RingOfVersion1 {
+struct RingV1 {
     hours: Vec<(i64, serde_bytes::ByteBuf)>,
 }
 
-impl From<RecentIdsOfVersion1> for RecentIds {
-    fn from(old: RecentIdsOfVersion1) -> Self {
-        let ring = |old: RingOfVersion1| {
+impl From<RecentIdsV1> for RecentIds {
+    fn from(old: RecentIdsV1) -> Self {
+        let ring = |old: RingV1| {
             let hours = old.hours.iter();
             hours.flat_map(|(hour, hashes)| hashes.as_chunks().0.iter().map(|hash| (*hour, *hash))).collect()
         };
@@ -210,39 +210,39 @@ pub struct IdHash(u64);
 impl IdHash {
     /// The identity of an event: its source and id.
     pub fn event(source: &str, id: &str) -> Self {
-        IdHash::of(&["event", source, id])
+        IdHash::from_parts(&["event", source, id])
     }
 
     /// The identity of a response.
     pub fn response(id: &str) -> Self {
-        IdHash::of(&["response", id])
+        IdHash::from_parts(&["response", id])
     }
 
     /// The identity of a response without an id: its decision, offer and kind.
-    pub fn nameless_response(decision_id: &str, offer: &str, word: &str) -> Self {
-        IdHash::of(&["nameless", decision_id, offer, word])
+    pub fn response_without_id(decision_id: &str, offer: &str, kind: &str) -> Self {
+        IdHash::from_parts(&["nameless", decision_id, offer, kind])
     }
 
     /// The identity of a request for a decision.
     pub fn request(id: &str) -> Self {
-        IdHash::of(&["request", id])
+        IdHash::from_parts(&["request", id])
     }
 
-    fn of(parts: &[&str]) -> Self {
-        IdHash(hash_of(parts))
+    fn from_parts(parts: &[&str]) -> Self {
+        IdHash(hash_parts(parts))
     }
 
     /// An entry for the response ring: the high half identifies the id, the low half the contents.
-    fn with(self, contents: CallContents) -> u64 {
-        hash_of(&["contents", &self.0.to_string()]) & CONTENTS_OF | u64::from(contents.0)
+    fn with_fingerprint(self, contents: CallFingerprint) -> u64 {
+        hash_parts(&["contents", &self.0.to_string()]) & ID_MASK | u64::from(contents.0)
     }
 }
 
 /// Mask of the half that identifies the id.
-const CONTENTS_OF: u64 = !(u32::MAX as u64);
+const ID_MASK: u64 = !(u32::MAX as u64);
 
 /// Parts are length-prefixed, so that the encoding is unambiguous.
-fn hash_of(parts: &[&str]) -> u64 {
+fn hash_parts(parts: &[&str]) -> u64 {
     let mut bytes = SmallVec::<[u8; 256]>::new();
     for part in parts {
         bytes.extend_from_slice(&(part.len() as u64).to_le_bytes());
@@ -253,34 +253,34 @@ fn hash_of(parts: &[&str]) -> u64 {
 
 /// A 32-bit fingerprint of a call, which distinguishes a retry from a reuse of its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CallContents(u32);
+pub struct CallFingerprint(u32);
 
-impl CallContents {
-    pub fn of(parts: &[&str]) -> Self {
-        CallContents(hash_of(parts) as u32)
+impl CallFingerprint {
+    pub fn from_parts(parts: &[&str]) -> Self {
+        CallFingerprint(hash_parts(parts) as u32)
     }
 }
 
 /// How a call's contents compare with the earlier use of its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UsedFor {
+pub enum FingerprintMatch {
     Same,
-    Other,
+    Different,
     /// Version 0.1.0 recorded the id without a fingerprint.
     Unknown,
 }
 
 impl RecentIds {
-    pub fn knows_event(&self, id: IdHash) -> bool {
-        self.events.knows(id.0)
+    pub fn contains_event(&self, id: IdHash) -> bool {
+        self.events.contains(id.0)
     }
 
     pub fn record_event(&mut self, id: IdHash, now: Timestamp) {
         self.events.record(id.0, now, EVENT_IDS_MAX);
     }
 
-    pub fn knows_response(&self, id: IdHash) -> bool {
-        self.responses.knows(id.0)
+    pub fn contains_response(&self, id: IdHash) -> bool {
+        self.responses.contains(id.0)
     }
 
     pub fn record_response(&mut self, id: IdHash, now: Timestamp) {
@@ -288,41 +288,41 @@ impl RecentIds {
     }
 
     /// Compares `contents` with those recorded for a known response or request id.
-    pub fn used_for(&self, id: IdHash, contents: CallContents) -> UsedFor {
-        let asked = id.with(contents);
-        let is_of_id = |hash: u64| (hash ^ asked) & CONTENTS_OF == 0;
-        let known = self.responses.hashes().map(u64::from_le_bytes);
-        let noted: Vec<u64> = known.filter(|hash| is_of_id(*hash)).collect();
-        match noted.contains(&asked) {
-            true => UsedFor::Same,
-            false if noted.is_empty() => UsedFor::Unknown,
-            false => UsedFor::Other,
+    pub fn compare_fingerprint(&self, id: IdHash, contents: CallFingerprint) -> FingerprintMatch {
+        let expected = id.with_fingerprint(contents);
+        let has_same_id = |hash: u64| (hash ^ expected) & ID_MASK == 0;
+        let hashes = self.responses.hashes().map(u64::from_le_bytes);
+        let recorded: Vec<u64> = hashes.filter(|hash| has_same_id(*hash)).collect();
+        match recorded.contains(&expected) {
+            true => FingerprintMatch::Same,
+            false if recorded.is_empty() => FingerprintMatch::Unknown,
+            false => FingerprintMatch::Different,
         }
     }
 
-    pub fn record_contents(&mut self, id: IdHash, contents: CallContents, now: Timestamp) {
-        self.responses.record(id.with(contents), now, HASHES_PER_CALL * CALL_IDS_MAX);
+    pub fn record_fingerprint(&mut self, id: IdHash, contents: CallFingerprint, now: Timestamp) {
+        self.responses.record(id.with_fingerprint(contents), now, HASHES_PER_CALL * CALL_IDS_MAX);
     }
 
-    /// The decision that answered a request before.
-    pub fn answer(&self, request: IdHash) -> Option<&str> {
+    /// The id of the decision already made for this request id.
+    pub fn decision_for(&self, request: IdHash) -> Option<&str> {
         self.answered.iter().find(|(hash, _, _)| *hash == request.0).map(|(_, decision, _)| decision.as_str())
     }
 
-    /// Remembers which decision answered a request.
-    pub fn answered(&mut self, request: IdHash, decision_id: &str, now: Timestamp) {
+    /// Records the decision made for a request id.
+    pub fn record_request(&mut self, request: IdHash, decision_id: &str, now: Timestamp) {
         self.answered.push((request.0, decision_id.to_owned(), now));
         if self.answered.len() > CALL_IDS_MAX {
             self.answered.remove(0);
         }
     }
 
-    /// Merges another customer's ids. If both answered a request, this customer's answer wins.
+    /// Merges another customer's ids. If both have a request id, this customer's decision wins.
     pub fn absorb(&mut self, other: &RecentIds) {
         self.events.absorb(&other.events);
         self.responses.absorb(&other.responses);
         for answered in other.answered.iter() {
-            if self.answer(IdHash(answered.0)).is_none() {
+            if self.decision_for(IdHash(answered.0)).is_none() {
                 self.answered.push(answered.clone());
             }
         }
@@ -330,10 +330,10 @@ impl RecentIds {
     }
 
     /// Drops expired ids.
-    pub fn forget_old(&mut self, now: Timestamp) {
-        self.events.forget_old(now);
-        self.responses.forget_old(now);
-        let is_old = |(_, _, heard_at): &AnsweredRequest| now.since_ms(*heard_at) > EVENT_ID_KEPT_MS;
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.events.remove_expired(now);
+        self.responses.remove_expired(now);
+        let is_old = |(_, _, received_at): &AnsweredRequest| now.since_ms(*received_at) > EVENT_ID_KEPT_MS;
         if self.answered.iter().any(is_old) {
             self.answered.retain(|answered| !is_old(answered));
         }
@@ -346,60 +346,60 @@ mod tests {
 
     /// Stored hashes were computed incrementally.
     #[test]
-    fn an_id_of_any_length_has_the_hash_that_is_stored() {
+    fn id_hashes_match_the_stored_format_at_any_length() {
         for length in 0..600_usize {
             let (id, mut hasher) = ("e".repeat(length), xxhash_rust::xxh3::Xxh3::new());
             hasher.update(&(length as u64).to_le_bytes());
             hasher.update(id.as_bytes());
-            assert_eq!(hash_of(&[&id]), hasher.digest());
+            assert_eq!(hash_parts(&[&id]), hasher.digest());
         }
     }
 
     #[test]
-    fn an_event_is_known_for_48_hours_or_4096_newer_ones() {
+    fn events_are_deduplicated_for_48_hours_or_4096_ids() {
         let start = Timestamp::from_ms(0);
         let mut ids = RecentIds::default();
         let first = IdHash::event("crm", "1");
-        assert!(!ids.knows_event(first));
+        assert!(!ids.contains_event(first));
         ids.record_event(first, start);
-        ids.forget_old(start.plus_ms(EVENT_ID_KEPT_MS));
-        assert!(ids.knows_event(first));
-        ids.forget_old(start.plus_ms(EVENT_ID_KEPT_MS + HOUR_MS + 1));
-        assert!(!ids.knows_event(first));
+        ids.remove_expired(start.plus_ms(EVENT_ID_KEPT_MS));
+        assert!(ids.contains_event(first));
+        ids.remove_expired(start.plus_ms(EVENT_ID_KEPT_MS + HOUR_MS + 1));
+        assert!(!ids.contains_event(first));
 
         ids.record_event(first, start);
         for n in 1..EVENT_IDS_MAX {
             ids.record_event(IdHash::event("crm", &format!("x{n}")), start.plus_ms(n as i64 * 1_000));
         }
-        assert!(ids.knows_event(first));
+        assert!(ids.contains_event(first));
         ids.record_event(IdHash::event("crm", "one more"), start);
-        assert!(!ids.knows_event(first));
+        assert!(!ids.contains_event(first));
     }
 
     #[test]
-    fn a_ring_that_is_stored_between_events_knows_what_one_in_memory_knows() {
+    fn a_reloaded_ring_matches_one_kept_in_memory() {
         let bytes_of = |ring: &RecentHashes| {
             let mut bytes = Vec::new();
             ring.write(&mut bytes);
             bytes
         };
-        let saved = |ring: &RecentHashes| {
+        let reload = |ring: &RecentHashes| {
             let bytes = bytes_of(ring);
             let section = SectionBytes::new(&bytes.as_slice().into(), 0..bytes.len());
             RecentHashes::read(&mut SectionReader::new(&section, "ring")).expect("readable")
         };
         // Turns that add fewer hashes than the ring holds, and more.
         for turn_length in [1, 3, 7] {
-            let (mut kept, mut stored) = (RecentHashes::default(), RecentHashes::default());
+            let (mut in_memory, mut stored) = (RecentHashes::default(), RecentHashes::default());
             for hash in 0..30_u64 {
                 let now = Timestamp::from_ms(hash as i64 / 2 * HOUR_MS);
-                kept.record(hash, now, 5);
+                in_memory.record(hash, now, 5);
                 stored.record(hash, now, 5);
-                let known: Vec<u64> = (0..30).filter(|hash| stored.knows(*hash)).collect();
-                assert_eq!(known, (hash.saturating_sub(4)..=hash).collect::<Vec<_>>());
-                assert_eq!(bytes_of(&stored), bytes_of(&kept));
+                let contained: Vec<u64> = (0..30).filter(|hash| stored.contains(*hash)).collect();
+                assert_eq!(contained, (hash.saturating_sub(4)..=hash).collect::<Vec<_>>());
+                assert_eq!(bytes_of(&stored), bytes_of(&in_memory));
                 if hash % turn_length == 0 {
-                    stored = saved(&stored);
+                    stored = reload(&stored);
                 }
             }
         }
@@ -408,23 +408,27 @@ mod tests {
     #[test]
     fn reuse_of_an_id_with_other_contents_is_detected() {
         let now = Timestamp::from_ms(0);
-        let (id, said) = (IdHash::response("r-1"), |text: &str| CallContents::of(&[text]));
+        let (id, fingerprint) = (IdHash::response("r-1"), |text: &str| CallFingerprint::from_parts(&[text]));
         let mut ids = RecentIds::default();
         ids.record_response(id, now);
-        assert_eq!(ids.used_for(id, said("yes")), UsedFor::Unknown, "as version 0.1.0 left it");
-        ids.record_contents(id, said("yes"), now);
-        ids.record_contents(IdHash::request("r-1"), said("no"), now);
-        assert_eq!(ids.used_for(id, said("yes")), UsedFor::Same);
-        assert_eq!(ids.used_for(id, said("no")), UsedFor::Other);
-        ids.record_contents(id, said("no"), now);
         assert_eq!(
-            (ids.used_for(id, said("yes")), ids.used_for(id, said("no"))),
-            (UsedFor::Same, UsedFor::Same)
+            ids.compare_fingerprint(id, fingerprint("yes")),
+            FingerprintMatch::Unknown,
+            "as version 0.1.0 left it"
+        );
+        ids.record_fingerprint(id, fingerprint("yes"), now);
+        ids.record_fingerprint(IdHash::request("r-1"), fingerprint("no"), now);
+        assert_eq!(ids.compare_fingerprint(id, fingerprint("yes")), FingerprintMatch::Same);
+        assert_eq!(ids.compare_fingerprint(id, fingerprint("no")), FingerprintMatch::Different);
+        ids.record_fingerprint(id, fingerprint("no"), now);
+        assert_eq!(
+            (ids.compare_fingerprint(id, fingerprint("yes")), ids.compare_fingerprint(id, fingerprint("no"))),
+            (FingerprintMatch::Same, FingerprintMatch::Same)
         );
     }
 
     #[test]
-    fn ids_of_different_kinds_and_sources_do_not_meet() {
+    fn ids_of_different_kinds_and_sources_do_not_collide() {
         let all = [
             IdHash::event("a", "bc"),
             IdHash::event("ab", "c"),

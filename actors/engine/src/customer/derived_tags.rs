@@ -3,17 +3,17 @@
 //! The state of each is bounded. An event that arrives within [`LATE_MAX_MS`](playbook::base::limits::LATE_MAX_MS) of its time
 //! gives the same state as one that arrived in order, provided that its update reads only the event.
 //!
-//! Each aggregation has a submodule, and this file dispatches to them. For tombstones, see [`marks`]; for merging, see `union`.
+//! Each aggregation has a submodule, and this file dispatches to them. For tombstones, see [`tombstones`]; for merging, see `union`.
 
-mod marks;
+mod tombstones;
 mod by_tag;
 mod window;
 mod distinct;
 pub(crate) mod calendar;
 mod months;
-pub(crate) mod levels;
-pub(crate) mod near;
-pub(crate) mod ordered;
+pub(crate) mod thresholds;
+pub(crate) mod interval_join;
+pub(crate) mod reorder_buffer;
 pub(crate) mod ledger;
 pub(crate) mod dwell;
 mod union;
@@ -23,34 +23,36 @@ use crate::customer::section::{Section, SectionBytes, SectionFormat};
 use by_tag::ByTag;
 use calendar::Calendar;
 use distinct::Distinct;
-use dwell::{Dwell, Sighting};
+use dwell::{Dwell, LocationSample};
+use interval_join::{IntervalJoin, JoinBounds, JoinSide};
 use ledger::{Ledger, LedgerStep};
-use levels::{LevelMeasure, Levels};
-use marks::Marks;
 use months::Months;
-use near::{Near, NearReach, NearSide};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use playbook::{Derived, Scalar, TagNumber, WindowFold};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use thresholds::{ThresholdSums, ThresholdUnit};
+use tombstones::Tombstones;
 use window::{DecayingSum, Mean, SlidingWindow, WindowEnd};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The aggregation state of all derived tags.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Derivations {
-    parts: ByTag<DerivationState>,
-    /// Tombstones.
-    pub marks: Section<Marks>,
+    #[serde(rename = "parts")]
+    states: ByTag<DerivationState>,
+    /// Keeps late events from undoing a removal or reset.
+    #[serde(rename = "marks")]
+    pub tombstones: Section<Tombstones>,
 }
 
-/// Now, and the customer's calendar.
+/// The current time with the customer's calendar.
 #[derive(Clone, Debug)]
 pub struct LocalNow {
     pub now: Timestamp,
-    /// The customer's calendar; the default one where no tag goes by it.
+    /// The default calendar if no tag depends on it.
     pub calendar: Calendar,
 }
 
@@ -60,26 +62,26 @@ pub enum TagInput {
     /// An amount for a window, a decaying sum or a month.
     Amount(f64),
     /// The hash of a value, for a distinct count.
-    Thing(u64),
+    DistinctValue(u64),
     /// An amount towards thresholds.
-    Towards(f64, LevelMeasure),
+    ThresholdAmount(f64, ThresholdUnit),
     /// One side of an interval join, with the hash of the join key.
-    Near(NearSide, u64),
-    /// A change of a number that is replayed.
-    Entry(LedgerStep),
-    /// The fences around the customer.
-    Seen(Sighting),
+    Near(JoinSide, u64),
+    /// A change to a number, applied in event-time order.
+    LedgerEntry(LedgerStep),
+    /// The geofences around the customer.
+    Location(LocationSample),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum DerivedValue {
     Number(f64),
-    /// A stay in a fence.
+    /// A stay in a geofence.
     Stay {
         fence: Name,
         since: Timestamp,
-        /// How long it has lasted, milliseconds.
-        lasted_ms: i64,
+        /// The duration so far.
+        duration_ms: i64,
     },
 }
 
@@ -93,15 +95,15 @@ enum DerivationState {
     #[serde(rename = "a")]
     Mean(Mean),
     #[serde(rename = "f")]
-    Fading(DecayingSum),
+    Decaying(DecayingSum),
     #[serde(rename = "d")]
     Distinct(Distinct),
     #[serde(rename = "m")]
     Months(Months),
     #[serde(rename = "c")]
-    Levels(Levels),
+    Levels(ThresholdSums),
     #[serde(rename = "n")]
-    Near(Near),
+    Near(IntervalJoin),
     #[serde(rename = "l")]
     Ledger(Ledger),
     #[serde(rename = "w")]
@@ -109,26 +111,26 @@ enum DerivationState {
 }
 
 impl Derivations {
-    /// Records an input and returns whether it counted; one older than the tag's removal does not. `known` is the tag's current
+    /// Records an input and returns whether it counted; one older than the tag's removal does not. `current` returns the tag's current
     /// value, which seeds a ledger.
     pub fn record(
         &mut self,
         tag: TagNumber,
         derived: &Derived,
-        said: TagInput,
+        input: TagInput,
         at: Timestamp,
-        known: impl FnOnce() -> Option<(f64, Timestamp)>,
-        present: &LocalNow,
+        current: impl FnOnce() -> Option<(f64, Timestamp)>,
+        local_now: &LocalNow,
     ) -> bool {
-        if self.marks.outdate(tag, at) {
+        if self.tombstones.supersedes(tag, at) {
             return false;
         }
-        let fits = self.parts.get(tag).is_some_and(|part| part.fits(derived));
-        if !fits {
-            self.parts.insert(tag, DerivationState::new(derived, at, known, present));
+        let is_compatible = self.states.get(tag).is_some_and(|state| state.is_compatible_with(derived));
+        if !is_compatible {
+            self.states.insert(tag, DerivationState::new(derived, at, current, local_now));
         }
-        let Some(part) = self.parts.get_mut(tag) else { return false };
-        part.record(derived, said, at, present)
+        let Some(state) = self.states.get_mut(tag) else { return false };
+        state.record(derived, input, at, local_now)
     }
 
     /// Resets the tag to `amount` as of `at`. Older inputs no longer count.
@@ -138,27 +140,40 @@ impl Derivations {
         derived: &Derived,
         amount: f64,
         at: Timestamp,
-        present: &LocalNow,
+        local_now: &LocalNow,
     ) {
-        self.parts.remove(tag);
-        self.marks.begin(tag, at);
-        if let Derived::Months(pick) = derived {
-            self.parts
-                .insert(tag, DerivationState::Months(Months::said(*pick, amount, at, &present.calendar)));
+        self.states.remove(tag);
+        self.tombstones.record_reset(tag, at);
+        if let Derived::Months(selector) = derived {
+            self.states.insert(
+                tag,
+                DerivationState::Months(Months::from_direct_write(
+                    *selector,
+                    amount,
+                    at,
+                    &local_now.calendar,
+                )),
+            );
         } else {
-            self.record(tag, derived, TagInput::Amount(amount), at, || None, present);
+            self.record(tag, derived, TagInput::Amount(amount), at, || None, local_now);
         }
     }
 
     /// Discards inputs before `at`, in whole buckets or months.
-    pub fn begin(&mut self, tag: TagNumber, derived: &Derived, at: Timestamp, present: &LocalNow) -> bool {
-        let newest = self.parts.get(tag).and_then(DerivationState::newest);
+    pub fn discard_before(
+        &mut self,
+        tag: TagNumber,
+        derived: &Derived,
+        at: Timestamp,
+        local_now: &LocalNow,
+    ) -> bool {
+        let newest = self.states.get(tag).and_then(DerivationState::newest);
         if newest.is_some_and(|newest| newest <= at) {
-            self.parts.remove(tag);
-        } else if let Some(part) = self.parts.get_mut(tag) {
-            part.begin(derived, at, present);
+            self.states.remove(tag);
+        } else if let Some(state) = self.states.get_mut(tag) {
+            state.discard_before(derived, at, local_now);
         }
-        self.marks.begin(tag, at)
+        self.tombstones.record_reset(tag, at)
     }
 
     /// The tag's value now and the time of the newest event in it; `None` while there is no value.
@@ -166,102 +181,101 @@ impl Derivations {
         &self,
         tag: TagNumber,
         derived: &Derived,
-        present: &LocalNow,
+        local_now: &LocalNow,
     ) -> Option<(DerivedValue, Timestamp)> {
-        let part = self.parts.get(tag).filter(|part| part.fits(derived))?;
-        if let (DerivationState::Dwell(dwell), Derived::Dwell { stay_ms, .. }) = (part, derived) {
-            let stay = dwell.value(*stay_ms, present.now)?;
-            let lasted_ms = stay.seen_at.since_ms(stay.since);
+        let state = self.states.get(tag).filter(|state| state.is_compatible_with(derived))?;
+        if let (DerivationState::Dwell(dwell), Derived::Dwell { stay_ms, .. }) = (state, derived) {
+            let stay = dwell.value(*stay_ms, local_now.now)?;
+            let duration_ms = stay.seen_at.since_ms(stay.since);
             return Some((
-                DerivedValue::Stay { fence: stay.fence, since: stay.since, lasted_ms },
+                DerivedValue::Stay { fence: stay.fence, since: stay.since, duration_ms },
                 stay.seen_at,
             ));
         }
-        Some((DerivedValue::Number(part.value(derived, present)?), part.newest()?))
+        Some((DerivedValue::Number(state.value(derived, local_now)?), state.newest()?))
     }
 
-    /// Whether the tag is made of months of which one or more had no event.
-    pub fn lacks_a_month(&self, tag: TagNumber, derived: &Derived, present: &LocalNow) -> bool {
-        match (self.parts.get(tag), derived) {
-            (Some(DerivationState::Months(part)), Derived::Months(pick)) => {
-                !part.is_complete(*pick, present.now, &present.calendar)
+    /// Whether a monthly tag covers a month without events.
+    pub fn has_empty_month(&self, tag: TagNumber, derived: &Derived, local_now: &LocalNow) -> bool {
+        match (self.states.get(tag), derived) {
+            (Some(DerivationState::Months(state)), Derived::Months(selector)) => {
+                !state.is_complete(*selector, local_now.now, &local_now.calendar)
             }
             _ => false,
         }
     }
 
-    /// Tags that say where the customer is.
-    pub fn place_tags(&self) -> Vec<TagNumber> {
-        self.parts
+    /// The tags derived from the customer's location.
+    pub fn location_tags(&self) -> Vec<TagNumber> {
+        self.states
             .iter()
-            .filter(|(_, part)| matches!(part, DerivationState::Dwell(_)))
+            .filter(|(_, state)| matches!(state, DerivationState::Dwell(_)))
             .map(|(tag, _)| tag)
             .collect()
     }
 
-    /// Forgets all that is known of the tag.
-    pub fn forget(&mut self, tag: TagNumber) {
-        self.parts.remove(tag);
+    /// Removes the tag's aggregation state.
+    pub fn remove(&mut self, tag: TagNumber) {
+        self.states.remove(tag);
     }
 
     /// The time of the newest event in the tag.
     pub fn newest(&self, tag: TagNumber) -> Option<Timestamp> {
-        self.parts.get(tag)?.newest()
+        self.states.get(tag)?.newest()
     }
 
-    /// Whether the tag is time-dependent.
-    pub fn moves(&self, tag: TagNumber) -> bool {
-        self.parts.get(tag).is_some_and(|part| !matches!(part, DerivationState::Ledger(_)))
+    /// Whether the tag's value changes with time alone.
+    pub fn is_time_dependent(&self, tag: TagNumber) -> bool {
+        self.states.get(tag).is_some_and(|state| !matches!(state, DerivationState::Ledger(_)))
     }
 
-    /// The time-dependent tags.
-    pub fn moving_tags(&self) -> Vec<TagNumber> {
-        self.parts
+    pub fn time_dependent_tags(&self) -> Vec<TagNumber> {
+        self.states
             .iter()
-            .filter(|(_, part)| !matches!(part, DerivationState::Ledger(_)))
+            .filter(|(_, state)| !matches!(state, DerivationState::Ledger(_)))
             .map(|(tag, _)| tag)
             .collect()
     }
 
     /// The tags that have state.
     pub fn tags(&self) -> impl Iterator<Item = TagNumber> {
-        self.parts.tags()
+        self.states.tags()
     }
 
     /// Whether both have the same state for the tag.
-    pub fn alike(&self, other: &Derivations, tag: TagNumber) -> bool {
-        self.parts.get(tag) == other.parts.get(tag)
+    pub fn has_same_state(&self, other: &Derivations, tag: TagNumber) -> bool {
+        self.states.get(tag) == other.states.get(tag)
     }
 
     /// Copies the tag's state, or its absence, from `other`.
-    pub fn take_tag(&mut self, other: &Derivations, tag: TagNumber) {
-        match other.parts.get(tag) {
-            Some(part) => self.parts.insert(tag, part.clone()),
-            None => self.parts.remove(tag),
+    pub fn copy_tag_from(&mut self, other: &Derivations, tag: TagNumber) {
+        match other.states.get(tag) {
+            Some(state) => self.states.insert(tag, state.clone()),
+            None => self.states.remove(tag),
         };
     }
 
     /// Drops expired state, and state whose tag is now derived differently. Undeclared tags keep theirs.
-    pub fn forget_old<'a>(
+    pub fn remove_expired<'a>(
         &mut self,
         declared: impl Fn(TagNumber) -> Option<Option<&'a Derived>>,
-        present: &LocalNow,
+        local_now: &LocalNow,
     ) {
-        self.marks.forget_old(present.now);
-        self.parts.retain(|tag, part| match declared(tag) {
+        self.tombstones.remove_expired(local_now.now);
+        self.states.retain(|tag, state| match declared(tag) {
             None => true,
             Some(derived) => derived.is_some_and(|derived| {
-                part.forget_old(derived, present);
-                part.fits(derived)
+                state.remove_expired(derived, local_now);
+                state.is_compatible_with(derived)
             }),
         });
     }
 }
 
 /// Hashes a value for comparison. Numerically equal values have the same hash.
-pub fn value_hash(thing: Scalar<'_>) -> u64 {
+pub fn value_hash(value: Scalar<'_>) -> u64 {
     let number = |number: f64| xxh3_64(&[b"n".as_slice(), &(number + 0.0).to_bits().to_le_bytes()].concat());
-    match thing {
+    match value {
         Scalar::Bool(bool) => xxh3_64(if bool { b"true" } else { b"false" }),
         Scalar::Int(int) => number(int as f64),
         Scalar::Number(float) => number(float),
@@ -274,8 +288,8 @@ impl DerivationState {
     fn new(
         derived: &Derived,
         at: Timestamp,
-        known: impl FnOnce() -> Option<(f64, Timestamp)>,
-        present: &LocalNow,
+        current: impl FnOnce() -> Option<(f64, Timestamp)>,
+        local_now: &LocalNow,
     ) -> DerivationState {
         match derived {
             Derived::Window { window_ms, fold: WindowFold::Sum } => {
@@ -283,20 +297,20 @@ impl DerivationState {
             }
             Derived::Window { window_ms, .. } => DerivationState::Extreme(SlidingWindow::new(*window_ms, at)),
             Derived::Mean { window_ms } => DerivationState::Mean(Mean::new(*window_ms, at)),
-            Derived::Ewma { .. } => DerivationState::Fading(DecayingSum::new(at)),
+            Derived::Ewma { .. } => DerivationState::Decaying(DecayingSum::new(at)),
             Derived::Distinct { window_ms } => DerivationState::Distinct(Distinct::new(*window_ms, at)),
-            Derived::Months(_) => DerivationState::Months(Months::new(at, &present.calendar)),
-            Derived::Crosses { .. } => DerivationState::Levels(Levels::new(at)),
-            Derived::Near { window_ms, within_ms } => DerivationState::Near(Near::new(
-                NearReach { within_ms: *within_ms, window_ms: *window_ms },
+            Derived::Months(_) => DerivationState::Months(Months::new(at, &local_now.calendar)),
+            Derived::Crosses { .. } => DerivationState::Levels(ThresholdSums::new(at)),
+            Derived::Near { window_ms, within_ms } => DerivationState::Near(IntervalJoin::new(
+                JoinBounds { within_ms: *within_ms, window_ms: *window_ms },
                 at,
             )),
-            Derived::Ledger => DerivationState::Ledger(Ledger::new(known())),
+            Derived::Ledger => DerivationState::Ledger(Ledger::new(current())),
             Derived::Dwell { .. } => DerivationState::Dwell(Dwell::new()),
         }
     }
 
-    fn fits(&self, derived: &Derived) -> bool {
+    fn is_compatible_with(&self, derived: &Derived) -> bool {
         matches!(
             (self, derived),
             (DerivationState::Sum(_), Derived::Window { fold: WindowFold::Sum, .. })
@@ -305,7 +319,7 @@ impl DerivationState {
                     Derived::Window { fold: WindowFold::Least | WindowFold::Largest, .. }
                 )
                 | (DerivationState::Mean(_), Derived::Mean { .. })
-                | (DerivationState::Fading(_), Derived::Ewma { .. })
+                | (DerivationState::Decaying(_), Derived::Ewma { .. })
                 | (DerivationState::Distinct(_), Derived::Distinct { .. })
                 | (DerivationState::Months(_), Derived::Months(_))
                 | (DerivationState::Levels(_), Derived::Crosses { .. })
@@ -315,161 +329,167 @@ impl DerivationState {
         )
     }
 
-    fn record(&mut self, derived: &Derived, said: TagInput, at: Timestamp, present: &LocalNow) -> bool {
-        let over = |window_ms| WindowEnd { window_ms, now: present.now };
-        match (self, derived, said) {
+    fn record(&mut self, derived: &Derived, input: TagInput, at: Timestamp, local_now: &LocalNow) -> bool {
+        let window = |window_ms| WindowEnd { window_ms, now: local_now.now };
+        match (self, derived, input) {
             (
-                DerivationState::Sum(part) | DerivationState::Extreme(part),
+                DerivationState::Sum(state) | DerivationState::Extreme(state),
                 Derived::Window { window_ms, fold },
                 TagInput::Amount(amount),
             ) => {
-                part.record(amount, at, over(*window_ms), *fold);
+                state.record(amount, at, window(*window_ms), *fold);
             }
-            (DerivationState::Mean(part), Derived::Mean { window_ms }, TagInput::Amount(amount)) => {
-                part.record(amount, at, over(*window_ms));
+            (DerivationState::Mean(state), Derived::Mean { window_ms }, TagInput::Amount(amount)) => {
+                state.record(amount, at, window(*window_ms));
             }
-            (DerivationState::Fading(part), Derived::Ewma { half_life_ms }, TagInput::Amount(amount)) => {
-                part.record(amount, at, *half_life_ms);
-            }
-            (DerivationState::Distinct(part), Derived::Distinct { window_ms }, TagInput::Thing(hash)) => {
-                part.record(hash, at, *window_ms, present.now);
-            }
-            (DerivationState::Months(part), Derived::Months(_), TagInput::Amount(amount)) => {
-                part.record(amount, at, &present.calendar);
+            (DerivationState::Decaying(state), Derived::Ewma { half_life_ms }, TagInput::Amount(amount)) => {
+                state.record(amount, at, *half_life_ms);
             }
             (
-                DerivationState::Levels(part),
-                Derived::Crosses { thresholds, per },
-                TagInput::Towards(amount, measure),
+                DerivationState::Distinct(state),
+                Derived::Distinct { window_ms },
+                TagInput::DistinctValue(hash),
             ) => {
-                part.record(amount, measure, at, present.calendar.period(*per, at), thresholds);
+                state.record(hash, at, *window_ms, local_now.now);
+            }
+            (DerivationState::Months(state), Derived::Months(_), TagInput::Amount(amount)) => {
+                state.record(amount, at, &local_now.calendar);
             }
             (
-                DerivationState::Near(part),
+                DerivationState::Levels(state),
+                Derived::Crosses { thresholds, per },
+                TagInput::ThresholdAmount(amount, unit),
+            ) => {
+                state.record(amount, unit, at, local_now.calendar.period(*per, at), thresholds);
+            }
+            (
+                DerivationState::Near(state),
                 Derived::Near { window_ms, within_ms },
                 TagInput::Near(side, key),
             ) => {
-                part.record(
+                state.record(
                     side,
                     key,
                     at,
-                    NearReach { within_ms: *within_ms, window_ms: *window_ms },
-                    present.now,
+                    JoinBounds { within_ms: *within_ms, window_ms: *window_ms },
+                    local_now.now,
                 );
             }
-            (DerivationState::Ledger(part), Derived::Ledger, TagInput::Entry(entry)) => {
-                return part.record(entry, at);
+            (DerivationState::Ledger(state), Derived::Ledger, TagInput::LedgerEntry(entry)) => {
+                return state.record(entry, at);
             }
-            (DerivationState::Dwell(part), Derived::Dwell { .. }, TagInput::Seen(sighting)) => {
-                return part.record(sighting, at);
+            (DerivationState::Dwell(state), Derived::Dwell { .. }, TagInput::Location(sample)) => {
+                return state.record(sample, at);
             }
             _ => return false,
         }
         true
     }
 
-    fn value(&self, derived: &Derived, present: &LocalNow) -> Option<f64> {
-        let now = present.now;
+    fn value(&self, derived: &Derived, local_now: &LocalNow) -> Option<f64> {
+        let now = local_now.now;
         match (self, derived) {
-            (DerivationState::Sum(part), Derived::Window { window_ms, fold }) => {
-                Some(part.value(*window_ms, *fold, now).unwrap_or(0.0))
+            (DerivationState::Sum(state), Derived::Window { window_ms, fold }) => {
+                Some(state.value(*window_ms, *fold, now).unwrap_or(0.0))
             }
-            (DerivationState::Extreme(part), Derived::Window { window_ms, fold }) => {
-                part.value(*window_ms, *fold, now)
+            (DerivationState::Extreme(state), Derived::Window { window_ms, fold }) => {
+                state.value(*window_ms, *fold, now)
             }
-            (DerivationState::Mean(part), Derived::Mean { window_ms }) => part.value(*window_ms, now),
-            (DerivationState::Fading(part), Derived::Ewma { half_life_ms }) => {
-                Some(part.value(now, *half_life_ms))
+            (DerivationState::Mean(state), Derived::Mean { window_ms }) => state.value(*window_ms, now),
+            (DerivationState::Decaying(state), Derived::Ewma { half_life_ms }) => {
+                Some(state.value(now, *half_life_ms))
             }
-            (DerivationState::Distinct(part), Derived::Distinct { window_ms }) => {
-                Some(part.value(*window_ms, now))
+            (DerivationState::Distinct(state), Derived::Distinct { window_ms }) => {
+                Some(state.value(*window_ms, now))
             }
-            (DerivationState::Months(part), Derived::Months(pick)) => {
-                part.value(*pick, now, &present.calendar)
+            (DerivationState::Months(state), Derived::Months(selector)) => {
+                state.value(*selector, now, &local_now.calendar)
             }
-            (DerivationState::Levels(part), Derived::Crosses { per, .. }) => {
-                Some(part.value(present.calendar.period(*per, now)))
+            (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
+                Some(state.value(local_now.calendar.period(*per, now)))
             }
-            (DerivationState::Near(part), Derived::Near { window_ms, within_ms }) => {
-                Some(part.value(NearReach { within_ms: *within_ms, window_ms: *window_ms }, now))
+            (DerivationState::Near(state), Derived::Near { window_ms, within_ms }) => {
+                Some(state.value(JoinBounds { within_ms: *within_ms, window_ms: *window_ms }, now))
             }
-            (DerivationState::Ledger(part), Derived::Ledger) => part.value(),
+            (DerivationState::Ledger(state), Derived::Ledger) => state.value(),
             _ => None,
         }
     }
 
     fn newest(&self) -> Option<Timestamp> {
         match self {
-            DerivationState::Sum(part) | DerivationState::Extreme(part) => Some(part.newest()),
-            DerivationState::Mean(part) => Some(part.newest()),
-            DerivationState::Fading(part) => Some(part.newest()),
-            DerivationState::Distinct(part) => Some(part.newest()),
-            DerivationState::Months(part) => Some(part.newest()),
-            DerivationState::Levels(part) => Some(part.newest()),
-            DerivationState::Near(part) => Some(part.newest()),
-            DerivationState::Ledger(part) => part.newest_at(),
-            DerivationState::Dwell(part) => part.newest_at(),
+            DerivationState::Sum(state) | DerivationState::Extreme(state) => Some(state.newest()),
+            DerivationState::Mean(state) => Some(state.newest()),
+            DerivationState::Decaying(state) => Some(state.newest()),
+            DerivationState::Distinct(state) => Some(state.newest()),
+            DerivationState::Months(state) => Some(state.newest()),
+            DerivationState::Levels(state) => Some(state.newest()),
+            DerivationState::Near(state) => Some(state.newest()),
+            DerivationState::Ledger(state) => state.newest_at(),
+            DerivationState::Dwell(state) => state.newest_at(),
         }
     }
 
-    fn forget_old(&mut self, derived: &Derived, present: &LocalNow) {
-        let now = present.now;
+    fn remove_expired(&mut self, derived: &Derived, local_now: &LocalNow) {
+        let now = local_now.now;
         match (self, derived) {
             (
-                DerivationState::Sum(part) | DerivationState::Extreme(part),
+                DerivationState::Sum(state) | DerivationState::Extreme(state),
                 Derived::Window { window_ms, .. },
             ) => {
-                part.forget_old(*window_ms, now);
+                state.remove_expired(*window_ms, now);
             }
-            (DerivationState::Mean(part), Derived::Mean { window_ms }) => part.forget_old(*window_ms, now),
-            (DerivationState::Distinct(part), Derived::Distinct { window_ms }) => {
-                part.forget_old(*window_ms, now);
+            (DerivationState::Mean(state), Derived::Mean { window_ms }) => {
+                state.remove_expired(*window_ms, now)
             }
-            (DerivationState::Months(part), Derived::Months(pick)) => {
-                part.forget_old(*pick, now, &present.calendar);
+            (DerivationState::Distinct(state), Derived::Distinct { window_ms }) => {
+                state.remove_expired(*window_ms, now);
             }
-            (DerivationState::Levels(part), Derived::Crosses { per, .. }) => {
-                part.keep_from(present.calendar.period(*per, now));
+            (DerivationState::Months(state), Derived::Months(selector)) => {
+                state.remove_expired(*selector, now, &local_now.calendar);
             }
-            (DerivationState::Near(part), Derived::Near { window_ms, within_ms }) => {
-                part.forget_old(NearReach { within_ms: *within_ms, window_ms: *window_ms }, now);
+            (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
+                state.keep_from(local_now.calendar.period(*per, now));
+            }
+            (DerivationState::Near(state), Derived::Near { window_ms, within_ms }) => {
+                state.remove_expired(JoinBounds { within_ms: *within_ms, window_ms: *window_ms }, now);
             }
             _ => {}
         }
     }
 
-    fn begin(&mut self, derived: &Derived, at: Timestamp, present: &LocalNow) {
+    fn discard_before(&mut self, derived: &Derived, at: Timestamp, local_now: &LocalNow) {
         match (self, derived) {
-            (DerivationState::Sum(part) | DerivationState::Extreme(part), _) => part.begin(at),
-            (DerivationState::Mean(part), _) => part.begin(at),
-            (DerivationState::Distinct(part), _) => part.begin(at),
-            (DerivationState::Months(part), _) => part.begin(at, &present.calendar),
-            (DerivationState::Levels(part), Derived::Crosses { per, .. }) => {
-                part.keep_from(present.calendar.period(*per, at));
+            (DerivationState::Sum(state) | DerivationState::Extreme(state), _) => state.discard_before(at),
+            (DerivationState::Mean(state), _) => state.discard_before(at),
+            (DerivationState::Distinct(state), _) => state.discard_before(at),
+            (DerivationState::Months(state), _) => state.discard_before(at, &local_now.calendar),
+            (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
+                state.keep_from(local_now.calendar.period(*per, at));
             }
-            (DerivationState::Near(part), _) => part.begin(at),
+            (DerivationState::Near(state), _) => state.discard_before(at),
             // A decaying sum cannot be split by time, and a ledger records removals as entries.
             _ => {}
         }
     }
 }
 
-/// The parts, each decoded only when its tag is touched, then the marks.
+/// The per-tag states, each decoded lazily, followed by the tombstones.
 impl SectionFormat for Derivations {
     fn write_form(&self, out: &mut Vec<u8>) {
-        self.parts.write(out);
-        Section::write(&self.marks, out);
+        self.states.write(out);
+        Section::write(&self.tombstones, out);
     }
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = SectionReader::new(section, "derivations");
-        let parts = ByTag::read(&mut input)?;
-        Ok(Derivations { parts, marks: Section::stored(input.rest()) })
+        let states = ByTag::read(&mut input)?;
+        Ok(Derivations { states, tombstones: Section::stored(input.rest()) })
     }
 
     fn check_form(&self) -> Result<(), Unreadable> {
-        self.parts.check()?;
-        Section::check(&self.marks)
+        self.states.check()?;
+        Section::check(&self.tombstones)
     }
 }
 
@@ -480,21 +500,22 @@ impl Default for DerivationState {
     }
 }
 
-/// As written by version 1: sums and fading sums in maps of their own.
+/// The version 1 format, with separate maps for windowed and decaying sums.
 #[derive(Deserialize)]
-pub(super) struct DerivationsOfVersion1 {
+pub(super) struct DerivationsV1 {
     windows: BTreeMap<TagNumber, SlidingWindow>,
-    fading: BTreeMap<TagNumber, DecayingSum>,
+    #[serde(rename = "fading")]
+    decaying: BTreeMap<TagNumber, DecayingSum>,
 }
 
-impl From<DerivationsOfVersion1> for Derivations {
-    fn from(old: DerivationsOfVersion1) -> Self {
+impl From<DerivationsV1> for Derivations {
+    fn from(old: DerivationsV1) -> Self {
         let mut derivations = Derivations::default();
         for (tag, window) in old.windows {
-            derivations.parts.insert(tag, DerivationState::Sum(window));
+            derivations.states.insert(tag, DerivationState::Sum(window));
         }
-        for (tag, fading) in old.fading {
-            derivations.parts.insert(tag, DerivationState::Fading(fading));
+        for (tag, decaying) in old.decaying {
+            derivations.states.insert(tag, DerivationState::Decaying(decaying));
         }
         derivations
     }

@@ -14,10 +14,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Impressions, oldest first; at most one per offer and channel.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Exposures(Vec<Exposure>);
+pub struct InboundImpressions(Vec<InboundImpression>);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Exposure {
+struct InboundImpression {
     offer: Name,
     channel: Name,
     /// When it was first shown.
@@ -28,19 +28,26 @@ struct Exposure {
     accepted: bool,
 }
 
-impl Exposure {
+impl InboundImpression {
     /// A page that is loaded ten times a day counts as one impression.
     fn is_same_impression(&self, now: Timestamp) -> bool {
         !self.accepted && now.since_ms(self.since) < DECISION_STANDS_MS
     }
 }
 
-impl Exposures {
+impl InboundImpressions {
     /// Records an impression. Returns the increment of the outcome counts.
-    pub fn show(&mut self, offer: &Name, channel: &Name, decision_id: &str, now: Timestamp) -> Outcomes {
+    pub fn record_impression(
+        &mut self,
+        offer: &Name,
+        channel: &Name,
+        decision_id: &str,
+        now: Timestamp,
+    ) -> Outcomes {
         let decision = xxh3_64(decision_id.as_bytes());
-        let known = self.0.iter().position(|one| one.offer == *offer && one.channel == *channel);
-        if let Some(ix) = known {
+        let existing =
+            self.0.iter().position(|impression| impression.offer == *offer && impression.channel == *channel);
+        if let Some(ix) = existing {
             if self.0[ix].is_same_impression(now) {
                 self.0[ix].decision = decision;
                 return Outcomes::default();
@@ -51,70 +58,85 @@ impl Exposures {
             self.0.remove(0);
         }
         let (offer, channel) = (Name::clone(offer), Name::clone(channel));
-        self.0.push(Exposure { offer, channel, since: now, decision, clicked: false, accepted: false });
+        self.0.push(InboundImpression {
+            offer,
+            channel,
+            since: now,
+            decision,
+            clicked: false,
+            accepted: false,
+        });
         Outcomes::new(1, 0, 0)
     }
 
     /// Records a response. Returns the channel and the increment of the outcome counts; `None` if the offer was not shown first
     /// or nothing changes.
     pub fn record(&mut self, offer: &str, decision_id: &str, kind: ResponseKind) -> Option<(Name, Outcomes)> {
-        let shown = self.meant(offer, decision_id)?;
+        let impression = self.find_mut(offer, decision_id)?;
         let (flag, outcomes) = match kind {
-            ResponseKind::Clicked => (&mut shown.clicked, Outcomes::new(0, 1, 0)),
-            ResponseKind::Accepted => (&mut shown.accepted, Outcomes::new(0, 0, 1)),
+            ResponseKind::Clicked => (&mut impression.clicked, Outcomes::new(0, 1, 0)),
+            ResponseKind::Accepted => (&mut impression.accepted, Outcomes::new(0, 0, 1)),
             _ => return None,
         };
-        let is_news = !std::mem::replace(flag, true);
-        is_news.then(|| (Name::clone(&shown.channel), outcomes))
+        let is_new = !std::mem::replace(flag, true);
+        is_new.then(|| (Name::clone(&impression.channel), outcomes))
     }
 
     /// When the impression that belongs to this decision began.
     pub fn shown_at(&mut self, offer: &str, decision_id: &str) -> Option<Timestamp> {
-        self.meant(offer, decision_id).map(|shown| shown.since)
+        self.find_mut(offer, decision_id).map(|impression| impression.since)
     }
 
     /// The impression that this decision last created or repeated, or else the offer's only one. `None` if ambiguous.
-    fn meant(&mut self, offer: &str, decision_id: &str) -> Option<&mut Exposure> {
+    fn find_mut(&mut self, offer: &str, decision_id: &str) -> Option<&mut InboundImpression> {
         let decision = xxh3_64(decision_id.as_bytes());
-        let of_offer = |one: &&Exposure| *one.offer == *offer;
-        let only = self.0.iter().filter(of_offer).count() == 1;
-        self.0.iter_mut().find(|one| *one.offer == *offer && (only || one.decision == decision))
+        let is_for_offer = |impression: &&InboundImpression| *impression.offer == *offer;
+        let is_unique = self.0.iter().filter(is_for_offer).count() == 1;
+        self.0
+            .iter_mut()
+            .find(|impression| *impression.offer == *offer && (is_unique || impression.decision == decision))
     }
 
     /// Whether the offer has an impression.
-    pub fn knows(&self, offer: &str) -> bool {
-        self.0.iter().any(|one| *one.offer == *offer)
+    pub fn contains(&self, offer: &str) -> bool {
+        self.0.iter().any(|impression| *impression.offer == *offer)
     }
 
-    /// The channel that showed an offer first; `None`: none did, or several.
+    /// The channel in which the offer was the top recommendation, if there is exactly one.
     pub fn only_channel(&self, offer: &str) -> Option<&Name> {
-        let mut channels = self.0.iter().filter(|one| *one.offer == *offer).map(|one| &one.channel);
+        let mut channels = self
+            .0
+            .iter()
+            .filter(|impression| *impression.offer == *offer)
+            .map(|impression| &impression.channel);
         channels.next().filter(|_| channels.next().is_none())
     }
 
     /// Merges another customer's impressions. Two of the same offer and channel become the later one, and a response to either is
     /// not counted again.
-    pub fn absorb(&mut self, other: &Exposures) {
-        for one in &other.0 {
-            let known =
-                self.0.iter_mut().find(|known| known.offer == one.offer && known.channel == one.channel);
-            let Some(known) = known else {
-                self.0.push(one.clone());
+    pub fn absorb(&mut self, other: &InboundImpressions) {
+        for impression in &other.0 {
+            let existing = self.0.iter_mut().find(|existing| {
+                existing.offer == impression.offer && existing.channel == impression.channel
+            });
+            let Some(existing) = existing else {
+                self.0.push(impression.clone());
                 continue;
             };
-            let (clicked, accepted) = (known.clicked | one.clicked, known.accepted | one.accepted);
-            if one.since > known.since {
-                *known = one.clone();
+            let (clicked, accepted) =
+                (existing.clicked | impression.clicked, existing.accepted | impression.accepted);
+            if impression.since > existing.since {
+                *existing = impression.clone();
             }
-            (known.clicked, known.accepted) = (clicked, accepted);
+            (existing.clicked, existing.accepted) = (clicked, accepted);
         }
-        self.0.shared_sort_by_key(|one| one.since);
+        self.0.shared_sort_by_key(|impression| impression.since);
         self.0.drain(..self.0.len().saturating_sub(EXPOSURES_MAX));
     }
 
     /// Drops impressions too old to get a response.
-    pub fn forget_old(&mut self, now: Timestamp) {
-        self.0.retain(|one| now.since_ms(one.since) <= EXPOSURE_KEPT_MS);
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.0.retain(|impression| now.since_ms(impression.since) <= EXPOSURE_KEPT_MS);
     }
 
     pub fn is_empty(&self) -> bool {
@@ -136,15 +158,25 @@ mod tests {
         text.into()
     }
 
-    fn shown(exposures: &mut Exposures, offer: &str, channel: &str, decision: &str, hours: i64) -> u64 {
-        exposures.show(&name(offer), &name(channel), decision, at(hours)).shown()
+    fn record_impression(
+        impressions: &mut InboundImpressions,
+        offer: &str,
+        channel: &str,
+        decision: &str,
+        hours: i64,
+    ) -> u64 {
+        impressions.record_impression(&name(offer), &name(channel), decision, at(hours)).shown()
     }
 
     #[test]
     fn repeats_within_a_day_are_one_impression() {
-        let mut exposures = Exposures::default();
+        let mut impressions = InboundImpressions::default();
         let mut check = |offer: &str, channel: &str, decision: &str, hours: i64, expected: u64| {
-            assert_eq!(shown(&mut exposures, offer, channel, decision, hours), expected, "{decision}");
+            assert_eq!(
+                record_impression(&mut impressions, offer, channel, decision, hours),
+                expected,
+                "{decision}"
+            );
         };
         check("xl", "app", "d1", 0, 1);
         check("xl", "app", "d2", 1, 0);
@@ -156,12 +188,12 @@ mod tests {
 
     #[test]
     fn a_response_counts_once_in_the_channel_of_its_impression() {
-        let mut exposures = Exposures::default();
-        shown(&mut exposures, "xl", "app", "d1", 0);
-        shown(&mut exposures, "xl", "web", "d2", 1);
+        let mut impressions = InboundImpressions::default();
+        record_impression(&mut impressions, "xl", "app", "d1", 0);
+        record_impression(&mut impressions, "xl", "web", "d2", 1);
         let mut check = |offer: &str, decision: &str, kind, expected: Option<(&str, Outcomes)>| {
             let expected = expected.map(|(channel, outcomes)| (name(channel), outcomes));
-            assert_eq!(exposures.record(offer, decision, kind), expected, "{offer} {decision} {kind:?}");
+            assert_eq!(impressions.record(offer, decision, kind), expected, "{offer} {decision} {kind:?}");
         };
         check("xl", "d1", Rejected, None);
         check("xl", "d1", Accepted, Some(("app", Outcomes::new(0, 0, 1))));
@@ -174,39 +206,39 @@ mod tests {
 
     #[test]
     fn a_merge_keeps_impressions_and_counts_none_twice() {
-        let (mut ann, mut bob) = (Exposures::default(), Exposures::default());
-        shown(&mut ann, "xl", "app", "d1", 0);
-        shown(&mut ann, "s", "web", "d2", 3);
+        let (mut ann, mut bob) = (InboundImpressions::default(), InboundImpressions::default());
+        record_impression(&mut ann, "xl", "app", "d1", 0);
+        record_impression(&mut ann, "s", "web", "d2", 3);
         assert!(ann.record("xl", "d1", Accepted).is_some());
-        shown(&mut bob, "xl", "app", "d7", 2);
-        shown(&mut bob, "coupon", "sms", "d8", 1);
+        record_impression(&mut bob, "xl", "app", "d7", 2);
+        record_impression(&mut bob, "coupon", "sms", "d8", 1);
         ann.absorb(&bob);
-        let kept: Vec<(&str, i64)> =
-            ann.0.iter().map(|one| (&*one.offer, one.since.ms() / HOUR_MS)).collect();
-        assert_eq!(kept, [("coupon", 1), ("xl", 2), ("s", 3)], "oldest first");
+        let merged: Vec<(&str, i64)> =
+            ann.0.iter().map(|impression| (&*impression.offer, impression.since.ms() / HOUR_MS)).collect();
+        assert_eq!(merged, [("coupon", 1), ("xl", 2), ("s", 3)], "oldest first");
         let mut check = |offer: &str, decision: &str, expected: Option<&str>| {
-            let heard = ann.record(offer, decision, Accepted).map(|(channel, _)| channel);
-            assert_eq!(heard.as_deref(), expected, "{offer} of {decision}");
+            let credited_channel = ann.record(offer, decision, Accepted).map(|(channel, _)| channel);
+            assert_eq!(credited_channel.as_deref(), expected, "{offer} of {decision}");
         };
         check("xl", "d7", None);
         check("coupon", "d8", Some("sms"));
         check("s", "d2", Some("web"));
-        let mut many = Exposures::default();
+        let mut many = InboundImpressions::default();
         for n in 0..EXPOSURES_MAX {
-            shown(&mut many, &format!("o{n}"), "app", "d", 100 + n as i64);
+            record_impression(&mut many, &format!("o{n}"), "app", "d", 100 + n as i64);
         }
         many.absorb(&ann);
         assert!(many.0.len() == EXPOSURES_MAX && &*many.0[0].offer == "o0", "the oldest are let go");
     }
 
     #[test]
-    fn what_is_remembered_is_bounded_in_number_and_time() {
-        let mut exposures = Exposures::default();
+    fn impressions_are_bounded_in_number_and_age() {
+        let mut impressions = InboundImpressions::default();
         for n in 0..3 * EXPOSURES_MAX {
-            shown(&mut exposures, &format!("o{n}"), "app", "d", n as i64);
+            record_impression(&mut impressions, &format!("o{n}"), "app", "d", n as i64);
         }
-        assert_eq!(exposures.0.len(), EXPOSURES_MAX);
-        exposures.forget_old(at(10_000));
-        assert!(exposures.is_empty());
+        assert_eq!(impressions.0.len(), EXPOSURES_MAX);
+        impressions.remove_expired(at(10_000));
+        assert!(impressions.is_empty());
     }
 }

@@ -47,7 +47,7 @@ impl Customer {
             if !known || self.may_use(tag, now) {
                 continue;
             }
-            self.derivations.forget(*number);
+            self.derivations.remove(*number);
             self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
             self.record_tag_change(*number, playbook);
             self.score_again(playbook, now);

@@ -4,7 +4,7 @@
 //! has the time at which the condition was first seen to hold.
 
 use crate::customer::Customer;
-use crate::customer::derived_tags::ordered::{Ordered, OrderedStep};
+use crate::customer::derived_tags::reorder_buffer::{OrderedStep, ReorderBuffer};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{LifeCycle, Move, Playbook, TagValue};
@@ -65,7 +65,7 @@ impl OrderedStep<Option<InStage>> for LifeMove {
 
 /// The customer's stage history.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Life(Option<Ordered<Option<InStage>, LifeMove>>);
+pub struct Life(Option<ReorderBuffer<Option<InStage>, LifeMove>>);
 
 impl Life {
     /// The current stage, if the life cycle has begun.
@@ -107,11 +107,11 @@ impl Life {
             return if self.0.is_some() { self.clone() } else { other.clone() };
         };
         let newer = if theirs.newest_at() > ours.newest_at() { theirs } else { ours };
-        Life(Some(ours.united(theirs, MOVES_MAX).unwrap_or_else(|| newer.clone())))
+        Life(Some(ours.merged_with(theirs, MOVES_MAX).unwrap_or_else(|| newer.clone())))
     }
 
     fn record(&mut self, moved: LifeMove, at: Timestamp) -> bool {
-        self.0.get_or_insert_with(|| Ordered::new(None, None)).record(at, moved, MOVES_MAX)
+        self.0.get_or_insert_with(|| ReorderBuffer::new(None, None)).record(at, moved, MOVES_MAX)
     }
 }
 

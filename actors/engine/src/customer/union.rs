@@ -58,7 +58,7 @@ impl Customer {
         let present = self.local_now(playbook, now);
         for tag in other.tags_known() {
             let as_of = other.known_at(tag);
-            if as_of.is_none_or(|as_of| self.derivations.marks.outdate(tag, as_of)) {
+            if as_of.is_none_or(|as_of| self.derivations.tombstones.supersedes(tag, as_of)) {
                 continue;
             }
             replaced.take_tag(self, tag);
@@ -73,7 +73,7 @@ impl Customer {
         }
         self.forget_unlawful(playbook, now);
         self.unite_life(other, playbook, [&mut taken, &mut replaced]);
-        self.derivations.marks.absorb(&other.derivations.marks);
+        self.derivations.tombstones.absorb(&other.derivations.tombstones);
         let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
         if !products.is_empty() {
             self.products.extend(products.iter().cloned());
@@ -160,9 +160,9 @@ impl Customer {
     fn add_tag(&mut self, other: &Customer, tag: TagNumber, playbook: &Playbook, present: &LocalNow) -> bool {
         let Some(declared) = playbook.tags.get(&tag) else { return false };
         let Some(derived) = &declared.derived else { return self.add_number(other, declared, playbook) };
-        let adds_up = self.derivations.add_up(&other.derivations, tag, derived);
+        let adds_up = self.derivations.can_merge_tag(&other.derivations, tag, derived);
         if adds_up {
-            self.derivations.unite_tag(&other.derivations, tag, derived, present);
+            self.derivations.merge_tag(&other.derivations, tag, derived, present);
             self.refresh_derived(declared, present);
         }
         adds_up
@@ -228,7 +228,7 @@ impl Customer {
         let value = |tags: &TagVector| {
             tags.get(tag).map(|entry| (entry.value.clone(), entry.as_of, Name::clone(tags.source(entry))))
         };
-        self.derivations.alike(&other.derivations, tag)
+        self.derivations.has_same_state(&other.derivations, tag)
             && (derived || value(&self.tags) == value(&other.tags))
     }
 
@@ -242,7 +242,7 @@ impl Customer {
                 self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
             }
         }
-        self.derivations.take_tag(&other.derivations, tag);
+        self.derivations.copy_tag_from(&other.derivations, tag);
     }
 }
 

@@ -100,7 +100,7 @@ pub(crate) fn pressure(case: &Case<'_>) -> ContactPressure {
     let mut pressure = ContactPressure { days_since: PRESSURE_DAYS, ..ContactPressure::default() };
     for one in contacts.entries() {
         let days = case.facts.now.since_ms(one.progress.reserved_at) / DAY_MS;
-        let is_marketing = one.about.direction == Direction::Outbound && !is_service(&one.about.purpose);
+        let is_marketing = one.subject.direction == Direction::Outbound && !is_service(&one.subject.purpose);
         if is_marketing && days < PRESSURE_DAYS && one.progress.holds_slot() {
             pressure.week += i64::from(days < 7);
             pressure.month += 1;

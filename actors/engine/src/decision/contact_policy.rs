@@ -69,14 +69,14 @@ pub fn find_cap_filled_by_others(
     contact: &Contact,
     slot: RequestedSlot<'_>,
 ) -> Option<CapUse> {
-    if is_total(cap) || !counts(cap, &ContactEntry::of(contact), slot.words) {
+    if is_total(cap) || !counts(cap, &ContactEntry::from_contact(contact), slot.words) {
         return None;
     }
     let is_reserved = history.get(&contact.id).is_some();
     let is_first = |other: &ContactEntry<'_>| {
         !is_reserved || other.progress.sent_at.is_some() || other.is_before(contact)
     };
-    let is_meant = |other: &ContactEntry<'_>| !other.is_named(&contact.id) && is_first(other);
+    let is_meant = |other: &ContactEntry<'_>| !other.has_id(&contact.id) && is_first(other);
     let counting = counting(cap, history, slot.words, is_meant);
     let used = used_at(cap, &counting, slot);
     (used >= cap.limit).then(|| CapUse {
@@ -96,13 +96,13 @@ fn counting<'a>(
 ) -> Vec<TakenSlot<'a>> {
     let taken = |one: ContactEntry<'a>| {
         let holds = one.progress.holds_slot() && is_meant(&one);
-        holds.then(|| TakenSlot { span: one.progress.span(), line: one.about.line.as_ref() })
+        holds.then(|| TakenSlot { span: one.progress.span(), line: one.subject.line.as_ref() })
     };
     match cap.matches.reads_clock() {
         true => history.entries().filter(|one| counts(cap, one, words)).filter_map(taken).collect(),
         false => {
-            let of_cap =
-                history.filter_by_subject(move |contact| counts(cap, &ContactEntry::of(contact), words));
+            let of_cap = history
+                .filter_by_subject(move |contact| counts(cap, &ContactEntry::from_contact(contact), words));
             of_cap.filter_map(taken).collect()
         }
     }
@@ -111,7 +111,7 @@ fn counting<'a>(
 /// Whether a contact counts in a cap. Where the cap's rule reads what a contact does not store, the result from the moment
 /// of its reservation is used. Regulatory messages never count.
 pub(crate) fn counts(cap: &Cap, one: &ContactEntry<'_>, words: &Vocabulary) -> bool {
-    let contact = one.about;
+    let contact = one.subject;
     if !is_capped(&contact.purpose)
         || (cap.counts == CountedContacts::Reserved && contact.direction == Direction::Inbound)
     {

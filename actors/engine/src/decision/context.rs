@@ -90,12 +90,12 @@ pub struct ContactFacts<'a> {
 impl<'a> ContactFacts<'a> {
     /// The facts of a contact, in the words of a playbook.
     pub fn of(contact: &'a Contact, words: &'a Vocabulary) -> Self {
-        ContactFacts::of_entry(&ContactEntry::of(contact), words)
+        ContactFacts::of_entry(&ContactEntry::from_contact(contact), words)
     }
 
     /// The same of one that may be packed.
     pub fn of_entry(one: &ContactEntry<'a>, words: &'a Vocabulary) -> Self {
-        ContactFacts { contact: one.about, words, reserved_at: one.progress.reserved_at }
+        ContactFacts { contact: one.subject, words, reserved_at: one.progress.reserved_at }
     }
 
     /// Whether a protective rule is about the contact, or may be.

@@ -17,9 +17,10 @@ pub fn off_limits_until(playbook: &Playbook, contacts: &ContactHistory, now: Tim
     };
     let last = match rule.matches.reads_clock() {
         true => contacts.entries().filter(opens).filter_map(sent_at).max(),
-        false => {
-            contacts.filter_by_subject(|contact| opens(&ContactEntry::of(contact))).filter_map(sent_at).max()
-        }
+        false => contacts
+            .filter_by_subject(|contact| opens(&ContactEntry::from_contact(contact)))
+            .filter_map(sent_at)
+            .max(),
     };
     last.map(|at| at.plus_ms(rule.for_ms)).filter(|until| *until > now)
 }

@@ -109,7 +109,7 @@ impl DraftUse {
             withheld.extend(inputs);
         }
         for number in withheld {
-            customer.derivations.forget(number);
+            customer.derivations.remove(number);
             customer.tags.remove(number, Timestamp::from_ms(i64::MAX));
         }
     }

@@ -4,7 +4,7 @@
 //! which need no unpacking; a contact is unpacked only when all its fields are needed.
 
 use super::Contact;
-use super::packed_contacts::{ContactEntry, OlderContacts};
+use super::packed_contacts::{ContactEntry, PackedContacts};
 use super::summary::ContactSummary;
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::base::decision_request::Direction;
@@ -27,7 +27,7 @@ const NEWEST: usize = 4;
 /// A customer's contacts inside the longest window, oldest first.
 #[derive(Clone, Default)]
 pub struct ContactHistory {
-    older: OlderContacts,
+    older: PackedContacts,
     newer: Vec<Contact>,
     /// Caches the first packed contact that was looked up.
     cached_contact: OnceLock<Contact>,
@@ -61,7 +61,7 @@ impl ContactHistory {
 
     /// All contacts, oldest first, without unpacking.
     pub fn entries(&self) -> impl Iterator<Item = ContactEntry<'_>> {
-        self.older.entries().chain(self.newer.iter().map(ContactEntry::of))
+        self.older.entries().chain(self.newer.iter().map(ContactEntry::from_contact))
     }
 
     /// Filters by subject. `predicate` is called once per kind of packed contact, so it must not read ids, times or receipts.
@@ -69,8 +69,10 @@ impl ContactHistory {
         &'a self,
         predicate: impl Fn(&Contact) -> bool + 'a,
     ) -> impl Iterator<Item = ContactEntry<'a>> + 'a {
-        let older = self.older.about(&predicate);
-        older.chain(self.newer.iter().filter(move |contact| predicate(contact)).map(ContactEntry::of))
+        let older = self.older.filter_by_subject(&predicate);
+        older.chain(
+            self.newer.iter().filter(move |contact| predicate(contact)).map(ContactEntry::from_contact),
+        )
     }
 
     pub fn add(&mut self, contact: Contact) {
@@ -79,7 +81,7 @@ impl ContactHistory {
 
     /// Adds a contact that was made earlier.
     pub fn insert_by_time(&mut self, contact: Contact) {
-        if self.older.reach_to() > Some(contact.reserved_at) && self.older.add(&contact) {
+        if self.older.last_reserved_at() > Some(contact.reserved_at) && self.older.add(&contact) {
             return;
         }
         let ix = self
@@ -90,7 +92,7 @@ impl ContactHistory {
 
     pub fn get(&self, id: &str) -> Option<&Contact> {
         let newer = self.newer.iter().find(|contact| contact.id == id);
-        newer.or_else(|| self.unpacked(self.older.entries().find(|contact| contact.is_named(id))?))
+        newer.or_else(|| self.unpacked(self.older.entries().find(|contact| contact.has_id(id))?))
     }
 
     pub fn get_mut(&mut self, id: &str) -> Option<&mut Contact> {
@@ -103,11 +105,11 @@ impl ContactHistory {
     /// The contact that a decision reserved for an offer (for any offer when none is named).
     pub fn for_decision(&self, decision_id: &str, offer: Option<&str>) -> Option<&Contact> {
         let is_match = |contact: &ContactEntry<'_>| {
-            contact.is_of(decision_id) && offer.is_none_or(|offer| *contact.about.offer == *offer)
+            contact.has_decision_id(decision_id) && offer.is_none_or(|offer| *contact.subject.offer == *offer)
         };
         match self.older.entries().find(is_match) {
             Some(older) => self.unpacked(older),
-            None => self.newer.iter().find(|contact| is_match(&ContactEntry::of(contact))),
+            None => self.newer.iter().find(|contact| is_match(&ContactEntry::from_contact(contact))),
         }
     }
 
@@ -123,7 +125,7 @@ impl ContactHistory {
             .filter(|contact| contact.progress.holds_slot())
             .max_by_key(|contact| (contact.progress.reserved_at, contact.progress.sent_at))?;
         let at = last.progress.sent_at.unwrap_or(last.progress.reserved_at);
-        Some((Name::clone(&last.about.channel), at))
+        Some((Name::clone(&last.subject.channel), at))
     }
 
     pub fn has_accepted(&self, offer: &str) -> bool {
@@ -138,7 +140,7 @@ impl ContactHistory {
     pub fn accepted_offers(&self) -> BTreeSet<&Name> {
         self.entries()
             .filter(|contact| contact.progress.is_accepted())
-            .map(|contact| &contact.about.offer)
+            .map(|contact| &contact.subject.offer)
             .collect()
     }
 
@@ -165,7 +167,7 @@ impl ContactHistory {
 
     pub fn retain(&mut self, predicate: impl Fn(&ContactEntry<'_>) -> bool) {
         self.older.retain(&predicate);
-        self.newer.retain(|contact| predicate(&ContactEntry::of(contact)));
+        self.newer.retain(|contact| predicate(&ContactEntry::from_contact(contact)));
         self.cached_contact = OnceLock::new();
     }
 
@@ -179,19 +181,19 @@ impl ContactHistory {
     /// Unpacks one contact. Few turns need a second one.
     fn unpacked(&self, entry: ContactEntry<'_>) -> Option<&Contact> {
         let cached_contact = self.cached_contact.get_or_init(|| entry.to_contact());
-        match entry.is_named(&cached_contact.id) {
+        match entry.has_id(&cached_contact.id) {
             true => Some(cached_contact),
-            false => self.older.unpacked().iter().find(|contact| entry.is_named(&contact.id)),
+            false => self.older.unpacked().iter().find(|contact| entry.has_id(&contact.id)),
         }
     }
 
     /// Moves a contact out of the packed list, with the others of its decision so that they keep their order.
     fn unpack(&mut self, id: &str) {
         let found =
-            self.older.entries().find(|contact| contact.is_named(id)).map(|contact| contact.to_contact());
+            self.older.entries().find(|contact| contact.has_id(id)).map(|contact| contact.to_contact());
         let Some(Contact { decision_id, reserved_at, .. }) = found else { return };
         let should_unpack = |contact: &ContactEntry<'_>| {
-            contact.is_named(id) || (!decision_id.is_empty() && contact.is_of(&decision_id))
+            contact.has_id(id) || (!decision_id.is_empty() && contact.has_decision_id(&decision_id))
         };
         let unpacked: Vec<Contact> =
             self.older.entries().filter(should_unpack).map(|contact| contact.to_contact()).collect();
@@ -263,7 +265,7 @@ impl SectionFormat for ContactHistory {
         let rest = || section.part(1..section.len());
         match section.first() {
             Some(&PACKED_MARKER) => {
-                let (older, newer) = OlderContacts::read(&rest(), FORMAT_NAME)?;
+                let (older, newer) = PackedContacts::read(&rest(), FORMAT_NAME)?;
                 let newer = msgpack::from_slice(&newer).map_err(unreadable)?;
                 Ok(ContactHistory { older, newer, ..ContactHistory::default() })
             }

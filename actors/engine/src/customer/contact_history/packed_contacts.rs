@@ -13,36 +13,36 @@ use playbook::base::varint::put_unsigned;
 use std::ops::Range;
 use std::sync::OnceLock;
 
-/// Where the parts of a record lie; numbers are little-endian.
+/// Byte ranges of a record's fields. Numbers are little-endian.
 const KIND: Range<usize> = 0..2;
 const RECEIPTS: Range<usize> = 2..4;
 /// Milliseconds since 1970.
 const RESERVED_AT: Range<usize> = 4..10;
-/// Milliseconds from the reservation to the end.
-const LIVES_MS: Range<usize> = 10..14;
-/// Milliseconds from the reservation to the sending; [`NOT_SENT`].
+/// Milliseconds from reservation to expiry.
+const LIFETIME_MS: Range<usize> = 10..14;
+/// Milliseconds from reservation to sending, or [`NOT_SENT`].
 const SENT_AFTER_MS: Range<usize> = 14..20;
-/// The digits of the contact's id and of its decision's.
+/// The hex digits of the contact id and the decision id.
 const DIGITS: Range<usize> = 20..RECORD_BYTES;
 const RECORD_BYTES: usize = 44;
 type Record = [u8; RECORD_BYTES];
 
 const NOT_SENT: u64 = (1 << 48) - 1;
 
-/// Contacts that are packed, oldest first.
+/// Packed contacts, oldest first.
 #[derive(Default)]
-pub(super) struct OlderContacts {
+pub(super) struct PackedContacts {
     kinds: Vec<ContactKind>,
     records: Vec<Record>,
     /// Cache of all contacts, unpacked.
     unpacked: OnceLock<Vec<Contact>>,
 }
 
-/// What packed contacts have in common.
+/// The fields shared by a group of packed contacts.
 #[derive(Clone, PartialEq)]
 struct ContactKind {
     /// A template: id digits zeroed, reserved at the Unix epoch, no receipts.
-    example: Contact,
+    template: Contact,
     id_bytes: usize,
     decision_id_bytes: usize,
 }
@@ -51,7 +51,7 @@ struct ContactKind {
 #[derive(Clone, Copy, Debug)]
 pub struct ContactEntry<'a> {
     /// The subject. Its ids, times and receipts must not be used.
-    pub about: &'a Contact,
+    pub subject: &'a Contact,
     pub progress: ContactProgress,
     id_digits: &'a [u8],
     decision_id_digits: &'a [u8],
@@ -59,42 +59,40 @@ pub struct ContactEntry<'a> {
 
 impl<'a> ContactEntry<'a> {
     /// The view of an unpacked contact.
-    pub fn of(contact: &'a Contact) -> Self {
+    pub fn from_contact(contact: &'a Contact) -> Self {
         let progress = contact.progress();
-        ContactEntry { about: contact, progress, id_digits: &[], decision_id_digits: &[] }
+        ContactEntry { subject: contact, progress, id_digits: &[], decision_id_digits: &[] }
     }
 
-    /// Whether this is its id.
-    pub fn is_named(&self, id: &str) -> bool {
-        is_filled_in(&self.about.id, self.id_digits, id)
+    pub fn has_id(&self, id: &str) -> bool {
+        matches_template(&self.subject.id, self.id_digits, id)
     }
 
-    /// Whether this decision reserved it.
-    pub fn is_of(&self, decision_id: &str) -> bool {
-        is_filled_in(&self.about.decision_id, self.decision_id_digits, decision_id)
+    pub fn has_decision_id(&self, decision_id: &str) -> bool {
+        matches_template(&self.subject.decision_id, self.decision_id_digits, decision_id)
     }
 
-    /// Whether it was reserved before another contact; of two at the same moment the lesser id is first.
+    /// Whether this contact was reserved before `other`. Ties are broken by id.
     pub fn is_before(&self, other: &Contact) -> bool {
         let by_time = self.progress.reserved_at.cmp(&other.reserved_at);
-        by_time.then_with(|| filled_in(&self.about.id, self.id_digits).cmp(&other.id)).is_lt()
+        by_time.then_with(|| fill_template(&self.subject.id, self.id_digits).cmp(&other.id)).is_lt()
     }
 
     pub(super) fn to_contact(self) -> Contact {
         let ContactProgress { reserved_at, expires_at, sent_at, receipts } = self.progress;
         Contact {
-            id: filled_in(&self.about.id, self.id_digits),
-            decision_id: filled_in(&self.about.decision_id, self.decision_id_digits),
+            id: fill_template(&self.subject.id, self.id_digits),
+            decision_id: fill_template(&self.subject.decision_id, self.decision_id_digits),
             reserved_at,
             expires_at,
             sent_at,
             receipts,
-            ..self.about.clone()
+            ..self.subject.clone()
         }
     }
 }
 
-impl OlderContacts {
+impl PackedContacts {
     pub fn len(&self) -> usize {
         self.records.len()
     }
@@ -103,8 +101,8 @@ impl OlderContacts {
         self.records.is_empty()
     }
 
-    /// When the last of them was reserved.
-    pub fn reach_to(&self) -> Option<Timestamp> {
+    /// When the newest packed contact was reserved.
+    pub fn last_reserved_at(&self) -> Option<Timestamp> {
         self.records.last().map(reserved_at)
     }
 
@@ -113,13 +111,13 @@ impl OlderContacts {
     }
 
     /// The entries whose kind matches.
-    pub fn about<'a>(
+    pub fn filter_by_subject<'a>(
         &'a self,
-        is_meant: &dyn Fn(&Contact) -> bool,
+        predicate: &dyn Fn(&Contact) -> bool,
     ) -> impl Iterator<Item = ContactEntry<'a>> + use<'a> {
-        let meant: Vec<bool> = self.kinds.iter().map(|kind| is_meant(&kind.example)).collect();
-        let records = if meant.contains(&true) { &self.records[..] } else { &[] };
-        let records = records.iter().filter(move |record| meant[kind(record)]);
+        let kind_matches: Vec<bool> = self.kinds.iter().map(|kind| predicate(&kind.template)).collect();
+        let records = if kind_matches.contains(&true) { &self.records[..] } else { &[] };
+        let records = records.iter().filter(move |record| kind_matches[kind(record)]);
         records.map(|record| entry(&self.kinds, record))
     }
 
@@ -127,19 +125,19 @@ impl OlderContacts {
         self.unpacked.get_or_init(|| self.entries().map(ContactEntry::to_contact).collect())
     }
 
-    /// Packs a contact at its time. False: it can't be packed.
+    /// Inserts a contact in time order. Returns `false` if it can't be packed.
     pub fn add(&mut self, contact: &Contact) -> bool {
-        let Some(record) = self.record(contact) else { return false };
-        let later = self.records.iter().rev().take_while(|one| reserved_at(one) > contact.reserved_at);
-        let place = self.records.len() - later.count();
-        self.records.insert(place, record);
+        let Some(record) = self.encode_record(contact) else { return false };
+        let later = self.records.iter().rev().take_while(|other| reserved_at(other) > contact.reserved_at);
+        let ix = self.records.len() - later.count();
+        self.records.insert(ix, record);
         self.unpacked = OnceLock::new();
         true
     }
 
-    pub fn retain(&mut self, is_kept: impl Fn(&ContactEntry<'_>) -> bool) {
+    pub fn retain(&mut self, predicate: impl Fn(&ContactEntry<'_>) -> bool) {
         let before = self.len();
-        self.records.retain(|record| is_kept(&entry(&self.kinds, record)));
+        self.records.retain(|record| predicate(&entry(&self.kinds, record)));
         if self.len() < before {
             self.unpacked = OnceLock::new();
             self.drop_unused_kinds();
@@ -149,22 +147,24 @@ impl OlderContacts {
     pub fn write(&self, out: &mut Vec<u8>) {
         put_unsigned(out, self.kinds.len() as u64);
         for kind in &self.kinds {
-            let example = kind.example.to_row();
-            put_unsigned(out, example.len() as u64);
-            out.extend(example);
+            let template = kind.template.to_row();
+            put_unsigned(out, template.len() as u64);
+            out.extend(template);
         }
         put_unsigned(out, self.len() as u64);
         out.extend_from_slice(self.records.as_flattened());
     }
 
-    /// Reads what [`OlderContacts::write`] wrote, and returns the bytes behind it.
-    pub fn read(written: &SectionBytes, what: &'static str) -> Result<(Self, SectionBytes), Unreadable> {
-        let mut input = SectionReader::new(written, what);
-        let mut older = OlderContacts::default();
+    /// Reads the output of [`PackedContacts::write`], and also returns the remaining bytes.
+    pub fn read(bytes: &SectionBytes, format_name: &'static str) -> Result<(Self, SectionBytes), Unreadable> {
+        let mut input = SectionReader::new(bytes, format_name);
+        let mut older = PackedContacts::default();
         for _ in 0..input.count(1)? {
             let length = input.count(1)?;
-            let example = msgpack::from_slice(input.take(length)?);
-            older.kinds.push(ContactKind::of(example.map_err(|error| Unreadable::new(what, error))?));
+            let template = msgpack::from_slice(input.take(length)?);
+            older
+                .kinds
+                .push(ContactKind::new(template.map_err(|error| Unreadable::new(format_name, error))?));
         }
         let records = input.count(RECORD_BYTES)?;
         older.records = input.take(records * RECORD_BYTES)?.as_chunks().0.to_vec();
@@ -174,25 +174,25 @@ impl OlderContacts {
         }
     }
 
-    /// A contact as a record. `None` for one from before 1970, or of one kind too many.
-    fn record(&mut self, contact: &Contact) -> Option<Record> {
+    /// Encodes a contact as a record. Returns `None` if it predates 1970 or there are too many kinds.
+    fn encode_record(&mut self, contact: &Contact) -> Option<Record> {
         let mut record = [0; RECORD_BYTES];
         let reserved_at = contact.reserved_at;
-        put(&mut record[RESERVED_AT], reserved_at.ms())?;
-        put(&mut record[LIVES_MS], contact.expires_at.since_ms(reserved_at))?;
-        put(
+        write_uint(&mut record[RESERVED_AT], reserved_at.ms())?;
+        write_uint(&mut record[LIFETIME_MS], contact.expires_at.since_ms(reserved_at))?;
+        write_uint(
             &mut record[SENT_AFTER_MS],
             match contact.sent_at {
                 Some(sent_at) => sent_at.since_ms(reserved_at),
                 None => NOT_SENT as i64,
             },
         )?;
-        put(&mut record[RECEIPTS], i64::from(contact.receipts.0))?;
-        let (id, decision_id) = digits_of(contact);
-        let (of_id, rest) = record[DIGITS].split_at_mut(id.len() / 2);
-        hex::decode_to_slice(id, of_id).ok()?;
+        write_uint(&mut record[RECEIPTS], i64::from(contact.receipts.0))?;
+        let (id, decision_id) = packable_digits(contact);
+        let (id_field, rest) = record[DIGITS].split_at_mut(id.len() / 2);
+        hex::decode_to_slice(id, id_field).ok()?;
         hex::decode_to_slice(decision_id, &mut rest[..decision_id.len() / 2]).ok()?;
-        let example = Contact {
+        let template = Contact {
             id: with_zeros(&contact.id, id),
             decision_id: with_zeros(&contact.decision_id, decision_id),
             reserved_at: Timestamp::from_ms(0),
@@ -201,10 +201,10 @@ impl OlderContacts {
             receipts: ReceivedReceipts::default(),
             ..contact.clone()
         };
-        let known = self.kinds.iter().position(|kind| kind.example == example);
-        put(&mut record[KIND], known.unwrap_or(self.kinds.len()) as i64)?;
-        if known.is_none() {
-            self.kinds.push(ContactKind::of(example));
+        let kind_ix = self.kinds.iter().position(|kind| kind.template == template);
+        write_uint(&mut record[KIND], kind_ix.unwrap_or(self.kinds.len()) as i64)?;
+        if kind_ix.is_none() {
+            self.kinds.push(ContactKind::new(template));
         }
         Some(record)
     }
@@ -213,14 +213,14 @@ impl OlderContacts {
         let mut is_used = vec![false; self.kinds.len()];
         self.records.iter().for_each(|record| is_used[kind(record)] = true);
         let mut used = 0;
-        let place_of = |is_used: &bool| {
+        let next_index = |is_used: &bool| {
             used += usize::from(*is_used);
             used.saturating_sub(1)
         };
-        let places: Vec<usize> = is_used.iter().map(place_of).collect();
+        let new_indexes: Vec<usize> = is_used.iter().map(next_index).collect();
         for record in &mut self.records {
-            let place = places[kind(record)];
-            put(&mut record[KIND], place as i64).expect("no more kinds than before");
+            let ix = new_indexes[kind(record)];
+            write_uint(&mut record[KIND], ix as i64).expect("no more kinds than before");
         }
         let mut is_used = is_used.into_iter();
         self.kinds.retain(|_| is_used.next() == Some(true));
@@ -228,18 +228,18 @@ impl OlderContacts {
 }
 
 /// Does not copy the cache.
-impl Clone for OlderContacts {
+impl Clone for PackedContacts {
     fn clone(&self) -> Self {
         let (kinds, records) = (self.kinds.clone(), self.records.clone());
-        OlderContacts { kinds, records, unpacked: OnceLock::new() }
+        PackedContacts { kinds, records, unpacked: OnceLock::new() }
     }
 }
 
 impl ContactKind {
-    fn of(example: Contact) -> Self {
-        let (id, decision_id) = digits_of(&example);
+    fn new(template: Contact) -> Self {
+        let (id, decision_id) = packable_digits(&template);
         let (id_bytes, decision_id_bytes) = (id.len() / 2, decision_id.len() / 2);
-        ContactKind { example, id_bytes, decision_id_bytes }
+        ContactKind { template, id_bytes, decision_id_bytes }
     }
 }
 
@@ -248,14 +248,14 @@ fn entry<'a>(kinds: &'a [ContactKind], record: &'a Record) -> ContactEntry<'a> {
     let (id_digits, rest) = record[DIGITS].split_at(kind.id_bytes);
     let reserved_at = reserved_at(record);
     let after = |ms: u64| reserved_at.plus_ms(ms as i64);
-    let sent_after_ms = Some(number(&record[SENT_AFTER_MS])).filter(|ms| *ms != NOT_SENT);
+    let sent_after_ms = Some(read_uint(&record[SENT_AFTER_MS])).filter(|ms| *ms != NOT_SENT);
     ContactEntry {
-        about: &kind.example,
+        subject: &kind.template,
         progress: ContactProgress {
             reserved_at,
-            expires_at: after(number(&record[LIVES_MS])),
+            expires_at: after(read_uint(&record[LIFETIME_MS])),
             sent_at: sent_after_ms.map(after),
-            receipts: ReceivedReceipts(number(&record[RECEIPTS]) as u16),
+            receipts: ReceivedReceipts(read_uint(&record[RECEIPTS]) as u16),
         },
         id_digits,
         decision_id_digits: &rest[..kind.decision_id_bytes],
@@ -263,29 +263,29 @@ fn entry<'a>(kinds: &'a [ContactKind], record: &'a Record) -> ContactEntry<'a> {
 }
 
 fn kind(record: &Record) -> usize {
-    number(&record[KIND]) as usize
+    read_uint(&record[KIND]) as usize
 }
 
 fn reserved_at(record: &Record) -> Timestamp {
-    Timestamp::from_ms(number(&record[RESERVED_AT]) as i64)
+    Timestamp::from_ms(read_uint(&record[RESERVED_AT]) as i64)
 }
 
-fn number(bytes: &[u8]) -> u64 {
-    let mut all = [0; 8];
-    all[..bytes.len()].copy_from_slice(bytes);
-    u64::from_le_bytes(all)
+fn read_uint(bytes: &[u8]) -> u64 {
+    let mut buffer = [0; 8];
+    buffer[..bytes.len()].copy_from_slice(bytes);
+    u64::from_le_bytes(buffer)
 }
 
 /// Returns `None` if the number does not fit.
-fn put(bytes: &mut [u8], number: i64) -> Option<()> {
-    let all = u64::try_from(number).ok()?.to_le_bytes();
-    let (low, high) = all.split_at(bytes.len());
+fn write_uint(bytes: &mut [u8], number: i64) -> Option<()> {
+    let buffer = u64::try_from(number).ok()?.to_le_bytes();
+    let (low, high) = buffer.split_at(bytes.len());
     bytes.copy_from_slice(low);
     high.iter().all(|byte| *byte == 0).then_some(())
 }
 
-/// The digits of the contact's id and of its decision's, as far as a record has room: all ids that are made here have such.
-fn digits_of(contact: &Contact) -> (&str, &str) {
+/// The hex digits of the contact id and the decision id, if both fit in a record. All generated ids do.
+fn packable_digits(contact: &Contact) -> (&str, &str) {
     let (id, decision_id) = (digits(&contact.id), digits(&contact.decision_id));
     match id.len() + decision_id.len() <= 2 * DIGITS.len() {
         true => (id, decision_id),
@@ -293,7 +293,7 @@ fn digits_of(contact: &Contact) -> (&str, &str) {
     }
 }
 
-/// The hexadecimal digits behind the dash of an id like `c-33334c27d0570509`; nothing of another one.
+/// The hex digits after the dash of an id like `c-33334c27d0570509`. Empty for ids in other formats.
 fn digits(id: &str) -> &str {
     let digits = id.split_once('-').map_or("", |(_, digits)| digits);
     let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
@@ -305,15 +305,15 @@ fn with_zeros(id: &str, digits: &str) -> String {
 }
 
 /// Replaces the zeros of a template id with these digits.
-fn filled_in(zeros: &str, digits: &[u8]) -> String {
-    let mut id = zeros.as_bytes().to_vec();
-    hex::encode_to_slice(digits, &mut id[zeros.len() - 2 * digits.len()..]).expect("two digits per byte");
+fn fill_template(template: &str, digits: &[u8]) -> String {
+    let mut id = template.as_bytes().to_vec();
+    hex::encode_to_slice(digits, &mut id[template.len() - 2 * digits.len()..]).expect("two digits per byte");
     String::from_utf8(id).expect("ASCII digits replaced ASCII zeros")
 }
 
 /// Whether the filled-in template equals `id`. Most ids differ in the first digits.
-fn is_filled_in(zeros: &str, digits: &[u8], id: &str) -> bool {
-    let (before, after) = zeros.as_bytes().split_at(zeros.len() - 2 * digits.len());
+fn matches_template(template: &str, digits: &[u8], id: &str) -> bool {
+    let (before, after) = template.as_bytes().split_at(template.len() - 2 * digits.len());
     let pairs = id.as_bytes().get(before.len()..).unwrap_or_default().chunks_exact(2);
     id.len() == before.len() + after.len()
         && pairs.zip(digits).all(|(pair, byte)| is_hex_of(pair, *byte))

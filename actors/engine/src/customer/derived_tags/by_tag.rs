@@ -10,12 +10,12 @@ use serde::{Serialize, Serializer};
 /// Sorted by tag.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ByTag<T: SectionFormat> {
-    kept: Vec<(TagNumber, Section<T>)>,
+    entries: Vec<(TagNumber, Section<T>)>,
 }
 
 impl<T: SectionFormat> Default for ByTag<T> {
     fn default() -> Self {
-        ByTag { kept: Vec::new() }
+        ByTag { entries: Vec::new() }
     }
 }
 
@@ -28,45 +28,45 @@ impl<T: SectionFormat + Serialize> Serialize for ByTag<T> {
 
 impl<T: SectionFormat> ByTag<T> {
     pub fn get(&self, tag: TagNumber) -> Option<&T> {
-        self.place(tag).ok().map(|ix| &*self.kept[ix].1)
+        self.search(tag).ok().map(|ix| &*self.entries[ix].1)
     }
 
     pub fn get_mut(&mut self, tag: TagNumber) -> Option<&mut T> {
-        self.place(tag).ok().map(|ix| &mut *self.kept[ix].1)
+        self.search(tag).ok().map(|ix| &mut *self.entries[ix].1)
     }
 
     pub fn insert(&mut self, tag: TagNumber, value: T) {
-        match self.place(tag) {
-            Ok(ix) => self.kept[ix].1 = value.into(),
-            Err(ix) => self.kept.insert(ix, (tag, value.into())),
+        match self.search(tag) {
+            Ok(ix) => self.entries[ix].1 = value.into(),
+            Err(ix) => self.entries.insert(ix, (tag, value.into())),
         }
     }
 
     pub fn remove(&mut self, tag: TagNumber) {
-        if let Ok(ix) = self.place(tag) {
-            self.kept.remove(ix);
+        if let Ok(ix) = self.search(tag) {
+            self.entries.remove(ix);
         }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (TagNumber, &T)> {
-        self.kept.iter().map(|(tag, value)| (*tag, &**value))
+        self.entries.iter().map(|(tag, value)| (*tag, &**value))
     }
 
     /// The keys, without decoding the values.
     pub fn tags(&self) -> impl Iterator<Item = TagNumber> {
-        self.kept.iter().map(|(tag, _)| *tag)
+        self.entries.iter().map(|(tag, _)| *tag)
     }
 
-    pub fn retain(&mut self, mut stays: impl FnMut(TagNumber, &mut T) -> bool) {
-        self.kept.retain_mut(|(tag, value)| stays(*tag, value));
+    pub fn retain(&mut self, mut predicate: impl FnMut(TagNumber, &mut T) -> bool) {
+        self.entries.retain_mut(|(tag, value)| predicate(*tag, value));
     }
 
     /// Writes the count, each tag and length, then the values.
     pub fn write(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.kept.len() as u64);
-        let mut bodies = Vec::with_capacity(self.kept.len() * 64);
+        put_unsigned(out, self.entries.len() as u64);
+        let mut bodies = Vec::with_capacity(self.entries.len() * 64);
         let mut previous = 0;
-        for (tag, value) in &self.kept {
+        for (tag, value) in &self.entries {
             let start = bodies.len();
             Section::write(value, &mut bodies);
             put_unsigned(out, u64::from(tag.0 - previous));
@@ -86,16 +86,16 @@ impl<T: SectionFormat> ByTag<T> {
             tag = next.ok_or_else(|| input.wrong("its tags are not in order"))?;
             table.push((TagNumber(tag), input.count(1)?));
         }
-        let kept = |(tag, length)| Ok((tag, Section::stored(input.part(length)?)));
-        Ok(ByTag { kept: table.into_iter().map(kept).collect::<Result<_, _>>()? })
+        let read_entry = |(tag, length)| Ok((tag, Section::stored(input.part(length)?)));
+        Ok(ByTag { entries: table.into_iter().map(read_entry).collect::<Result<_, _>>()? })
     }
 
     /// Decodes and validates all values.
     pub fn check(&self) -> Result<(), Unreadable> {
-        self.kept.iter().try_for_each(|(_, value)| Section::check(value))
+        self.entries.iter().try_for_each(|(_, value)| Section::check(value))
     }
 
-    fn place(&self, tag: TagNumber) -> Result<usize, usize> {
-        self.kept.binary_search_by_key(&tag, |(other, _)| *other)
+    fn search(&self, tag: TagNumber) -> Result<usize, usize> {
+        self.entries.binary_search_by_key(&tag, |(other, _)| *other)
     }
 }

@@ -1,4 +1,4 @@
-//! Which month, day or week of the customer's calendar a moment lies in.
+//! Maps a time to a day, week, month or quarter of the customer's calendar.
 //!
 //! Months are billing months: they begin on the customer's billing day, or on the first where none is known.
 
@@ -10,7 +10,7 @@ use playbook::contact_rules::CalendarUnit;
 /// A customer's zone and billing day.
 #[derive(Clone, Debug)]
 pub struct Calendar {
-    /// The zone of days.
+    /// The time zone that defines day boundaries.
     pub zone: TimeZone,
     /// The day on which a billing month begins, from 1; in a shorter month its last day.
     pub bill_day: i8,
@@ -23,12 +23,12 @@ impl Default for Calendar {
 }
 
 impl Calendar {
-    /// The billing month around `at`, counted from the year 0.
+    /// The billing month that contains `at`, counted from the year 0.
     pub fn month(&self, at: Timestamp) -> i64 {
         let date = self.date(at);
         let month = i64::from(date.year()) * 12 + i64::from(date.month()) - 1;
-        let begins = self.bill_day.min(date.last_of_month().day());
-        if date.day() < begins { month - 1 } else { month }
+        let first_day = self.bill_day.min(date.last_of_month().day());
+        if date.day() < first_day { month - 1 } else { month }
     }
 
     /// The index of the period that contains `at`, from an arbitrary origin. Increases with time.
@@ -77,10 +77,10 @@ mod tests {
     #[test]
     fn periods_change_at_local_midnight_only() {
         let berlin = calendar("Europe/Berlin", 1);
-        let check = |unit, one: &str, other: &str, same: bool| {
-            let of = |at: &str| berlin.period(unit, Timestamp::parse(at).expect("a time"));
-            assert_eq!(of(one) == of(other), same, "{one} {other}");
-            assert!(of(one) <= of(other), "{one} {other}");
+        let check = |unit, first: &str, second: &str, same: bool| {
+            let period = |at: &str| berlin.period(unit, Timestamp::parse(at).expect("a time"));
+            assert_eq!(period(first) == period(second), same, "{first} {second}");
+            assert!(period(first) <= period(second), "{first} {second}");
         };
         use CalendarUnit::{Day, Month, Quarter, Week};
         check(Day, "2026-03-28T23:00:00Z", "2026-03-29T21:59:59Z", true);

@@ -44,15 +44,15 @@ impl Distinct {
         let bucket = at.ms().div_euclid(self.bucket_ms);
         self.newest = self.newest.max(at);
         match &mut self.seen {
-            DistinctCount::Exact(items) => note(items, hash, bucket),
-            DistinctCount::Sketch(registers) => see(registers, hash, bucket),
+            DistinctCount::Exact(items) => insert_exact(items, hash, bucket),
+            DistinctCount::Sketch(registers) => insert_into_sketch(registers, hash, bucket),
         }
-        self.forget_old(window_ms, now);
+        self.remove_expired(window_ms, now);
         self.enforce_size_limit();
     }
 
     /// Set union.
-    pub fn unite(&mut self, other: &Distinct, window_ms: Option<i64>, now: Timestamp) {
+    pub fn merge(&mut self, other: &Distinct, window_ms: Option<i64>, now: Timestamp) {
         let mut other = other.clone();
         other.rebucket(bucket_length(window_ms));
         self.rebucket(bucket_length(window_ms));
@@ -62,19 +62,19 @@ impl Distinct {
         }
         match (&mut self.seen, &other.seen) {
             (DistinctCount::Exact(items), DistinctCount::Exact(others)) => {
-                others.iter().for_each(|(hash, bucket)| note(items, *hash, *bucket));
+                others.iter().for_each(|(hash, bucket)| insert_exact(items, *hash, *bucket));
             }
             (DistinctCount::Sketch(registers), DistinctCount::Exact(others)) => {
-                others.iter().for_each(|(hash, bucket)| see(registers, *hash, *bucket));
+                others.iter().for_each(|(hash, bucket)| insert_into_sketch(registers, *hash, *bucket));
             }
             (DistinctCount::Sketch(registers), DistinctCount::Sketch(others)) => {
                 for (ranks, others) in registers.iter_mut().zip(others) {
-                    others.iter().for_each(|(bucket, rank)| rise(ranks, *bucket, *rank));
+                    others.iter().for_each(|(bucket, rank)| update_register(ranks, *bucket, *rank));
                 }
             }
             (DistinctCount::Exact(_), DistinctCount::Sketch(_)) => {}
         }
-        self.forget_old(window_ms, now);
+        self.remove_expired(window_ms, now);
         self.enforce_size_limit();
     }
 
@@ -84,7 +84,7 @@ impl Distinct {
             && items.len() > EXACT_MAX
         {
             let mut registers = vec![Vec::new(); REGISTERS];
-            items.iter().for_each(|(hash, bucket)| see(&mut registers, *hash, *bucket));
+            items.iter().for_each(|(hash, bucket)| insert_into_sketch(&mut registers, *hash, *bucket));
             self.seen = DistinctCount::Sketch(registers);
         }
     }
@@ -103,13 +103,13 @@ impl Distinct {
         self.newest
     }
 
-    /// Drops what has left the window.
-    pub fn forget_old(&mut self, window_ms: Option<i64>, now: Timestamp) {
+    /// Drops values that have left the window.
+    pub fn remove_expired(&mut self, window_ms: Option<i64>, now: Timestamp) {
         self.keep_from(self.first(window_ms, now));
     }
 
-    /// Drops what happened before `at`, in whole buckets.
-    pub fn begin(&mut self, at: Timestamp) {
+    /// Drops values seen before `at`, in whole buckets.
+    pub fn discard_before(&mut self, at: Timestamp) {
         self.keep_from(at.ms().div_euclid(self.bucket_ms));
     }
 
@@ -131,36 +131,42 @@ impl Distinct {
             return;
         }
         let old_ms = self.bucket_ms;
-        let moved = |bucket: i64| bucket.saturating_mul(old_ms).div_euclid(bucket_ms);
+        let new_bucket = |bucket: i64| bucket.saturating_mul(old_ms).div_euclid(bucket_ms);
         match &mut self.seen {
-            DistinctCount::Exact(items) => items.iter_mut().for_each(|(_, bucket)| *bucket = moved(*bucket)),
+            DistinctCount::Exact(items) => {
+                items.iter_mut().for_each(|(_, bucket)| *bucket = new_bucket(*bucket))
+            }
             DistinctCount::Sketch(registers) => {
-                registers.iter_mut().flatten().for_each(|(bucket, _)| *bucket = moved(*bucket));
+                registers.iter_mut().flatten().for_each(|(bucket, _)| *bucket = new_bucket(*bucket));
             }
         }
         self.bucket_ms = bucket_ms;
     }
 }
 
-fn note(items: &mut Vec<(u64, i64)>, hash: u64, bucket: i64) {
+fn insert_exact(items: &mut Vec<(u64, i64)>, hash: u64, bucket: i64) {
     match items.binary_search_by_key(&hash, |(hash, _)| *hash) {
         Ok(ix) => items[ix].1 = items[ix].1.max(bucket),
         Err(ix) => items.insert(ix, (hash, bucket)),
     }
 }
 
-fn see(registers: &mut [Vec<(i64, u8)>], hash: u64, bucket: i64) {
+fn insert_into_sketch(registers: &mut [Vec<(i64, u8)>], hash: u64, bucket: i64) {
     let ranks = &mut registers[(hash >> (64 - REGISTER_BITS)) as usize];
-    rise(ranks, bucket, ((hash << REGISTER_BITS).leading_zeros().min(64 - REGISTER_BITS) + 1) as u8);
+    update_register(
+        ranks,
+        bucket,
+        ((hash << REGISTER_BITS).leading_zeros().min(64 - REGISTER_BITS) + 1) as u8,
+    );
 }
 
-fn rise(ranks: &mut Vec<(i64, u8)>, bucket: i64, rank: u8) {
+fn update_register(ranks: &mut Vec<(i64, u8)>, bucket: i64, rank: u8) {
     if ranks.iter().any(|(other, higher)| *other >= bucket && *higher >= rank) {
         return;
     }
     ranks.retain(|(other, lower)| *other > bucket || *lower > rank);
-    let place = ranks.partition_point(|(other, _)| *other > bucket);
-    ranks.insert(place, (bucket, rank));
+    let ix = ranks.partition_point(|(other, _)| *other > bucket);
+    ranks.insert(ix, (bucket, rank));
 }
 
 fn estimate(registers: &[Vec<(i64, u8)>], first: i64) -> f64 {
@@ -188,22 +194,22 @@ mod tests {
 
     const WEEK: Option<i64> = Some(7 * DAY_MS);
 
-    fn hash(thing: u32) -> u64 {
-        xxhash_rust::xxh3::xxh3_64(&thing.to_le_bytes())
+    fn hash(value: u32) -> u64 {
+        xxhash_rust::xxh3::xxh3_64(&value.to_le_bytes())
     }
 
     proptest! {
         #[test]
-        fn few_things_are_counted_exactly_in_any_order(
+        fn small_sets_are_counted_exactly_in_any_order(
             mut seen in proptest::collection::vec((0..60u32, 0..20 * DAY_MS), 0..200), now in 0..20 * DAY_MS
         ) {
             let first = first_bucket(7 * DAY_MS, bucket_ms(7 * DAY_MS), Timestamp::from_ms(now));
             let inside = |at: i64| at.div_euclid(bucket_ms(7 * DAY_MS)) >= first;
-            let expected = seen.iter().filter(|(_, at)| inside(*at)).map(|(thing, _)| thing).collect::<HashSet<_>>().len();
+            let expected = seen.iter().filter(|(_, at)| inside(*at)).map(|(element, _)| element).collect::<HashSet<_>>().len();
             for _ in 0..2 {
                 let mut distinct = Distinct::new(WEEK, Timestamp::from_ms(0));
-                for (thing, at) in &seen {
-                    distinct.record(hash(*thing), Timestamp::from_ms(*at), WEEK, Timestamp::from_ms(now));
+                for (element, at) in &seen {
+                    distinct.record(hash(*element), Timestamp::from_ms(*at), WEEK, Timestamp::from_ms(now));
                 }
                 prop_assert_eq!(distinct.value(WEEK, Timestamp::from_ms(now)), expected as f64);
                 seen.reverse();
@@ -212,18 +218,18 @@ mod tests {
     }
 
     #[test]
-    fn many_things_are_estimated_and_leave_with_the_window() {
+    fn large_sets_are_estimated_and_expire_with_the_window() {
         let check = |count: u32| {
             let mut distinct = Distinct::new(WEEK, Timestamp::from_ms(0));
-            let mut turned = distinct.clone();
+            let mut reversed = distinct.clone();
             let at = |n: u32| Timestamp::from_ms(i64::from(n) * 7 * DAY_MS / i64::from(count));
             let now = at(count);
             (0..count).for_each(|n| distinct.record(hash(n), at(n), WEEK, now));
-            (0..count).rev().for_each(|n| turned.record(hash(n), at(n), WEEK, now));
+            (0..count).rev().for_each(|n| reversed.record(hash(n), at(n), WEEK, now));
             let estimated = distinct.value(WEEK, now);
-            // Three and a half standard errors, for what the window still holds.
+            // The tolerance is 3.5 standard errors, plus one bucket that may have expired.
             assert!((estimated / f64::from(count) - 1.0).abs() < 0.23 + 1.0 / 30.0, "{count}: {estimated}");
-            assert_eq!(turned.value(WEEK, now), estimated, "the order plays no part");
+            assert_eq!(reversed.value(WEEK, now), estimated, "the order plays no part");
             let half = distinct.value(WEEK, now.plus_ms(7 * DAY_MS / 2));
             assert!((half / f64::from(count) - 0.5).abs() < 0.15, "{count}: {half}");
             assert_eq!(distinct.value(WEEK, now.plus_ms(8 * DAY_MS)), 0.0);

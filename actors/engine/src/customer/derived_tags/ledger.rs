@@ -1,6 +1,6 @@
 //! A number that events both set and increment. These operations do not commute, so they are replayed in event-time order.
 
-use super::ordered::{Ordered, OrderedStep};
+use super::reorder_buffer::{OrderedStep, ReorderBuffer};
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -13,17 +13,17 @@ pub enum LedgerStep {
     Set(f64),
     Unset,
     Add(f64),
-    /// It is at least this.
+    /// Raises the number to at least this value.
     Max(f64),
-    /// It is at most this.
+    /// Lowers the number to at most this value.
     Min(f64),
-    /// It shrinks by this, not below zero.
+    /// Subtracts this amount, stopping at zero.
     Take(f64),
 }
 
 impl LedgerStep {
     /// Applies the step. A non-finite result leaves the value unchanged.
-    pub fn after(self, old: Option<f64>) -> Option<f64> {
+    pub fn apply_to(self, old: Option<f64>) -> Option<f64> {
         let new = match (self, old) {
             (LedgerStep::Set(value), _) => value,
             (LedgerStep::Unset, _) | (LedgerStep::Take(_), None) => return None,
@@ -39,41 +39,41 @@ impl LedgerStep {
 
 impl OrderedStep<Option<f64>> for LedgerStep {
     fn apply(&self, state: &mut Option<f64>, _at: Timestamp) {
-        *state = self.after(*state);
+        *state = self.apply_to(*state);
     }
 }
 
-/// The number and its newest changes in order.
+/// A number with a reorder buffer of its recent changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Ledger(Ordered<Option<f64>, LedgerStep>);
+pub struct Ledger(ReorderBuffer<Option<f64>, LedgerStep>);
 
 impl Ledger {
-    /// Begins with what is known of the number.
-    pub fn new(known: Option<(f64, Timestamp)>) -> Self {
-        Ledger(Ordered::new(known.map(|(value, _)| value), known.map(|(_, at)| at)))
+    /// Starts from the number's current value and timestamp, if any.
+    pub fn new(initial: Option<(f64, Timestamp)>) -> Self {
+        Ledger(ReorderBuffer::new(initial.map(|(value, _)| value), initial.map(|(_, at)| at)))
     }
 
     /// Records a change and returns whether it counted. If it predates the reorder buffer, an addition still counts, but a set or
     /// unset is dropped. So is a duplicate set with the same time.
     pub fn record(&mut self, entry: LedgerStep, at: Timestamp) -> bool {
-        let sets = matches!(entry, LedgerStep::Set(_) | LedgerStep::Unset);
-        if sets && self.0.recent().contains(&(at, entry)) {
+        let is_overwrite = matches!(entry, LedgerStep::Set(_) | LedgerStep::Unset);
+        if is_overwrite && self.0.recent().contains(&(at, entry)) {
             return false;
         }
         if self.0.record(at, entry, ENTRIES_MAX) {
             return true;
         }
-        if !sets {
+        if !is_overwrite {
             let settled = self.0.settled_mut();
-            *settled = entry.after(*settled);
+            *settled = entry.apply_to(*settled);
         }
-        !sets
+        !is_overwrite
     }
 
     /// Merges both in time order. If both have settled changes, the one with the newest change wins.
-    pub fn united(&self, other: &Ledger) -> Ledger {
+    pub fn merged_with(&self, other: &Ledger) -> Ledger {
         let newer = if other.newest_at() > self.newest_at() { other } else { self };
-        self.0.united(&other.0, ENTRIES_MAX).map_or_else(|| newer.clone(), Ledger)
+        self.0.merged_with(&other.0, ENTRIES_MAX).map_or_else(|| newer.clone(), Ledger)
     }
 
     /// The number, unless it was removed.
@@ -81,7 +81,7 @@ impl Ledger {
         self.0.state()
     }
 
-    /// When it changed last.
+    /// The time of the latest change.
     pub fn newest_at(&self) -> Option<Timestamp> {
         self.0.newest_at()
     }
@@ -112,11 +112,11 @@ mod tests {
             step_ms in 1..LATE_MAX_MS / ENTRIES_MAX as i64,
             seed in any::<u64>(),
         ) {
-            let expected = entries.iter().fold(None, |value, entry| entry.after(value));
-            let mut heard: Vec<(usize, LedgerStep)> = entries.into_iter().enumerate().collect();
-            heard.sort_by_key(|(n, _)| xxhash_rust::xxh3::xxh3_64_with_seed(&n.to_le_bytes(), seed));
+            let expected = entries.iter().fold(None, |value, entry| entry.apply_to(value));
+            let mut received: Vec<(usize, LedgerStep)> = entries.into_iter().enumerate().collect();
+            received.sort_by_key(|(n, _)| xxhash_rust::xxh3::xxh3_64_with_seed(&n.to_le_bytes(), seed));
             let mut ledger = Ledger::new(None);
-            for (n, entry) in heard {
+            for (n, entry) in received {
                 ledger.record(entry, Timestamp::from_ms(n as i64 * step_ms));
             }
             prop_assert_eq!(ledger.value(), expected);

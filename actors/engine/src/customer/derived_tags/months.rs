@@ -21,8 +21,8 @@ impl Months {
     }
 
     /// The state after a direct write of `amount`, which is assigned to the selected month, or to the previous one for a mean.
-    pub fn said(pick: MonthPick, amount: f64, at: Timestamp, calendar: &Calendar) -> Self {
-        let back = match pick {
+    pub fn from_direct_write(selector: MonthPick, amount: f64, at: Timestamp, calendar: &Calendar) -> Self {
+        let back = match selector {
             MonthPick::Back(back) => i64::from(back),
             MonthPick::MeanOf(_) => 1,
         };
@@ -39,7 +39,7 @@ impl Months {
     }
 
     /// Adds the other's sums by month number, even if the billing days differ.
-    pub fn unite(&mut self, other: &Months) {
+    pub fn merge(&mut self, other: &Months) {
         self.first = self.first.min(other.first);
         self.newest = self.newest.max(other.newest);
         for (month, sum) in &other.sums {
@@ -47,14 +47,14 @@ impl Months {
         }
     }
 
-    /// The month asked for, or the mean of those complete since the first event; `None` when none is.
-    pub fn value(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> Option<f64> {
+    /// The selected month's sum, or the mean of the complete months since the first event. `None` if there is no such month.
+    pub fn value(&self, selector: MonthPick, now: Timestamp, calendar: &Calendar) -> Option<f64> {
         let current = calendar.month(now);
         let sum_of = |month: i64| {
             let found = self.sums.binary_search_by_key(&month, |(month, _)| *month);
             found.map_or(0.0, |ix| self.sums[ix].1)
         };
-        match pick {
+        match selector {
             MonthPick::Back(back) => {
                 let month = current - i64::from(back);
                 (month >= self.first).then(|| sum_of(month))
@@ -68,9 +68,9 @@ impl Months {
     }
 
     /// Whether every month in the value had an event. A month without events counts as 0, but its data may be missing.
-    pub fn is_complete(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> bool {
+    pub fn is_complete(&self, selector: MonthPick, now: Timestamp, calendar: &Calendar) -> bool {
         let current = calendar.month(now);
-        let mut months = match pick {
+        let mut months = match selector {
             MonthPick::Back(back) => current - i64::from(back)..current - i64::from(back) + 1,
             MonthPick::MeanOf(count) => self.first.max(current - i64::from(count))..current,
         };
@@ -82,12 +82,12 @@ impl Months {
         self.newest
     }
 
-    /// Drops months that `pick` no longer covers.
-    pub fn forget_old(&mut self, pick: MonthPick, now: Timestamp, calendar: &Calendar) {
-        let reach = match pick {
+    /// Drops months that `selector` no longer covers.
+    pub fn remove_expired(&mut self, selector: MonthPick, now: Timestamp, calendar: &Calendar) {
+        let months_back = match selector {
             MonthPick::Back(months) | MonthPick::MeanOf(months) => i64::from(months),
         };
-        let oldest = calendar.month(now) - reach;
+        let oldest = calendar.month(now) - months_back;
         self.sums.retain(|(month, _)| *month >= oldest);
     }
 
@@ -99,7 +99,7 @@ impl Months {
     }
 
     /// Drops the months before that of `at`.
-    pub fn begin(&mut self, at: Timestamp, calendar: &Calendar) {
+    pub fn discard_before(&mut self, at: Timestamp, calendar: &Calendar) {
         let month = calendar.month(at);
         self.first = self.first.max(month);
         self.sums.retain(|(other, _)| *other >= month);

@@ -43,7 +43,7 @@ fn derived_of(
     let mut derivations = Derivations::default();
     for (ms, amount) in events {
         derivations.record(TAG, derived, said(*amount), at(*ms), || None, &present(now_ms));
-        derivations.forget_old(|_| Some(Some(derived)), &present(now_ms));
+        derivations.remove_expired(|_| Some(Some(derived)), &present(now_ms));
     }
     number(derivations.value(TAG, derived, &present(now_ms)))
 }
@@ -138,7 +138,7 @@ proptest! {
         let calendar = present(0).calendar;
         for per in [CalendarUnit::Day, CalendarUnit::Week, CalendarUnit::Month, CalendarUnit::Quarter] {
             let crosses = Derived::Crosses { thresholds: Box::new([50.0, 80.0, 100.0]), per };
-            let said = |amount| TagInput::Towards(amount, LevelMeasure::PercentOf(Some(40_000.0)));
+            let said = |amount| TagInput::ThresholdAmount(amount, ThresholdUnit::PercentOf(Some(40_000.0)));
             check(&events, &crosses, said, now_ms, |list| {
                 let current = calendar.period(per, at(now_ms));
                 let sum: f64 = list
@@ -155,7 +155,7 @@ proptest! {
     /// Counted events and causes come mixed, each later than it happened, but not too late.
     #[test]
     fn what_is_near_equals_a_recount_in_any_order(
-        all in proptest::collection::vec((0..LATE_MAX_MS, 0..3u64, any::<bool>()), 0..near::WAITING_MAX)
+        all in proptest::collection::vec((0..LATE_MAX_MS, 0..3u64, any::<bool>()), 0..interval_join::BUFFERED_MAX)
     ) {
         let (window_ms, within_ms) = (MONTH_MS, 6 * HOUR_MS);
         let derived = Derived::Near { window_ms, within_ms };
@@ -164,7 +164,7 @@ proptest! {
         let listed: Vec<Listed> =
             all.iter().map(|(ms, key, counted)| (*ms, if *counted { 1.0 } else { -1.0 } * (*key as f64 + 1.0))).collect();
         let said = |code: f64| {
-            TagInput::Near(if code > 0.0 { NearSide::Counted } else { NearSide::Cause }, code.abs() as u64)
+            TagInput::Near(if code > 0.0 { JoinSide::Counted } else { JoinSide::Cause }, code.abs() as u64)
         };
         check(&listed, &derived, said, now_ms, |list| {
             let near = |event: &&Listed| {
@@ -195,7 +195,7 @@ proptest! {
             let count = Derived::Window { window_ms, fold: WindowFold::Sum };
             let distinct = Derived::Distinct { window_ms: Some(window_ms) };
             let counted = derived_of(&events, &count, |_| TagInput::Amount(1.0), now_ms).unwrap_or(0.0);
-            let told_apart = derived_of(&events, &distinct, |n| TagInput::Thing(n as u64), now_ms).unwrap_or(0.0);
+            let told_apart = derived_of(&events, &distinct, |n| TagInput::DistinctValue(n as u64), now_ms).unwrap_or(0.0);
             for found in [counted, told_apart] {
                 prop_assert!(may_hold(found, &ages_ms, window_ms), "{found} of {ages_ms:?} in {window_ms} ms");
             }
@@ -222,7 +222,7 @@ fn a_percentage_waits_until_what_it_is_of_is_known() {
     let crosses = Derived::Crosses { thresholds: Box::new([80.0, 100.0]), per: CalendarUnit::Month };
     let mut derivations = Derivations::default();
     let mut check = |amount: f64, full: Option<f64>, ms: i64, expected: f64| {
-        let said = TagInput::Towards(amount, LevelMeasure::PercentOf(full));
+        let said = TagInput::ThresholdAmount(amount, ThresholdUnit::PercentOf(full));
         derivations.record(TAG, &crosses, said, at(ms), || None, &present(ms));
         let value = number(derivations.value(TAG, &crosses, &present(ms)));
         assert_eq!(value, Some(expected), "at {ms}");
@@ -249,7 +249,7 @@ fn a_removal_takes_what_was_before_it_and_leaves_what_came_after() {
     };
     say(5.0, 1);
     say(7.0, 9);
-    derivations.begin(TAG, &SUM, at(5 * DAY_MS), &present(20 * DAY_MS));
+    derivations.discard_before(TAG, &SUM, at(5 * DAY_MS), &present(20 * DAY_MS));
     derivations.record(TAG, &SUM, TagInput::Amount(100.0), at(2 * DAY_MS), || None, &present(20 * DAY_MS));
     let value = derivations.value(TAG, &SUM, &present(20 * DAY_MS));
     assert_eq!(number(value), Some(7.0));
@@ -271,8 +271,8 @@ fn changing_a_derivation_resets_the_tag() {
     derivations.record(TAG, &SUM, TagInput::Amount(5.0), at(0), || None, &present(0));
     let mean = Derived::Mean { window_ms: MONTH_MS };
     assert_eq!(derivations.value(TAG, &mean, &present(0)), None);
-    derivations.forget_old(|_| Some(Some(&mean)), &present(0));
-    assert_eq!(derivations.moving_tags(), []);
+    derivations.remove_expired(|_| Some(Some(&mean)), &present(0));
+    assert_eq!(derivations.time_dependent_tags(), []);
 }
 
 #[test]
@@ -283,20 +283,20 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
         (Derived::Window { window_ms: MONTH_MS, fold: WindowFold::Least }, TagInput::Amount(2.5)),
         (Derived::Mean { window_ms: MONTH_MS }, TagInput::Amount(2.5)),
         (Derived::Ewma { half_life_ms: DAY_MS }, TagInput::Amount(2.5)),
-        (Derived::Distinct { window_ms: None }, TagInput::Thing(7)),
+        (Derived::Distinct { window_ms: None }, TagInput::DistinctValue(7)),
         (Derived::Months(MonthPick::Back(1)), TagInput::Amount(2.5)),
         (
             Derived::Crosses { thresholds: Box::new([1.0]), per: CalendarUnit::Day },
-            TagInput::Towards(2.5, LevelMeasure::Amount),
+            TagInput::ThresholdAmount(2.5, ThresholdUnit::Amount),
         ),
-        (Derived::Near { window_ms: MONTH_MS, within_ms: DAY_MS }, TagInput::Near(NearSide::Cause, 7)),
-        (Derived::Ledger, TagInput::Entry(LedgerStep::Add(2.5))),
-        (Derived::Dwell { stay_ms: 0, group: None }, TagInput::Seen(Sighting::default())),
+        (Derived::Near { window_ms: MONTH_MS, within_ms: DAY_MS }, TagInput::Near(JoinSide::Cause, 7)),
+        (Derived::Ledger, TagInput::LedgerEntry(LedgerStep::Add(2.5))),
+        (Derived::Dwell { stay_ms: 0, group: None }, TagInput::Location(LocationSample::default())),
     ];
     for (n, (derived, said)) in all.iter().enumerate() {
         derivations.record(TagNumber(n as u32), derived, said.clone(), at(0), || None, &present(0));
     }
-    derivations.marks.begin(TagNumber(99), at(0));
+    derivations.tombstones.record_reset(TagNumber(99), at(0));
     let mut bytes = Vec::new();
     derivations.write_form(&mut bytes);
     let snapshot = std::sync::Arc::<[u8]>::from(bytes);
@@ -309,13 +309,13 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
         Derivations::read_form(&SectionBytes::new(&snapshot, 0..snapshot.len())).expect("readable");
     read.check_form().expect("whole");
     assert_eq!(read, derivations);
-    read.parts.remove(TagNumber(3));
+    read.states.remove(TagNumber(3));
     assert_ne!(read, derivations);
 
     let mut window = SlidingWindow::new(MONTH_MS, at(0));
     window.record(2.5, at(0), WindowEnd { window_ms: MONTH_MS, now: at(0) }, WindowFold::Sum);
     let old = (BTreeMap::from([(TAG, window)]), BTreeMap::<TagNumber, DecayingSum>::new());
-    let read: DerivationsOfVersion1 =
+    let read: DerivationsV1 =
         rmp_serde::from_slice(&rmp_serde::to_vec(&old).expect("plain")).expect("readable");
     let read = Derivations::from(read);
     assert_eq!(number(read.value(TAG, &SUM, &present(0))), Some(2.5));

@@ -10,12 +10,12 @@ use serde::{Deserialize, Serialize};
 /// Above this many buckets, about two windows' worth, recording also drops expired ones.
 const BUCKETS_MAX: usize = 64;
 
-/// How long a bucket of a window is, milliseconds.
+/// The length of one of a window's buckets.
 pub fn bucket_ms(window_ms: i64) -> i64 {
     (window_ms / 30).max(1)
 }
 
-/// The first bucket that lies within the window as a whole.
+/// The first bucket that lies entirely within the window.
 pub fn first_bucket(window_ms: i64, bucket_ms: i64, now: Timestamp) -> i64 {
     now.ms().saturating_sub(window_ms).div_euclid(bucket_ms) + 1
 }
@@ -42,18 +42,18 @@ impl SlidingWindow {
     }
 
     /// Records a number, rebucketing first if the window length has changed.
-    pub fn record(&mut self, number: f64, at: Timestamp, over: WindowEnd, fold: WindowFold) {
-        self.rebucket(over.window_ms, fold);
+    pub fn record(&mut self, number: f64, at: Timestamp, window: WindowEnd, fold: WindowFold) {
+        self.rebucket(window.window_ms, fold);
         self.put(number, at, fold);
         self.newest = self.newest.max(at);
-        self.enforce_size_limit(over);
+        self.enforce_size_limit(window);
     }
 
-    pub fn unite(&mut self, other: &SlidingWindow, over: WindowEnd, fold: WindowFold) {
-        self.rebucket(over.window_ms, fold);
+    pub fn merge(&mut self, other: &SlidingWindow, window: WindowEnd, fold: WindowFold) {
+        self.rebucket(window.window_ms, fold);
         self.put_all(other, fold);
         self.newest = self.newest.max(other.newest);
-        self.enforce_size_limit(over);
+        self.enforce_size_limit(window);
     }
 
     fn rebucket(&mut self, window_ms: i64, fold: WindowFold) {
@@ -69,9 +69,9 @@ impl SlidingWindow {
         }
     }
 
-    fn enforce_size_limit(&mut self, over: WindowEnd) {
+    fn enforce_size_limit(&mut self, window: WindowEnd) {
         if self.buckets.len() > BUCKETS_MAX {
-            self.forget_old(over.window_ms, over.now);
+            self.remove_expired(window.window_ms, window.now);
         }
     }
 
@@ -79,7 +79,7 @@ impl SlidingWindow {
     pub fn value(&self, window_ms: i64, fold: WindowFold, now: Timestamp) -> Option<f64> {
         let first = first_bucket(window_ms, self.bucket_ms, now);
         let inside = self.buckets.iter().filter(|(bucket, _)| *bucket >= first);
-        inside.map(|(_, number)| *number).reduce(|all, number| folded(fold, all, number))
+        inside.map(|(_, number)| *number).reduce(|aggregate, number| combine(fold, aggregate, number))
     }
 
     /// The time of the newest event.
@@ -88,13 +88,13 @@ impl SlidingWindow {
     }
 
     /// Drops buckets that have left the window.
-    pub fn forget_old(&mut self, window_ms: i64, now: Timestamp) {
+    pub fn remove_expired(&mut self, window_ms: i64, now: Timestamp) {
         let first = first_bucket(window_ms, self.bucket_ms, now);
         self.buckets.retain(|(bucket, _)| *bucket >= first);
     }
 
-    /// Drops what happened before `at`, in whole buckets: the bucket around `at` stays.
-    pub fn begin(&mut self, at: Timestamp) {
+    /// Drops the buckets before the one that contains `at`.
+    pub fn discard_before(&mut self, at: Timestamp) {
         let first = at.ms().div_euclid(self.bucket_ms);
         self.buckets.retain(|(bucket, _)| *bucket >= first);
     }
@@ -102,17 +102,17 @@ impl SlidingWindow {
     fn put(&mut self, number: f64, at: Timestamp, fold: WindowFold) {
         let bucket = at.ms().div_euclid(self.bucket_ms);
         match self.buckets.binary_search_by_key(&bucket, |(number, _)| *number) {
-            Ok(ix) => self.buckets[ix].1 = folded(fold, self.buckets[ix].1, number),
+            Ok(ix) => self.buckets[ix].1 = combine(fold, self.buckets[ix].1, number),
             Err(ix) => self.buckets.insert(ix, (bucket, number)),
         }
     }
 }
 
-fn folded(fold: WindowFold, one: f64, other: f64) -> f64 {
+fn combine(fold: WindowFold, left: f64, right: f64) -> f64 {
     match fold {
-        WindowFold::Sum => one + other,
-        WindowFold::Least => one.min(other),
-        WindowFold::Largest => one.max(other),
+        WindowFold::Sum => left + right,
+        WindowFold::Least => left.min(right),
+        WindowFold::Largest => left.max(right),
     }
 }
 
@@ -128,14 +128,14 @@ impl Mean {
         Mean { sum: SlidingWindow::new(window_ms, at), count: SlidingWindow::new(window_ms, at) }
     }
 
-    pub fn record(&mut self, number: f64, at: Timestamp, over: WindowEnd) {
-        self.sum.record(number, at, over, WindowFold::Sum);
-        self.count.record(1.0, at, over, WindowFold::Sum);
+    pub fn record(&mut self, number: f64, at: Timestamp, window: WindowEnd) {
+        self.sum.record(number, at, window, WindowFold::Sum);
+        self.count.record(1.0, at, window, WindowFold::Sum);
     }
 
-    pub fn unite(&mut self, other: &Mean, over: WindowEnd) {
-        self.sum.unite(&other.sum, over, WindowFold::Sum);
-        self.count.unite(&other.count, over, WindowFold::Sum);
+    pub fn merge(&mut self, other: &Mean, window: WindowEnd) {
+        self.sum.merge(&other.sum, window, WindowFold::Sum);
+        self.count.merge(&other.count, window, WindowFold::Sum);
     }
 
     /// The mean of the window's events; `None` when there are none in it.
@@ -150,15 +150,15 @@ impl Mean {
     }
 
     /// Drops buckets that have left the window.
-    pub fn forget_old(&mut self, window_ms: i64, now: Timestamp) {
-        self.sum.forget_old(window_ms, now);
-        self.count.forget_old(window_ms, now);
+    pub fn remove_expired(&mut self, window_ms: i64, now: Timestamp) {
+        self.sum.remove_expired(window_ms, now);
+        self.count.remove_expired(window_ms, now);
     }
 
-    /// Drops what happened before `at`, in whole buckets.
-    pub fn begin(&mut self, at: Timestamp) {
-        self.sum.begin(at);
-        self.count.begin(at);
+    /// Drops the buckets before the one that contains `at`.
+    pub fn discard_before(&mut self, at: Timestamp) {
+        self.sum.discard_before(at);
+        self.count.discard_before(at);
     }
 }
 
@@ -180,16 +180,16 @@ impl DecayingSum {
             self.sum = self.value(at, half_life_ms) + amount;
             self.at = at;
         } else {
-            self.sum += amount * left_after(self.at.since_ms(at), half_life_ms);
+            self.sum += amount * decay_factor(self.at.since_ms(at), half_life_ms);
         }
     }
 
-    pub fn unite(&mut self, other: &DecayingSum, half_life_ms: i64) {
+    pub fn merge(&mut self, other: &DecayingSum, half_life_ms: i64) {
         self.record(other.sum, other.at, half_life_ms);
     }
 
     pub fn value(&self, now: Timestamp, half_life_ms: i64) -> f64 {
-        self.sum * left_after(now.since_ms(self.at).max(0), half_life_ms)
+        self.sum * decay_factor(now.since_ms(self.at).max(0), half_life_ms)
     }
 
     /// The time of the newest event.
@@ -198,6 +198,6 @@ impl DecayingSum {
     }
 }
 
-fn left_after(elapsed_ms: i64, half_life_ms: i64) -> f64 {
+fn decay_factor(elapsed_ms: i64, half_life_ms: i64) -> f64 {
     (-(elapsed_ms as f64) / half_life_ms as f64).exp2()
 }

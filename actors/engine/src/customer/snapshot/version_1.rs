@@ -5,8 +5,8 @@ mod tags;
 use crate::customer::Customer;
 use crate::customer::consent::Consents;
 use crate::customer::contact_history::{Contact, ContactHistory, PlainContacts};
-use crate::customer::dedupe::{RecentIds, RecentIdsOfVersion1};
-use crate::customer::derived_tags::{Derivations, DerivationsOfVersion1};
+use crate::customer::dedupe::{RecentIds, RecentIdsV1};
+use crate::customer::derived_tags::{Derivations, DerivationsV1};
 use crate::customer::recommendations::{StandingOffer, StandingOffers};
 use crate::customer::suppression::Refusals;
 use playbook::base::customer_id::CustomerId;
@@ -21,12 +21,12 @@ use std::collections::BTreeSet;
 #[derive(Deserialize)]
 struct Version1 {
     tags: ByteBuf,
-    derivations: DerivationsOfVersion1,
+    derivations: DerivationsV1,
     consents: Consents,
     contacts: PlainContacts<Vec<Contact>>,
     refusals: Refusals,
     products: BTreeSet<Name>,
-    recent: RecentIdsOfVersion1,
+    recent: RecentIdsV1,
     standing: Vec<StandingOffer>,
     decision_count: u64,
 }
@@ -37,7 +37,7 @@ pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadabl
         msgpack::from_slice(body).map_err(|error| Unreadable::new("customer snapshot", error))?;
     let derivations = Derivations::from(body.derivations);
     let mut tags = tags::decode(&body.tags)?;
-    for number in derivations.moving_tags() {
+    for number in derivations.time_dependent_tags() {
         // Version 1 stored the derived value beside its state.
         tags.remove(number, Timestamp::from_ms(i64::MAX));
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// Amounts by period, and the thresholds they crossed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Levels {
+pub struct ThresholdSums {
     periods: Vec<Period>,
     newest: Timestamp,
 }
@@ -19,25 +19,25 @@ struct Period {
     crossed: Vec<f64>,
 }
 
-/// What thresholds are measured in.
+/// The unit of the thresholds.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum LevelMeasure {
+pub enum ThresholdUnit {
     /// The amount itself.
     Amount,
     /// A percentage of this base. While it is unknown nothing is crossed; the next event checks again.
     PercentOf(Option<f64>),
 }
 
-impl Levels {
+impl ThresholdSums {
     pub fn new(at: Timestamp) -> Self {
-        Levels { periods: Vec::new(), newest: at }
+        ThresholdSums { periods: Vec::new(), newest: at }
     }
 
-    /// Adds an amount to its period and notes what it crosses.
+    /// Adds an amount to its period and records the thresholds crossed.
     pub fn record(
         &mut self,
         amount: f64,
-        measure: LevelMeasure,
+        unit: ThresholdUnit,
         at: Timestamp,
         period: i64,
         thresholds: &[f64],
@@ -45,10 +45,10 @@ impl Levels {
         self.newest = self.newest.max(at);
         let period = self.period(period);
         period.sum += amount.max(0.0);
-        let reached = match measure {
-            LevelMeasure::Amount => Some(period.sum),
-            LevelMeasure::PercentOf(full) => {
-                full.filter(|full| *full > 0.0).map(|full| period.sum / full * 100.0)
+        let reached = match unit {
+            ThresholdUnit::Amount => Some(period.sum),
+            ThresholdUnit::PercentOf(base) => {
+                base.filter(|base| *base > 0.0).map(|base| period.sum / base * 100.0)
             }
         };
         for threshold in thresholds {
@@ -60,14 +60,15 @@ impl Levels {
 
     /// Adds the other's sums and crossed thresholds. A threshold that only the combined sum reaches is crossed by the next
     /// amount.
-    pub fn unite(&mut self, other: &Levels) {
+    pub fn merge(&mut self, other: &ThresholdSums) {
         self.newest = self.newest.max(other.newest);
         for theirs in &other.periods {
             let ours = self.period(theirs.number);
             ours.sum += theirs.sum;
-            let news = theirs.crossed.iter().filter(|level| !ours.crossed.contains(level)).copied();
-            let news: Vec<f64> = news.collect();
-            ours.crossed.extend(news);
+            let newly_crossed =
+                theirs.crossed.iter().filter(|threshold| !ours.crossed.contains(threshold)).copied();
+            let newly_crossed: Vec<f64> = newly_crossed.collect();
+            ours.crossed.extend(newly_crossed);
         }
     }
 

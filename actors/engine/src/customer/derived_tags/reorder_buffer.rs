@@ -14,16 +14,16 @@ pub trait OrderedStep<S> {
 
 /// A settled state and the buffered steps after it. Ties are ordered by arrival.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Ordered<S, T> {
+pub struct ReorderBuffer<S, T> {
     settled: S,
     settled_at: Option<Timestamp>,
     recent: Vec<(Timestamp, T)>,
 }
 
-impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
+impl<S: Clone, T: OrderedStep<S>> ReorderBuffer<S, T> {
     /// Starts from a state that is settled as of `at`.
     pub fn new(state: S, at: Option<Timestamp>) -> Self {
-        Ordered { settled: state, settled_at: at, recent: Vec::new() }
+        ReorderBuffer { settled: state, settled_at: at, recent: Vec::new() }
     }
 
     /// Inserts a step, buffering at most `recent_max`. Returns `false` and does nothing if it predates the settled state.
@@ -31,12 +31,12 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
         if self.settled_at.is_some_and(|settled_at| at < settled_at) {
             return false;
         }
-        let place = self.recent.partition_point(|(other, _)| *other <= at);
-        self.recent.insert(place, (at, step));
+        let ix = self.recent.partition_point(|(other, _)| *other <= at);
+        self.recent.insert(ix, (at, step));
         let newest = self.recent[self.recent.len() - 1].0;
-        let late = self.recent.partition_point(|(other, _)| newest.since_ms(*other) > LATE_MAX_MS);
-        let settling = late.max(self.recent.len().saturating_sub(recent_max));
-        for (at, step) in self.recent.drain(..settling) {
+        let expired_count = self.recent.partition_point(|(other, _)| newest.since_ms(*other) > LATE_MAX_MS);
+        let settle_count = expired_count.max(self.recent.len().saturating_sub(recent_max));
+        for (at, step) in self.recent.drain(..settle_count) {
             step.apply(&mut self.settled, at);
             self.settled_at = Some(at);
         }
@@ -44,7 +44,7 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
     }
 
     /// Merges both in time order; `None` if both have settled steps, which cannot be interleaved.
-    pub fn united(&self, other: &Self, recent_max: usize) -> Option<Self>
+    pub fn merged_with(&self, other: &Self, recent_max: usize) -> Option<Self>
     where
         T: Clone,
     {
@@ -55,11 +55,11 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
         };
         let mut steps: Vec<&(Timestamp, T)> = base.recent.iter().chain(&rest.recent).collect();
         steps.shared_sort_by_key(|(at, _)| *at);
-        let mut united = Ordered::new(base.settled.clone(), base.settled_at);
+        let mut merged = ReorderBuffer::new(base.settled.clone(), base.settled_at);
         for (at, step) in steps {
-            united.record(*at, step.clone(), recent_max);
+            merged.record(*at, step.clone(), recent_max);
         }
-        Some(united)
+        Some(merged)
     }
 
     /// The state after all steps.
