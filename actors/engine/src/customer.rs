@@ -41,7 +41,7 @@ pub mod snapshot;
 
 pub use identity::ANONYMOUS_IDS_MAX;
 
-use crate::customer::lifecycle::Life;
+use crate::customer::lifecycle::StageHistory;
 use crate::customer::recommendations::{StandingOffer, StandingOffers};
 use consent::Consents;
 use contact_history::ContactHistory;
@@ -50,7 +50,7 @@ use derived_tags::calendar::Calendar;
 use derived_tags::{Derivations, DerivedValue, LocalNow};
 use exposure::InboundImpressions;
 use feedback::Feedback;
-use hours::Hours;
+use hours::EngagementHours;
 use identity::Identity;
 use journey::{ChangedTags, Journeys};
 use orders::{BillingWithOrders, Orders};
@@ -95,7 +95,7 @@ pub struct Customer {
     /// Agents' feedback on offers.
     pub feedback: Section<Feedback>,
     /// Life-cycle stage transitions.
-    pub lifecycle: Section<Life>,
+    pub lifecycle: Section<StageHistory>,
     /// The day (since 1970, UTC) on which expired data was last removed.
     pub swept_on: Section<i64>,
     /// Other ids of the same customer.
@@ -113,7 +113,7 @@ pub struct Customer {
     /// Running and past journeys.
     pub journeys: Section<Journeys>,
     /// Engagement counts by hour of the day.
-    pub hours: Section<Hours>,
+    pub hours: Section<EngagementHours>,
     /// The addresses that messages went to.
     pub addresses: Section<addresses::UsedAddresses>,
     /// Progress towards offers that are accepted through events.
@@ -149,7 +149,7 @@ impl Customer {
             self.consents.absorb(implied.iter());
         }
         self.purge_location_data(playbook, now);
-        self.forget_unlawful(playbook, now);
+        self.purge_tags_without_basis(playbook, now);
         self.refresh_time_dependent(playbook, now);
         for model in &playbook.models {
             self.score(model, playbook, now);
@@ -207,7 +207,7 @@ impl Customer {
         if self.swept_on != today {
             self.sweep(playbook, now);
             self.purge_location_data(playbook, now);
-            self.forget_unlawful(playbook, now);
+            self.purge_tags_without_basis(playbook, now);
             *self.swept_on = today;
         }
     }
@@ -225,7 +225,7 @@ impl Customer {
             self.impressions.remove_expired(now);
         }
         if self.overrides.in_effect(now).count() < self.overrides.all().len() {
-            self.overrides.forget_old(now);
+            self.overrides.remove_expired(now);
         }
         if self.targets.has_old(now) {
             self.targets.forget_old(now);
@@ -236,11 +236,11 @@ impl Customer {
         if self.plans.has_old(now) {
             self.plans.forget_old(now);
         }
-        if self.outbox.has_old(now) {
-            self.outbox.forget_old(now);
+        if self.outbox.has_expired(now) {
+            self.outbox.remove_expired(now);
         }
-        if self.orders().has_old(now) {
-            self.billing.orders.forget_old(now);
+        if self.orders().has_expired(now) {
+            self.billing.orders.remove_expired(now);
         }
     }
 

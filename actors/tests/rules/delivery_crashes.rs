@@ -247,7 +247,7 @@ fn a_message_that_is_lost_is_seen() {
     let mut world = World::new();
     world.step(0, 0);
     let mut customer = world.ann.customer();
-    customer.outbox.leave_to_other();
+    customer.outbox.clear_pending();
     world.ann.snapshot = customer.encode();
     world.on_the_way.clear();
     world.come_to_rest();

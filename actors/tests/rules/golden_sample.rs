@@ -80,19 +80,19 @@ pub fn with_a_past() -> Subject {
     hold_a_plan(&mut ann);
     let mut customer = ann.customer();
     let question = DecisionRequest { delivery: Delivery::Outbox, ..request("sms", Direction::Outbound) };
-    customer.outbox.wait(WaitingMessage {
+    customer.outbox.enqueue(WaitingMessage {
         contact_id: contact,
         content: map(&[("text", Value::Text("More data".into()))]),
         script: "More data.".into(),
         attempts: 1,
         next_at: ann.now,
         give_up_at: ann.now.plus_ms(DAY_MS),
-        standing: DeliveryState::Doubtful,
+        state: DeliveryState::Doubtful,
         last_error: Some("the gateway answered 500".into()),
-        question: Some(Box::new(question)),
-        others: Vec::new(),
+        request: Some(Box::new(question)),
+        fallback_channels: Vec::new(),
     });
-    customer.hours.note(18);
+    customer.hours.record(18);
     let entry = LedgerEntry::Cancelled(Cancelled {
         instance: "p-1".into(),
         at: ann.now,

@@ -35,7 +35,7 @@ pub fn pass(ann: &mut Subject, ms: i64) {
 /// The journeys under way and where they stand.
 pub fn stands(ann: &Subject) -> Vec<(String, String)> {
     let customer = ann.customer();
-    customer.journeys.under_way().map(|one| (one.journey.to_string(), one.step.to_string())).collect()
+    customer.journeys.running().map(|one| (one.journey.to_string(), one.step.to_string())).collect()
 }
 
 /// How the ways that have ended, ended.
@@ -252,7 +252,7 @@ fn a_journey_missed_at_the_instance_limit_is_reported() {
             at: Some(ann.now),
             data: map(&[("id", Value::Text(format!("t{n}")))]),
         }]));
-        (outcome.refused_journeys, ann.customer().journeys.turned_away().map(|one| one.journey.to_string()))
+        (outcome.refused_journeys, ann.customer().journeys.missed().map(|one| one.journey.to_string()))
     };
     for n in 0..INSTANCES_MAX {
         assert_eq!(trip(&mut ann, n), (0, None));
@@ -341,7 +341,7 @@ fn a_customer_keeps_the_version_it_entered_until_it_is_led_out() {
     switch(&mut ann, &led_out);
     ann.event("clip", &[]);
     at_step(&ann, "sports-4g", "s4");
-    let version = ann.customer().journeys.under_way().next().map(|one| one.version.clone());
+    let version = ann.customer().journeys.running().next().map(|one| one.version.clone());
     assert_eq!(version, ann.active.playbook.journeys.get("sports-4g").map(|journey| journey.version.clone()));
 }
 
@@ -401,9 +401,8 @@ fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
     let without = JOURNEYS.replace("id: sports-4g", "id: sports-5g");
     ann.active = learning::active::Active::new(playbook_of(&without), ann.now);
     pass(&mut ann, 15 * DAY_MS);
-    let step_counts = |ann: &Subject| {
-        Vec::from_iter(ann.customer().journeys.under_way().map(|instance| instance.step_count))
-    };
+    let step_counts =
+        |ann: &Subject| Vec::from_iter(ann.customer().journeys.running().map(|instance| instance.step_count));
     assert_eq!(step_counts(&ann), [1]);
     assert!(ann.customer().next_due() > Some(ann.now), "its timer must not spin");
     assert_eq!(ann.active.definitions.take_misses().len(), 1);
@@ -503,7 +502,7 @@ journeys:
         let data: Vec<_> = cart.into_iter().map(|cart| ("cart", Value::Text(cart.into()))).collect();
         ann.event(kind, &data);
         let customer = ann.customer();
-        let keys: Vec<&str> = customer.journeys.under_way().filter_map(|one| one.key.as_deref()).collect();
+        let keys: Vec<&str> = customer.journeys.running().filter_map(|one| one.key.as_deref()).collect();
         assert_eq!(keys, waiting, "{kind} {cart:?}");
     };
     check("filled", Some("a"), &["a"]);

@@ -164,7 +164,7 @@ impl World {
         let customer = self.customer().await;
         let texts: Vec<_> = customer.contacts.iter().filter(|contact| &*contact.channel == "text").collect();
         if let Some(way) =
-            customer.journeys.under_way().next().filter(|way| way.trail.len() == way.step_count as usize)
+            customer.journeys.running().next().filter(|way| way.trail.len() == way.step_count as usize)
         {
             let arrivals = way.trail.iter().filter(|(step, _)| &**step == "ask").count();
             if texts.len() > arrivals {
@@ -351,7 +351,7 @@ fn run(steps: &[Step]) -> Result<(), TestCaseError> {
             world.settle().await;
             world.check_texts().await.map_err(TestCaseError::fail)?;
             let customer = world.customer().await;
-            let ways: Vec<_> = customer.journeys.under_way().collect();
+            let ways: Vec<_> = customer.journeys.running().collect();
             prop_assert!(ways.len() <= 1, "entered twice");
             prop_assert_eq!(started, ways.len() + customer.journeys.past().count() == 1);
             if let Some(way) = ways.first() {

@@ -51,7 +51,7 @@ fn a_journey_begins_when_a_model_changes_its_mind() {
     let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
     for expected in [0, 1] {
         subject.event("complained", &[]);
-        assert_eq!(subject.customer().journeys.under_way().count(), expected);
+        assert_eq!(subject.customer().journeys.running().count(), expected);
     }
 }
 

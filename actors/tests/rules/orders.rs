@@ -254,8 +254,8 @@ fn a_journey_goes_on_by_what_became_of_its_order() {
     let (second, third) = (begin(&mut ann, "t-2"), begin(&mut ann, "t-3"));
     report(&mut ann, &third.key, true, None);
     assert_eq!(reported_value(&mut ann), Some(Value::Text("done".into())));
-    assert_eq!(ann.customer().journeys.under_way().count(), 1, "the other one waits for its own");
-    while ann.customer().journeys.under_way().count() > 0 {
+    assert_eq!(ann.customer().journeys.running().count(), 1, "the other one waits for its own");
+    while ann.customer().journeys.running().count() > 0 {
         fire_timer(&mut ann);
     }
     assert_eq!(
@@ -437,7 +437,7 @@ fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     let order = only(&accepted).order.as_ref().expect("an order");
     assert!(order.data.contains(&("price".into(), Value::Number(4.9))), "{order:?}");
     let fact = accepted.facts.iter().find(|fact| fact.body.flag("applied")).expect("a response");
-    let money = FactFields::new().with_those_of(fact.body.clone(), &["cost", "partner", "partner_pays"]);
+    let money = FactFields::new().with_fields_from(fact.body.clone(), &["cost", "partner", "partner_pays"]);
     assert_eq!(money, FactFields::new().with("cost", 1.0).with("partner", "cafe").with("partner_pays", 2.0));
     assert!(ann.apply(&said).orders.is_empty());
     node.switch(Active::new(playbook_of(PLAYBOOK), ann.now));

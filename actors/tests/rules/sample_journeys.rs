@@ -135,7 +135,7 @@ impl Play {
     fn reached(&self, journey: &str) -> Vec<String> {
         let customer = self.who.customer();
         let past = customer.journeys.past().filter(|past| &*past.journey == journey);
-        let under_way = customer.journeys.under_way().filter(|one| &*one.journey == journey);
+        let under_way = customer.journeys.running().filter(|one| &*one.journey == journey);
         let goals = past.flat_map(|one| one.goals.clone()).chain(under_way.flat_map(|one| one.goals.clone()));
         goals.map(|goal| goal.to_string()).collect()
     }

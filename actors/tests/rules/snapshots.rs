@@ -98,7 +98,7 @@ fn check_what_is_new(snapshot: &[u8]) {
     assert_eq!(customer.addresses.0.first().map(|used| &*used.address), Some("+491701234567"));
     assert_eq!(customer.targets.0.first().map(|target| (target.sum(), target.at_least)), Some((5.0, 15.0)));
     assert_eq!(customer.hours.by_engagement(1).first(), Some(&18));
-    let journeys: Vec<_> = customer.journeys.under_way().map(|one| (&*one.journey, &*one.step)).collect();
+    let journeys: Vec<_> = customer.journeys.running().map(|one| (&*one.journey, &*one.step)).collect();
     assert_eq!(journeys, [("after-call", "rest")]);
     let [instruction] = customer.billing.waiting() else { panic!("{:?}", customer.billing) };
     assert_eq!(instruction.instruction.entry.id(), "p-1/cancelled");

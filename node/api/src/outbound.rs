@@ -6,7 +6,7 @@ use crate::time::Time;
 use crate::value;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::billing::Instruction;
-use engine::customer::outbox::{Deferred, Outbox, UnsentMessage, WaitingMessage};
+use engine::customer::outbox::{DeferredRequest, Outbox, UnsentMessage, WaitingMessage};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
@@ -183,8 +183,8 @@ impl OutboxAnswer {
             give_up_at: Time(one.give_up_at),
             last_error: one.last_error.clone(),
         };
-        let deferred = |one: &Deferred| DeferredAnswer {
-            channel: one.question.channel.clone(),
+        let deferred = |one: &DeferredRequest| DeferredAnswer {
+            channel: one.request.channel.clone(),
             since: Time(one.since),
             next_at: Time(one.next_at),
             give_up_at: Time(one.give_up_at),

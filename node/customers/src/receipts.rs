@@ -166,7 +166,7 @@ fn find_contact<'a>(
     };
     // One that still waits, or was certainly not sent, has not gone anywhere.
     let has_left = |contact: &ContactView| {
-        let waits = contact.state == "reserved" && view.outbox.holds_back(&contact.contact_id);
+        let waits = contact.state == "reserved" && view.outbox.is_definitely_unsent(&contact.contact_id);
         !waits && view.outbox.abandoned(&contact.contact_id).is_none_or(|unsent| unsent.doubtful)
     };
     view.contacts

@@ -200,7 +200,7 @@ pub async fn journey_positions(
         known.map_or_else(Vec::new, |journey| journey.steps.iter().map(|step| step.id.clone()).collect());
     let journey = query.journey.clone();
     let found = scan_page(&core, query.page()?, move |customer: Customer| {
-        let here = customer.journeys.under_way().filter(|one| *one.journey == *journey);
+        let here = customer.journeys.running().filter(|one| *one.journey == *journey);
         let standing: Vec<_> = here.map(|one| JourneyPositionAnswer::of(customer.id(), one)).collect();
         (!standing.is_empty()).then_some(standing)
     });

@@ -57,7 +57,7 @@ impl Customer {
         let sender = first.and_then(|offer| self.journeys.offering(&offer.id));
         let is_by_journey = pending.request.request_id.is_none()
             && pending.request.delivery.leaves()
-            && sender.is_some_and(|instance| instance.asks_at.is_some());
+            && sender.is_some_and(|instance| instance.next_attempt_at.is_some());
         // The same holds when a run's deferred request, which no longer has an id, is decided again.
         let is_resumed = pending.request.run.is_some() && pending.request.request_id.is_none();
         if !playbook.holdouts.is_empty() && !is_by_journey && !is_resumed {

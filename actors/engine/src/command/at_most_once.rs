@@ -38,11 +38,11 @@ impl Customer {
     pub(super) fn on_claim(&mut self, claim: &AttemptClaim) -> Outcome {
         let (id, granted) = (&claim.contact_id, Outcome::changed(Reply::Dispatched { recorded: true }));
         let is_open = |order: &&mut Order| order.state == OrderState::Waiting && !order.is_doubtful;
-        if self.outbox.holds_back(id) {
+        if self.outbox.is_definitely_unsent(id) {
             if let Some(message) =
                 self.outbox.message_mut(id).filter(|message| message.attempts == claim.attempt)
             {
-                (message.standing, message.last_error) = (DeliveryState::InFlight, None);
+                (message.state, message.last_error) = (DeliveryState::InFlight, None);
                 return granted;
             }
         } else if let Some(order) = self.billing.orders.get_mut(id).filter(is_open)
@@ -68,10 +68,10 @@ impl Customer {
             at: turn.now,
             attempts: order.attempts,
             doubtful: true,
-            letter: None,
+            payload: None,
             origin: None,
         };
-        self.outbox.give_up(unsent);
+        self.outbox.push_unsent(unsent);
     }
 
     /// Removes and returns an order's unsent record, if its result was unknown.

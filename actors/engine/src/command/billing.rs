@@ -6,7 +6,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::OutboundMessage;
 use crate::customer::Customer;
 use crate::customer::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
-use crate::customer::outbox::patience_ms;
+use crate::customer::outbox::retry_delay_ms;
 use crate::customer::plans::LedgerEntry;
 use playbook::Adapter;
 use playbook::base::customer_id::CustomerId;
@@ -76,7 +76,7 @@ impl PendingInstruction {
     fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         let key = self.instruction.key();
         self.attempts += 1;
-        self.next_at = now.plus_ms(patience_ms(&key, self.attempts, adapter));
+        self.next_at = now.plus_ms(retry_delay_ms(&key, self.attempts, adapter));
         let plan = match &self.instruction.entry {
             LedgerEntry::Issued(issued) => Name::clone(&issued.terms.offer),
             LedgerEntry::Cancelled(cancelled) => Name::clone(&cancelled.instance),

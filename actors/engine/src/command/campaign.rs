@@ -6,7 +6,7 @@
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
-use crate::customer::outbox::Deferred;
+use crate::customer::outbox::DeferredRequest;
 use crate::decision::holds::CODE;
 use crate::decision::obstacle::main_reason;
 use crate::decision::reference::best_priority;
@@ -125,21 +125,21 @@ impl Customer {
     /// Cancels a deferred request whose run has ended, defers one whose run is held, and returns any other.
     pub(super) fn apply_run_state(
         &mut self,
-        deferred: Deferred,
+        deferred: DeferredRequest,
         turn: Turn<'_>,
         outcome: &mut Outcome,
-    ) -> Option<Deferred> {
-        let Some(params) = &deferred.question.run else { return Some(deferred) };
+    ) -> Option<DeferredRequest> {
+        let Some(params) = &deferred.request.run else { return Some(deferred) };
         let holds = &turn.active.holds;
         if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
-            self.abandon_request(&deferred.question, RUN_ENDED, RUN_ENDED_DETAIL, turn, outcome);
+            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, outcome);
             return None;
         }
         let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {
             return Some(deferred);
         };
         let next_at = hold.next_check_at(self.id(), turn.now).min(deferred.give_up_at);
-        self.outbox.defer(Deferred { next_at, ..deferred });
+        self.outbox.defer(DeferredRequest { next_at, ..deferred });
         None
     }
 }

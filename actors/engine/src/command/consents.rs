@@ -48,7 +48,7 @@ impl Customer {
             return Outcome::unchanged(reply);
         }
         self.purge_location_data(&turn.active.playbook, turn.now);
-        self.forget_unlawful(&turn.active.playbook, turn.now);
+        self.purge_tags_without_basis(&turn.active.playbook, turn.now);
         self.invalidate_recommendations();
         Outcome { facts: new_facts, ..Outcome::changed(reply) }
     }

@@ -182,7 +182,7 @@ impl Customer {
             let group = if trial.is_treated { "treated" } else { "untreated" };
             decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
         }
-        let new_facts = std::iter::once(decision_fact.counting(counts)).chain(reserved).collect();
+        let new_facts = std::iter::once(decision_fact.with_counts(counts)).chain(reserved).collect();
         let required =
             decision.items.iter().flat_map(|item| self.stock_units(&item.offer, &request, turn)).collect();
         let logged = LoggedDecision {

@@ -31,7 +31,7 @@ impl Customer {
             return Outcome { changed: true, reply: Reply::Dispatched { recorded: true }, ..outcome };
         }
         let Some(message) = self.outbox.message(id) else { return outcome };
-        let (attempts, state) = (message.attempts, message.standing);
+        let (attempts, state) = (message.attempts, message.state);
         if report.result == DispatchResult::Sent {
             self.outbox.take(id);
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
@@ -60,13 +60,13 @@ impl Customer {
         match &report.result {
             DispatchResult::Sent => {}
             DispatchResult::NotSent { reason, not_before } => {
-                message.standing = not_sent_state;
+                message.state = not_sent_state;
                 message.last_error = Some(truncate_error(reason));
                 let give_up_at = message.give_up_at;
                 message.next_at = message.next_at.max(not_before.unwrap_or(message.next_at)).min(give_up_at);
             }
             DispatchResult::Doubtful { reason } => {
-                message.standing = DeliveryState::Doubtful;
+                message.state = DeliveryState::Doubtful;
                 message.last_error = Some(truncate_error(reason));
                 self.record_maybe_presented(&report.contact_id, report.at, turn);
                 let contact = self.contacts.get(&report.contact_id);
@@ -78,7 +78,7 @@ impl Customer {
                 }
             }
             DispatchResult::Refused { reason } => {
-                message.standing = not_sent_state;
+                message.state = not_sent_state;
                 let detail = format!("the gateway refused it: {}", truncate_error(reason));
                 self.end_message(&report.contact_id, "failed", detail, turn, outcome);
             }
@@ -101,7 +101,7 @@ impl Customer {
         };
         let fallback_channels = match code {
             "failed" | "expired" | "no_adapter" | NO_ADDRESS | BLOCKLISTED if !message.is_doubtful() => {
-                message.others.clone()
+                message.fallback_channels.clone()
             }
             _ => Vec::new(),
         };
@@ -135,7 +135,7 @@ impl Customer {
             let Some(sent) = self.resend_on_channel(channel, failed, turn) else { continue };
             for contact in &sent.contacts {
                 if let Some(message) = self.outbox.message_mut(&contact.id) {
-                    message.others = fallback_channels[ix + 1..].to_vec();
+                    message.fallback_channels = fallback_channels[ix + 1..].to_vec();
                 }
             }
             outcome.absorb(sent);
@@ -152,8 +152,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<Outcome> {
         let playbook = &turn.active.playbook;
-        match failed.letter.as_deref()? {
-            OutboundContent::Answer(original) => {
+        match failed.payload.as_deref()? {
+            OutboundContent::Request(original) => {
                 let channel = Name::clone(channel);
                 let rerouted = DecisionRequest { request_id: None, channel, ..original.clone() };
                 if self.check_delivery_channel(&rerouted, playbook).is_some() {
@@ -176,13 +176,13 @@ impl Customer {
                 let pending = PendingRequest { request: &rerouted, since: turn.now, give_up_at: None };
                 Some(self.record_decision(&pending, request, effects, env, &before, turn))
             }
-            OutboundContent::Message { content, purpose, about } => {
+            OutboundContent::Message { content, purpose, subject } => {
                 let failed_id = failed.contact_id.as_deref()?;
                 let message = MessageToSend {
                     key: format!("instead\n{failed_id}"),
                     channel: Some(Name::clone(channel)),
                     purpose: Name::clone(purpose),
-                    subject: Name::clone(about),
+                    subject: Name::clone(subject),
                     content: content.clone(),
                     origin: self.contacts.get(failed_id)?.origin.clone(),
                 };

@@ -95,7 +95,11 @@ impl Customer {
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
     fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
-        if update.change.noted().is_some_and(|tag| !self.may_note(tag, event.playbook, event.local_now.now)) {
+        if update
+            .change
+            .noted()
+            .is_some_and(|tag| !self.may_write_tag(tag, event.playbook, event.local_now.now))
+        {
             return;
         }
         let holds = |rule: &playbook::Rule| rule.holds(&event.rule_inputs(self)) == Some(true);

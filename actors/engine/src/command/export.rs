@@ -10,10 +10,10 @@ use crate::customer::dedupe::RecentIds;
 use crate::customer::derived_tags::Derivations;
 use crate::customer::experiments::Trials;
 use crate::customer::exposure::InboundImpressions;
-use crate::customer::hours::Hours;
+use crate::customer::hours::EngagementHours;
 use crate::customer::identity::Identity;
 use crate::customer::journey::Journeys;
-use crate::customer::lifecycle::Life;
+use crate::customer::lifecycle::StageHistory;
 use crate::customer::orders::Orders;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Overrides;
@@ -73,7 +73,7 @@ pub struct ExportState {
     pub decision_count: u64,
     /// The history of lifecycle stages.
     #[serde(rename = "life")]
-    pub lifecycle: Life,
+    pub lifecycle: StageHistory,
     /// Aliases and merges, with their progress.
     pub identity: Identity,
     /// Impressions of top recommendations that await a response.
@@ -96,7 +96,7 @@ pub struct ExportState {
     /// Active and past journeys.
     pub journeys: Journeys,
     /// The hours of the day at which the customer engages with messages.
-    pub hours: Hours,
+    pub hours: EngagementHours,
     /// The addresses that messages went to.
     #[serde(skip_serializing_if = "UsedAddresses::is_empty")]
     pub addresses: UsedAddresses,

@@ -75,7 +75,7 @@ impl Customer {
             instance.offer.as_deref().is_some_and(|offer| engages(playbook, offer))
         };
         let response_deadline =
-            self.journeys.under_way().filter(has_open_offer).filter_map(|instance| instance.due_at).max();
+            self.journeys.running().filter(has_open_offer).filter_map(|instance| instance.due_at).max();
         let until = after_contact.max(response_deadline)?;
         (until > now).then_some(until)
     }

@@ -214,7 +214,7 @@ pub(crate) fn from_plan(entry: &LedgerEntry) -> Fact {
 /// Carries changes to report counts that belong to no other fact. Returns `None` if there are none.
 pub(crate) fn from_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<Fact> {
     let fact = Fact { kind: FactKind::Assignment, at, body: FactFields::new(), personal: FactFields::new() };
-    (!counts.is_empty()).then(|| fact.counting(counts))
+    (!counts.is_empty()).then(|| fact.with_counts(counts))
 }
 
 /// An event that counts as an outcome, with its amount and worth.

@@ -9,7 +9,7 @@ mod visitor;
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
-use crate::customer::identity::{ALIASES_MAX, ListedAlias};
+use crate::customer::identity::{ALIASES_MAX, AliasLink};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     Elsewhere, IdKind, IdentityReply, IdentityStep, Link, LinkState, Pointer, Via,
@@ -21,8 +21,8 @@ impl Customer {
     /// The redirect, if any, for a call that came through an alias.
     pub(super) fn redirect_for(&self, via: Option<&Via>) -> Option<Elsewhere> {
         let via = via?;
-        let is_unlisted = !self.identity.admits(via);
-        self.identity.leaves(&self.id, via).or(is_unlisted.then_some(Elsewhere::NotMine))
+        let is_unlisted = !self.identity.has_link(via);
+        self.identity.unmerge_redirect(&self.id, via).or(is_unlisted.then_some(Elsewhere::NotMine))
     }
 
     pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
@@ -66,7 +66,7 @@ impl Customer {
 
     /// Returns the work that must precede erasure, or `None` if the customer can be erased. No id can be added after the first call.
     pub(super) fn on_erase(&mut self, cleared_link_numbers: &[u64], now: Timestamp) -> Option<Outcome> {
-        if let Some(unfinished) = self.identity.unfinished(&self.id) {
+        if let Some(unfinished) = self.identity.unfinished_merge(&self.id) {
             return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }
         let links = self.identity.links(&self.id);
@@ -124,11 +124,11 @@ impl Customer {
             let detail = format!("a customer has at most {ALIASES_MAX} aliases; remove one first");
             return Outcome::refused("too_many_aliases", detail);
         }
-        let link_number = self.identity.next_proof(now);
+        let link_number = self.identity.next_link_number(now);
         let pointer = Pointer { customer, line: line.cloned(), proof: link_number };
         let state = LinkState::Pending;
         let link = Link { alias: alias.clone(), pointer, since: now, state, merged: false };
-        let mut alias_link = ListedAlias::new(&link, None);
+        let mut alias_link = AliasLink::new(&link, None);
         alias_link.anonymous = anonymous;
         let reply = IdentityReply::Noted(alias_link.link().pointer);
         self.identity.aliases.retain(|other| other.alias != *alias);
@@ -137,7 +137,7 @@ impl Customer {
     }
 
     fn confirm_alias(&mut self, via: &Via) -> Outcome {
-        match self.identity.aliases.iter_mut().find(|alias_link| alias_link.is(via)) {
+        match self.identity.aliases.iter_mut().find(|alias_link| alias_link.matches(via)) {
             Some(alias_link) if alias_link.state == LinkState::Ending => {
                 identity_outcome(IdentityReply::NotListed)
             }
@@ -168,7 +168,7 @@ impl Customer {
 
     fn forget_alias(&mut self, via: &Via) -> Outcome {
         let previous_len = self.identity.aliases.len();
-        self.identity.aliases.retain(|alias_link| !alias_link.is(via));
+        self.identity.aliases.retain(|alias_link| !alias_link.matches(via));
         let changed = self.identity.aliases.len() != previous_len;
         let changed = changed || self.forget_merged(&via.alias, via.proof);
         Outcome { changed, ..identity_outcome(IdentityReply::Done) }

@@ -26,7 +26,7 @@ impl Customer {
         };
         let fired: Vec<&Move> = lifecycle.moves.iter().filter(fires).collect();
         if !fired.is_empty() {
-            self.lifecycle.may_move(lifecycle, fired.into_iter(), applied_event.at);
+            self.lifecycle.record_transitions(lifecycle, fired.into_iter(), applied_event.at);
         }
         // Bounded by the number of stages, so that a cycle of conditions terminates.
         for _ in 0..lifecycle.stages.len() {
@@ -39,12 +39,12 @@ impl Customer {
             };
             let Some(next) = lifecycle.moves.iter().find(applies) else { break };
             let at = applied_event.at.max(current.since);
-            self.lifecycle.may_move(lifecycle, std::iter::once(next), at);
+            self.lifecycle.record_transitions(lifecycle, std::iter::once(next), at);
             if self.lifecycle.stage().as_ref() == Some(&current) {
                 break;
             }
         }
-        self.show_stage(lifecycle, applied_event.playbook);
+        self.write_stage_tag(lifecycle, applied_event.playbook);
         self.score_again(applied_event.playbook, applied_event.local_now.now);
     }
 
@@ -61,7 +61,7 @@ impl Customer {
         if !self.lifecycle.set(&stage.name, applied_event.at) {
             return Some(TagWrite::Kept);
         }
-        self.show_stage(lifecycle, applied_event.playbook);
+        self.write_stage_tag(lifecycle, applied_event.playbook);
         let is_same_stage = before.map(|stage| stage.name) == self.lifecycle.stage().map(|stage| stage.name);
         Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
     }

@@ -26,7 +26,7 @@ impl Customer {
         if let Some(hold) = turn.active.holds.against(&hold_attributes) {
             return Outcome::refused(CODE, hold.description());
         }
-        let payload = unsent.letter.map(|payload| *payload);
+        let payload = unsent.payload.map(|payload| *payload);
         let sent = match payload {
             None => {
                 return Outcome::refused(
@@ -34,7 +34,7 @@ impl Customer {
                     "it was abandoned by a release that did not store message contents",
                 );
             }
-            Some(OutboundContent::Answer(request)) => {
+            Some(OutboundContent::Request(request)) => {
                 let request = DecisionRequest {
                     request_id: None,
                     contact_key: None,
@@ -52,17 +52,11 @@ impl Customer {
                     turn,
                 )
             }
-            Some(OutboundContent::Message { content, purpose, about }) => {
+            Some(OutboundContent::Message { content, purpose, subject }) => {
                 let key = format!("again\n{contact_id}");
                 let channel = Some(Name::clone(&unsent.channel));
-                let message = MessageToSend {
-                    key,
-                    channel,
-                    purpose,
-                    subject: about,
-                    content,
-                    origin: Some(Origin::Resend),
-                };
+                let message =
+                    MessageToSend { key, channel, purpose, subject, content, origin: Some(Origin::Resend) };
                 let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
                 match self.send_step_message(&message, step.as_ref(), turn) {
                     Ok(sent) => sent,

@@ -8,7 +8,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::MessageToSend;
 use crate::command::unit_reuse::unit_limits;
 use crate::customer::Customer;
-use crate::customer::outbox::drafts::{MessageDraft, WritingStep};
+use crate::customer::outbox::drafts::{MessageDraft, MessageStepRef};
 use crate::decision::clearance::Objection;
 use playbook::base::value::Name;
 
@@ -17,7 +17,7 @@ impl Customer {
     pub(super) fn send_step_message(
         &mut self,
         message: &MessageToSend,
-        step: Option<&WritingStep>,
+        step: Option<&MessageStepRef>,
         turn: Turn<'_>,
     ) -> Result<Outcome, Objection> {
         let outcome = self.send_message(message, turn)?;
@@ -25,7 +25,7 @@ impl Customer {
             for contact in &outcome.contacts {
                 let (contact_id, playbook) = (contact.id.clone(), Name::clone(&turn.active.playbook.id));
                 let (step, unit_limits) = (Some(step.clone()), unit_limits(contact, &turn.active.playbook));
-                self.outbox.keep_draft(MessageDraft { contact_id, playbook, step, unit_limits });
+                self.outbox.insert_draft(MessageDraft { contact_id, playbook, step, unit_limits });
             }
         }
         Ok(outcome)

@@ -23,7 +23,7 @@ const ERASED: &str = "erased";
 impl Customer {
     pub(super) fn record_not_sent(&mut self, unsent: UnsentMessage, outcome: &mut Outcome) {
         outcome.emit(unsent.fact());
-        self.outbox.give_up(unsent);
+        self.outbox.push_unsent(unsent);
     }
 
     /// Abandons a request that has no contact.
@@ -68,7 +68,7 @@ impl Customer {
             outcome.facts.extend(latest.as_ref().map(UnsentMessage::fact));
         }
         if let Some(latest) = latest {
-            self.outbox.give_up(latest);
+            self.outbox.push_unsent(latest);
         }
     }
 
@@ -78,14 +78,14 @@ impl Customer {
         let requests = self
             .outbox
             .deferred()
-            .map(|deferred| UnsentMessage::from_request(&deferred.question, ERASED, "", now));
+            .map(|deferred| UnsentMessage::from_request(&deferred.request, ERASED, "", now));
         let messages = self.outbox.waiting().filter_map(|message| {
             let contact =
                 self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
             Some(UnsentMessage::from_message(message.clone(), contact, ERASED, String::new(), now))
         });
         requests.chain(messages).for_each(|unsent| outcome.emit(unsent.fact()));
-        self.outbox.leave_to_other();
+        self.outbox.clear_pending();
         self.count_waiting(&before, now, outcome);
     }
 }
@@ -111,12 +111,12 @@ impl UnsentMessage {
             at,
             attempts: message.attempts,
             doubtful: message.is_doubtful(),
-            letter: Some(Box::new(match message.question {
-                Some(request) => OutboundContent::Answer(*request),
+            payload: Some(Box::new(match message.request {
+                Some(request) => OutboundContent::Request(*request),
                 None => OutboundContent::Message {
                     content: message.content,
                     purpose: Name::clone(&contact.purpose),
-                    about: Name::clone(&contact.offer),
+                    subject: Name::clone(&contact.offer),
                 },
             })),
             origin: contact.origin.clone(),
@@ -133,15 +133,15 @@ impl UnsentMessage {
             at,
             attempts: 0,
             doubtful: false,
-            letter: None,
+            payload: None,
             origin: Some(origin),
         }
     }
 
     fn from_request(request: &DecisionRequest, code: &str, detail: &str, at: Timestamp) -> Self {
-        let payload = Some(Box::new(OutboundContent::Answer(request.clone())));
+        let payload = Some(Box::new(OutboundContent::Request(request.clone())));
         UnsentMessage {
-            letter: payload,
+            payload,
             ..UnsentMessage::withheld(request.origin(), &request.channel, code, detail, at)
         }
     }

@@ -12,7 +12,7 @@ use crate::command::tags::check_timestamp;
 use crate::command::{Reply, at_most_once};
 use crate::customer::Customer;
 use crate::customer::orders::{JourneyRef, Order, OrderState};
-use crate::customer::outbox::patience_ms;
+use crate::customer::outbox::retry_delay_ms;
 use crate::customer::targets::Target;
 use crate::decision::blocklists::NO_ADDRESS;
 use playbook::base::customer_id::CustomerId;
@@ -105,7 +105,7 @@ impl Customer {
     ) -> Option<Order> {
         let offer = turn.active.offer_or_removed(&target.subject.offer)?;
         let order = offer.order()?;
-        if self.orders().of_acceptance(decision_id, &offer.id).is_some() {
+        if self.orders().for_acceptance(decision_id, &offer.id).is_some() {
             return None;
         }
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
@@ -156,7 +156,7 @@ impl Customer {
             journey: cause.journey,
             line: cause.line,
             data,
-            made_at: turn.now,
+            created_at: turn.now,
             state: OrderState::Waiting,
             changed_at: turn.now,
             reason: None,
@@ -171,7 +171,7 @@ impl Customer {
             reported_at: None,
             is_doubtful: false,
         };
-        if self.orders().are_full() {
+        if self.orders().is_full() {
             let reason = "too many orders of this customer have no result yet";
             order.settle(OrderState::Failed, Some(reason.into()), turn.now);
         }
@@ -297,7 +297,7 @@ impl Order {
     /// Starts an attempt, and schedules a retry in case no result arrives.
     fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         self.attempts += 1;
-        self.next_at = Some(now.plus_ms(patience_ms(&self.key, self.attempts, adapter)));
+        self.next_at = Some(now.plus_ms(retry_delay_ms(&self.key, self.attempts, adapter)));
         let subject = self.offer.as_ref().or(self.journey.as_ref().map(|journey_ref| &journey_ref.journey));
         OutboundMessage {
             customer,

@@ -3,7 +3,7 @@
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Reply, facts};
 use crate::customer::Customer;
-use crate::customer::overrides::{OVERRIDE_LASTS_MS_MAX, OVERRIDES_MAX, Override};
+use crate::customer::overrides::{OVERRIDE_DURATION_MS_MAX, OVERRIDES_MAX, Override};
 
 impl Customer {
     pub(super) fn on_override(&mut self, requested: &Override, turn: Turn<'_>) -> Outcome {
@@ -12,14 +12,14 @@ impl Customer {
             return Outcome::refused("unknown_offer", detail);
         }
         let duration_ms = requested.expires_at.since_ms(turn.now);
-        if !(1..=OVERRIDE_LASTS_MS_MAX).contains(&duration_ms) {
+        if !(1..=OVERRIDE_DURATION_MS_MAX).contains(&duration_ms) {
             let detail =
                 format!("expires_at is {}; an override lasts up to 90 days from now", requested.expires_at);
             return Outcome::refused("bad_override", detail);
         }
         let new_override = Override { at: turn.now, ..requested.clone() };
         let mut overrides = (*self.overrides).clone();
-        overrides.forget_old(turn.now);
+        overrides.remove_expired(turn.now);
         let fact = facts::from_override(&new_override);
         overrides.put(new_override);
         if overrides.all().len() > OVERRIDES_MAX {

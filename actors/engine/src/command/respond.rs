@@ -152,7 +152,7 @@ impl Customer {
             && playbook.best_hour.is_some()
         {
             let hour = local_hour(at, &self.zone(playbook, turn.now));
-            self.hours.note(hour);
+            self.hours.record(hour);
         }
         if is_new && (is_verdict(response.kind) || !suppressed.is_empty()) {
             self.invalidate_recommendations();
@@ -163,7 +163,7 @@ impl Customer {
         if is_new && response.by == ResponseBy::Agent {
             let offer = Name::clone(&target.subject.offer);
             let reason = response.reason.as_deref().map(Name::from);
-            self.feedback.note(AgentFeedback { offer, kind: response.kind, reason, at });
+            self.feedback.record(AgentFeedback { offer, kind: response.kind, reason, at });
         }
         let code = if is_new { void_reason } else { Some(REPEATED) };
         let reply = Reply::Response(ResponseOutcome {
@@ -184,7 +184,7 @@ impl Customer {
             ..Outcome::unchanged(reply)
         };
         if let Some(contact) = updated_contact {
-            Outbox::await_answer(&mut self.outbox, &contact.id, contact.ignored_at());
+            Outbox::set_response_deadline(&mut self.outbox, &contact.id, contact.ignored_at());
             self.revise_not_sent(&contact, turn.now, &mut outcome);
             outcome.contacts.push(contact);
         }
@@ -246,7 +246,7 @@ impl Customer {
                 Some(void_reason),
             );
             if let Some(seen) = outcome.facts.pop() {
-                fact.body = fact.body.with_those_of(seen.body, &[REACHED, "counts"]);
+                fact.body = fact.body.with_fields_from(seen.body, &[REACHED, "counts"]);
             }
             outcome.emit(fact);
             outcome.contacts = vec![late_contact.clone()];
@@ -300,7 +300,7 @@ impl Customer {
             return None;
         }
         let decision_id = self.response_decision_id(response, target)?;
-        self.orders().of_acceptance(decision_id, &target.subject.offer).map(OrderReceipt::from)
+        self.orders().for_acceptance(decision_id, &target.subject.offer).map(OrderReceipt::from)
     }
 
     /// The decision whose offer the response is about.

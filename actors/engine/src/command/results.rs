@@ -70,7 +70,7 @@ impl Customer {
         };
         match contact {
             None => {
-                fact = fact.in_channel(impression_channel);
+                fact = fact.with_channel(impression_channel);
                 fact.body = facts::with_origin(fact.body, origin.as_ref());
             }
             Some(_) if message.is_some() => fact.body = fact.body.with(REACHED, stages.clone()),
@@ -121,7 +121,7 @@ impl Customer {
                 ));
             }
         }
-        fact.counting(counts)
+        fact.with_counts(counts)
     }
 
     fn credit_response(
@@ -258,7 +258,7 @@ impl Customer {
                     fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
                 }
             }
-            outcome.emit(fact.counting(counts));
+            outcome.emit(fact.with_counts(counts));
         }
     }
 

@@ -20,7 +20,9 @@ use crate::customer::billing::Instruction;
 use crate::customer::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
 use crate::customer::orders::Order;
 use crate::customer::outbox::drafts::MessageDraft;
-use crate::customer::outbox::{AwaitedAnswer, Deferred, DeliveryState, UnsentMessage, WaitingMessage};
+use crate::customer::outbox::{
+    DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
+};
 use crate::customer::trace::TraceEvent;
 use crate::decision::blocklists::retry_after_ms;
 use crate::decision::clearance::{Objection, arrives_by, caps_matched, may_send, units_shared};
@@ -133,13 +135,13 @@ impl Customer {
             script: item.script.clone(),
             attempts: 0,
             next_at: turn.now,
-            standing: DeliveryState::NotSent,
+            state: DeliveryState::NotSent,
             last_error: None,
-            question: Some(Box::new(pending.request.clone())),
-            others: self.channels_after(&decision.channel, pending.request, playbook),
+            request: Some(Box::new(pending.request.clone())),
+            fallback_channels: self.channels_after(&decision.channel, pending.request, playbook),
         };
-        self.outbox.wait(message);
-        self.outbox.keep_draft(draft);
+        self.outbox.enqueue(message);
+        self.outbox.insert_draft(draft);
     }
 
     fn defer(
@@ -162,8 +164,8 @@ impl Customer {
                 outcome,
             );
         }
-        self.outbox.defer(Deferred {
-            question: request,
+        self.outbox.defer(DeferredRequest {
+            request,
             since: pending.since,
             next_at: quiet_hold.until,
             give_up_at,
@@ -289,17 +291,17 @@ impl Customer {
         fallback_channels: Vec<Name>,
         turn: Turn<'_>,
     ) -> Outcome {
-        self.outbox.wait(WaitingMessage {
+        self.outbox.enqueue(WaitingMessage {
             contact_id: contact.id.clone(),
             content: message.content.clone(),
             script: String::new(),
             attempts: 0,
             next_at: quiet_until.unwrap_or(turn.now),
             give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
-            standing: DeliveryState::NotSent,
+            state: DeliveryState::NotSent,
             last_error: None,
-            question: None,
-            others: fallback_channels,
+            request: None,
+            fallback_channels,
         });
         self.contacts.add(contact.clone());
         let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
@@ -319,7 +321,7 @@ impl Customer {
                 self.decide_again(deferred, turn, outcome);
             }
         }
-        for AwaitedAnswer { contact_id, until } in self.outbox.take_silent(turn.now) {
+        for OpenResponseWindow { contact_id, until } in self.outbox.take_closed_windows(turn.now) {
             self.record_contact_status(&contact_id, ResponseKind::Ignored, until, turn, outcome);
         }
     }
@@ -357,7 +359,7 @@ impl Customer {
             return self.end_message(contact_id, "expired", detail, turn, outcome);
         }
         let is_decided_now =
-            message.question.is_some() && outcome.contacts.iter().any(|other| other.id == *contact_id);
+            message.request.is_some() && outcome.contacts.iter().any(|other| other.id == *contact_id);
         let mut objections = Vec::new();
         if !is_decided_now {
             objections = may_send(contact, self, playbook, turn.now);
@@ -415,7 +417,7 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
-        if message.question.is_some() && !message.is_doubtful() && until < message.give_up_at {
+        if message.request.is_some() && !message.is_doubtful() && until < message.give_up_at {
             if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, outcome) {
                 self.outbox.defer(deferred);
             }
@@ -431,15 +433,15 @@ impl Customer {
         next_at: Timestamp,
         turn: Turn<'_>,
         outcome: &mut Outcome,
-    ) -> Option<Deferred> {
+    ) -> Option<DeferredRequest> {
         let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
         let message = self.outbox.take(contact_id)?;
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
         let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
         self.feedback.trace.note(contact_id, TraceEvent::GivenUp, turn.now, Some(&note));
-        let request = *message.question?;
-        Some(Deferred {
-            question: request,
+        let request = *message.request?;
+        Some(DeferredRequest {
+            request,
             since,
             next_at,
             give_up_at: message.give_up_at,
@@ -447,22 +449,22 @@ impl Customer {
         })
     }
 
-    pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
-        let Deferred { question, since, give_up_at, .. } = deferred;
+    pub(super) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, outcome: &mut Outcome) {
+        let DeferredRequest { request, since, give_up_at, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.abandon_request(&question, "expired", "it waited too long", turn, outcome);
+            return self.abandon_request(&request, "expired", "it waited too long", turn, outcome);
         }
-        if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
-            return self.abandon_request(&question, refusal.code, &refusal.detail, turn, outcome);
+        if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
+            return self.abandon_request(&request, refusal.code, &refusal.detail, turn, outcome);
         }
         self.free_contact_capacity(turn);
         let before = self.encode();
         let mut env = self.decision_env(turn);
-        let (effective_request, effects) = self.decide_across_channels(&question, turn, &mut env);
+        let (effective_request, effects) = self.decide_across_channels(&request, turn, &mut env);
         if let Some(hold) = effects.decision.held.first().filter(|_| effects.decision.items.is_empty()) {
             let next_at = hold.next_check_at(self.id(), turn.now).min(give_up_at);
-            return self.outbox.defer(Deferred {
-                question,
+            return self.outbox.defer(DeferredRequest {
+                request,
                 since,
                 next_at,
                 give_up_at,
@@ -471,15 +473,15 @@ impl Customer {
         }
         if let Some(wait) = QuietHold::for_blocklist(&effects.decision) {
             let next_at = wait.until.min(give_up_at);
-            return self.outbox.defer(Deferred {
-                question,
+            return self.outbox.defer(DeferredRequest {
+                request,
                 since,
                 next_at,
                 give_up_at,
                 awaits_blocklist: true,
             });
         }
-        let pending = PendingRequest { request: &question, since, give_up_at: Some(give_up_at) };
+        let pending = PendingRequest { request: &request, since, give_up_at: Some(give_up_at) };
         outcome.absorb(self.record_decision(&pending, effective_request, effects, env, &before, turn));
     }
 
@@ -503,7 +505,7 @@ impl Customer {
             contact.expires_at
         };
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
-        message.hand_out(adapter, turn.now);
+        message.start_attempt(adapter, turn.now);
         outcome.changed = true;
         outcome.dispatches.push(OutboundMessage {
             customer,

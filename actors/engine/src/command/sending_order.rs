@@ -91,7 +91,7 @@ impl Customer {
     /// Whether an already dispatched message blocks those behind it.
     fn blocks_later_messages(&self, message: &WaitingMessage, contact: &Contact, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
-        match message.standing {
+        match message.state {
             DeliveryState::InFlight => true,
             DeliveryState::Doubtful if message.attempts >= DOUBTFUL_ATTEMPTS_MAX => false,
             DeliveryState::Doubtful | DeliveryState::NotSent => {

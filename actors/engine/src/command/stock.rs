@@ -38,7 +38,7 @@ impl Customer {
             contact.is_none_or(|contact| contact.clone().record(response.kind, at) == ReceiptEffect::First);
         // An agent and the customer may both report the same acceptance.
         let decision_id = self.response_decision_id(response, target);
-        if !is_first || decision_id.is_some_and(|id| self.orders().of_acceptance(id, offer).is_some()) {
+        if !is_first || decision_id.is_some_and(|id| self.orders().for_acceptance(id, offer).is_some()) {
             return Vec::new();
         }
         let request = match (contact, self.presentation(response)) {

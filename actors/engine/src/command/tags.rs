@@ -116,7 +116,7 @@ impl Customer {
         let tag = change.tag.ok_or_else(|| unknown_tag(change.id))?;
         let Some(value) = change.value else { return check_removable(playbook, tag).map(|()| (tag, None)) };
         let value = parse_tag_value(playbook, tag, value)?;
-        self.lawful(tag, turn.now)?;
+        self.check_lawful_basis(tag, turn.now)?;
         Ok((tag, Some(value)))
     }
 

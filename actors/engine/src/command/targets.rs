@@ -152,8 +152,9 @@ impl Customer {
     /// Accepts the offers whose targets are reached, and handles reversals. Runs once per turn, so that a recharge and its reversal in
     /// one batch accept nothing.
     pub(super) fn settle_targets(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        let is_unsent =
-            |target: &Target| target.contact_id.as_ref().is_some_and(|id| self.outbox.holds_back(id));
+        let is_unsent = |target: &Target| {
+            target.contact_id.as_ref().is_some_and(|id| self.outbox.is_definitely_unsent(id))
+        };
         let unsent: Vec<usize> = (0..self.targets.0.len())
             .filter(|ix| !self.targets.0[*ix].amounts.is_empty() && is_unsent(&self.targets.0[*ix]))
             .collect();
@@ -209,7 +210,7 @@ impl Customer {
     fn order_reversal(&mut self, target: &Target, turn: Turn<'_>, outcome: &mut Outcome) {
         let Some(offer) = turn.active.offer_or_removed(&target.offer) else { return };
         let Some(order) = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref()) else { return };
-        let bonus = self.orders().of_acceptance(&target.decision_id, &offer.id);
+        let bonus = self.orders().for_acceptance(&target.decision_id, &offer.id);
         if bonus.is_some_and(|bonus| bonus.state == OrderState::Failed && !bonus.is_doubtful) {
             return;
         }

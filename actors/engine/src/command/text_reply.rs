@@ -195,7 +195,8 @@ impl Customer {
 
     /// The time from which the customer may have the message, or `None` if it is definitely unsent.
     fn presented_at(&self, contact: &Contact) -> Option<Timestamp> {
-        let dispatched_at = || (!self.outbox.holds_back(&contact.id)).then_some(contact.reserved_at);
+        let dispatched_at =
+            || (!self.outbox.is_definitely_unsent(&contact.id)).then_some(contact.reserved_at);
         contact.sent_at.or_else(dispatched_at)
     }
 

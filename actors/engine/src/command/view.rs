@@ -211,7 +211,7 @@ impl Customer {
             version: Name::clone(&instance.version),
             offer: instance.offer.clone(),
             title: instance.offer.as_deref().and_then(title),
-            next_at: [instance.due_at, instance.asks_at].into_iter().flatten().min(),
+            next_at: [instance.due_at, instance.next_attempt_at].into_iter().flatten().min(),
         };
         let merge =
             |(id, from, at)| MergeView { merge_id: Name::clone(id), from: CustomerId::clone(from), at };
@@ -244,8 +244,8 @@ impl Customer {
             links,
             merges: self.identity.merges().map(merge).collect(),
             outbox: Outbox::clone(&self.outbox),
-            journeys: self.journeys.under_way().map(journey).collect(),
-            missed_journey: self.journeys.turned_away().cloned(),
+            journeys: self.journeys.running().map(journey).collect(),
+            missed_journey: self.journeys.missed().cloned(),
             orders: self.orders().all().to_vec(),
         }
     }

@@ -8,7 +8,7 @@ use crate::customer::Customer;
 use crate::customer::billing::PendingInstruction;
 use crate::customer::contact_history::{Contact, MESSAGE};
 use crate::customer::orders::{Order, OrderState};
-use crate::customer::outbox::{Deferred, DeliveryState, WaitingMessage};
+use crate::customer::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
 use crate::decision::clearance::may_send;
 use crate::decision::holds::CODE;
 use crate::decision::windows::quiet_until;
@@ -159,7 +159,7 @@ impl Customer {
         now: Timestamp,
     ) -> PendingDispatch {
         let delay = message.last_error.as_deref().and_then(DelayReason::parse);
-        let reason = match (message.standing, delay) {
+        let reason = match (message.state, delay) {
             (_, Some(delay @ (DelayReason::InOrder | DelayReason::Blocklist))) => delay.to_wait_reason(),
             _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
             (DeliveryState::InFlight, _) => WaitReason::InFlight,
@@ -206,17 +206,22 @@ impl Customer {
     }
 
     /// A deferred request waits for a blocklist, for quiet hours to end, or otherwise for the best hour.
-    fn pending_request(&self, deferred: &Deferred, playbook: &Playbook, now: Timestamp) -> PendingDispatch {
+    fn pending_request(
+        &self,
+        deferred: &DeferredRequest,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> PendingDispatch {
         let zone = self.zone(playbook, now);
         let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
         PendingDispatch {
             contact_id: None,
-            channel: Name::clone(&deferred.question.channel),
-            purpose: deferred.question.purpose.clone(),
+            channel: Name::clone(&deferred.request.channel),
+            purpose: deferred.request.purpose.clone(),
             offer: None,
             journey: None,
-            run: deferred.question.run.as_ref().map(|params| Name::clone(&params.run)),
-            origin: Some(deferred.question.origin()),
+            run: deferred.request.run.as_ref().map(|params| Name::clone(&params.run)),
+            origin: Some(deferred.request.origin()),
             since: deferred.since,
             reason: match is_quiet {
                 _ if deferred.awaits_blocklist => WaitReason::Blocklist,
@@ -278,7 +283,7 @@ impl PendingDispatch {
             journey: order.journey.as_ref().map(|journey_ref| Name::clone(&journey_ref.journey)),
             run: None,
             origin: None,
-            since: order.made_at,
+            since: order.created_at,
             reason,
             attempts: order.attempts,
             next_at: order.next_at.unwrap_or(order.give_up_at),

@@ -150,13 +150,13 @@ impl RecentHashes {
             let hour = input.unsigned()? as i64;
             let count = input.count(1)?;
             if count == 0 {
-                return Err(input.wrong("an hour holds nothing"));
+                return Err(input.error("an hour holds nothing"));
             }
-            hash_count = hash_count.checked_add(count).ok_or_else(|| input.wrong("a count is too large"))?;
+            hash_count = hash_count.checked_add(count).ok_or_else(|| input.error("a count is too large"))?;
             ring.hours.push((hour, count));
         }
-        let bytes = hash_count.checked_mul(8).ok_or_else(|| input.wrong("a count is too large"))?;
-        ring.stored = (bytes > 0).then(|| input.part(bytes)).transpose()?;
+        let bytes = hash_count.checked_mul(8).ok_or_else(|| input.error("a count is too large"))?;
+        ring.stored = (bytes > 0).then(|| input.take_slice(bytes)).transpose()?;
         Ok(ring)
     }
 }

@@ -15,7 +15,7 @@ use serde_bytes::Bytes;
 use std::borrow::Cow;
 
 playbook::word_enum! {
-    /// What a fact is about.
+    /// The type of a fact.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum FactKind {
         /// A decision request was answered.
@@ -24,18 +24,18 @@ playbook::word_enum! {
         Contact = "contact",
         /// A response to an offer.
         Response = "response",
-        /// A consent was given or taken.
+        /// A consent was granted, denied or withdrawn.
         Consent = "consent",
-        /// A journey was entered, went on, reached a goal or ended.
+        /// A journey was entered, advanced, reached a goal or ended.
         Journey = "journey",
         Override = "override",
         /// A price plan was issued or cancelled.
         Plan = "plan",
-        /// An order to another system was made, taken, done or failed.
+        /// An order to another system was created, accepted, completed or failed.
         Order = "order",
         /// An event that counts as a result.
         Outcome = "outcome",
-        /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
+        /// The customer was assigned to a group of a universal holdout, or a merge corrected its counts.
         Assignment = "assignment",
         /// A message was withheld or abandoned.
         Delivery = "delivery",
@@ -52,12 +52,12 @@ playbook::word_enum! {
     }
 }
 
-/// One thing that happened.
+/// An entry in the outbound event log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fact {
     pub kind: FactKind,
     pub at: Timestamp,
-    /// What happened.
+    /// Non-personal data, retained after an erasure.
     pub body: FactFields,
     /// Personal data, deleted on erasure.
     pub personal: FactFields,
@@ -66,14 +66,14 @@ pub struct Fact {
 impl Fact {
     /// Adds the channel in which the offer was shown, unless it is empty.
     #[must_use]
-    pub fn in_channel(mut self, channel: &Name) -> Self {
+    pub fn with_channel(mut self, channel: &Name) -> Self {
         self.body = self.body.with_some("channel", Some(channel));
         self
     }
 
     /// Adds the increments of report counts.
     #[must_use]
-    pub fn counting(mut self, counts: Vec<FactFields>) -> Self {
+    pub fn with_counts(mut self, counts: Vec<FactFields>) -> Self {
         if !counts.is_empty() {
             self.body = self.body.with("counts", counts);
         }
@@ -88,9 +88,9 @@ pub struct FactFields(Vec<(&'static str, FactValue)>);
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum FactValue {
-    /// A name, a code, a text.
+    /// A name, code or free text.
     Text(Name),
-    /// A moment; readers get it as RFC 3339.
+    /// A timestamp in RFC 3339.
     Time(String),
     Number(f64),
     Bool(bool),
@@ -109,35 +109,35 @@ impl FactFields {
         self
     }
 
-    /// A text by its name.
+    /// Looks up a text field.
     pub fn text(&self, name: &str) -> Option<&Name> {
-        self.0.iter().find_map(|(known, value)| match value {
-            FactValue::Text(text) if *known == name => Some(text),
+        self.0.iter().find_map(|(key, value)| match value {
+            FactValue::Text(text) if *key == name => Some(text),
             _ => None,
         })
     }
 
-    /// A list of names by its name.
+    /// Looks up a field that holds a list of names.
     pub fn names(&self, name: &str) -> Option<&[Name]> {
-        self.0.iter().find_map(|(known, value)| match value {
-            FactValue::Names(names) if *known == name => Some(&names[..]),
+        self.0.iter().find_map(|(key, value)| match value {
+            FactValue::Names(names) if *key == name => Some(&names[..]),
             _ => None,
         })
     }
 
-    /// Adds these values of another fact, as far as it has them.
+    /// Copies the named fields from `other`, skipping absent ones.
     #[must_use]
-    pub fn with_those_of(mut self, other: FactFields, names: &[&str]) -> Self {
+    pub fn with_fields_from(mut self, other: FactFields, names: &[&str]) -> Self {
         self.0.extend(other.0.into_iter().filter(|(name, _)| names.contains(name)));
         self
     }
 
-    /// Whether this is there and true.
+    /// Whether the field is present and true.
     pub fn flag(&self, name: &str) -> bool {
-        self.0.iter().any(|(known, value)| *known == name && *value == FactValue::Bool(true))
+        self.0.iter().any(|(key, value)| *key == name && *value == FactValue::Bool(true))
     }
 
-    /// Adds a value where there is one. An empty text is none.
+    /// Adds the field unless the value is `None` or an empty string.
     pub fn with_some(self, name: &'static str, value: Option<impl Into<FactValue>>) -> Self {
         match value.map(Into::into) {
             Some(FactValue::Text(text)) if text.is_empty() => self,
@@ -184,8 +184,8 @@ impl From<f64> for FactValue {
 }
 
 impl From<bool> for FactValue {
-    fn from(yes: bool) -> Self {
-        FactValue::Bool(yes)
+    fn from(flag: bool) -> Self {
+        FactValue::Bool(flag)
     }
 }
 
@@ -218,13 +218,13 @@ pub fn append_revision(personal: &mut Vec<u8>, revision: u64) {
     msgpack::write(personal, &revision);
 }
 
-/// What [`append_revision`] added; `None` for an erased customer, and for a turn of the first releases.
+/// Reads the revision that [`append_revision`] added. `None` for an erased customer, or a turn saved by an early release.
 pub fn revision(personal: &[u8]) -> Option<u64> {
     let mut reader = msgpack::Reader::new(personal);
     reader.read::<serde::de::IgnoredAny>().and_then(|_| reader.read()).ok()
 }
 
-/// Appends a turn's changes of the outcome counts to its encoded facts, where readers of facts do not look.
+/// Appends a turn's changes to the outcome counts after its encoded facts. [`decode`] ignores them.
 pub fn append_outcome_changes(bodies: &mut Vec<u8>, changes: &[OutcomeChange]) {
     if !changes.is_empty() {
         msgpack::write(bodies, changes);
@@ -233,10 +233,10 @@ pub fn append_outcome_changes(bodies: &mut Vec<u8>, changes: &[OutcomeChange]) {
 
 /// Reads what [`append_outcome_changes`] wrote. Turns of earlier releases have none.
 pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> {
-    let wrong = |error| Unreadable::new("facts", error);
+    let unreadable = |error| Unreadable::new("facts", error);
     let mut input = msgpack::Reader::new(bodies);
-    input.read::<serde::de::IgnoredAny>().map_err(wrong)?;
-    if input.is_at_end() { Ok(Vec::new()) } else { input.read().map_err(wrong) }
+    input.read::<serde::de::IgnoredAny>().map_err(unreadable)?;
+    if input.is_at_end() { Ok(Vec::new()) } else { input.read().map_err(unreadable) }
 }
 
 /// A decoded fact. `Fields` is the reader's map type.
@@ -245,7 +245,7 @@ pub struct DecodedFact<Fields> {
     /// The name of a [`FactKind`], possibly from a newer release.
     pub kind: String,
     pub at: Timestamp,
-    /// What happened.
+    /// Non-personal data.
     pub body: Fields,
     /// `None` if the customer was erased.
     pub personal: Option<Fields>,
@@ -256,13 +256,13 @@ pub fn decode<Fields: for<'de> Deserialize<'de>>(
     bodies: &[u8],
     personal: &[u8],
 ) -> Result<Vec<DecodedFact<Fields>>, Unreadable> {
-    let wrong = |error| Unreadable::new("facts", error);
+    let unreadable = |error| Unreadable::new("facts", error);
     let (bodies, personal) =
         (unpacked(bodies, packed::unpack_bodies)?, unpacked(personal, packed::unpack_personal)?);
-    let bodies: Vec<(String, Timestamp, Fields)> = msgpack::from_slice(&bodies).map_err(wrong)?;
+    let bodies: Vec<(String, Timestamp, Fields)> = msgpack::from_slice(&bodies).map_err(unreadable)?;
     let mut personal: Vec<Option<Fields>> = match personal.is_empty() {
         true => Vec::new(),
-        false => msgpack::from_slice(&personal).map_err(wrong)?,
+        false => msgpack::from_slice(&personal).map_err(unreadable)?,
     };
     personal.resize_with(bodies.len(), || None);
     let facts = bodies.into_iter().zip(personal);
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn facts_read_back_and_without_the_person_they_keep_what_happened() {
+    fn facts_round_trip_and_keep_their_body_after_erasure() {
         let offer = FactFields::new().with("offer", "data-xl").with("propensity", 0.25);
         let fact = Fact {
             kind: FactKind::Decision,
@@ -330,15 +330,18 @@ mod tests {
         };
         let (bodies, personal) = encode(&[fact.clone(), fact]);
         let read = |personal: &[u8]| decode::<BTreeMap<String, Plain>>(&bodies, personal).expect("readable");
-        let told = read(&personal);
-        assert_eq!((told.len(), &*told[0].kind, told[0].at.ms()), (2, "decision", 7));
-        assert_eq!(told[1].body["pinned"], Plain::Bool(true));
-        let Plain::List(offers) = &told[0].body["offers"] else { panic!("{told:?}") };
+        let decoded = read(&personal);
+        assert_eq!((decoded.len(), &*decoded[0].kind, decoded[0].at.ms()), (2, "decision", 7));
+        assert_eq!(decoded[1].body["pinned"], Plain::Bool(true));
+        let Plain::List(offers) = &decoded[0].body["offers"] else { panic!("{decoded:?}") };
         assert_eq!(offers[0]["propensity"], Plain::Number(0.25));
-        let ids = told[0].personal.as_ref().expect("known");
+        let ids = decoded[0].personal.as_ref().expect("personal fields");
         assert_eq!((ids.len(), &ids["decision_id"]), (1, &Plain::Text("d-1".into())));
         assert!(
-            read(&[]).iter().zip(&told).all(|(gone, told)| gone.personal.is_none() && gone.body == told.body)
+            read(&[])
+                .iter()
+                .zip(&decoded)
+                .all(|(erased, original)| erased.personal.is_none() && erased.body == original.body)
         );
     }
 }

@@ -20,7 +20,7 @@ pub const FEEDBACK_MAX: usize = 64;
 pub struct AgentFeedback {
     pub offer: Name,
     pub kind: ResponseKind,
-    /// Why, as a code or in words.
+    /// A code or free text.
     pub reason: Option<Name>,
     pub at: Timestamp,
 }
@@ -28,24 +28,24 @@ pub struct AgentFeedback {
 /// Agents' feedback, oldest first, and the delivery trace.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Feedback {
-    words: Vec<AgentFeedback>,
+    entries: Vec<AgentFeedback>,
     pub trace: Trace,
 }
 
 impl Feedback {
     /// Inserts an entry in time order.
-    pub fn note(&mut self, word: AgentFeedback) {
-        let place = self.words.partition_point(|other| other.at <= word.at);
-        self.words.insert(place, word);
-        if self.words.len() > FEEDBACK_MAX {
-            self.words.remove(0);
+    pub fn record(&mut self, entry: AgentFeedback) {
+        let ix = self.entries.partition_point(|other| other.at <= entry.at);
+        self.entries.insert(ix, entry);
+        if self.entries.len() > FEEDBACK_MAX {
+            self.entries.remove(0);
         }
     }
 
     pub fn absorb(&mut self, other: &Feedback) {
-        for word in &other.words {
-            if !self.words.contains(word) {
-                self.note(word.clone());
+        for entry in &other.entries {
+            if !self.entries.contains(entry) {
+                self.record(entry.clone());
             }
         }
         self.trace.absorb(&other.trace);
@@ -53,14 +53,14 @@ impl Feedback {
 
     /// All entries, oldest first.
     pub fn all(&self) -> &[AgentFeedback] {
-        &self.words
+        &self.entries
     }
 }
 
 /// The feedback, followed by the trace unless it is empty.
 impl SectionFormat for Feedback {
     fn write_form(&self, out: &mut Vec<u8>) {
-        msgpack::write(out, &self.words);
+        msgpack::write(out, &self.entries);
         if !self.trace.is_empty() {
             msgpack::write(out, &self.trace);
         }
@@ -68,10 +68,10 @@ impl SectionFormat for Feedback {
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(section);
-        let words = Vec::deserialize(&mut input).map_err(|error| Unreadable::new("feedback", error))?;
+        let entries = Vec::deserialize(&mut input).map_err(|error| Unreadable::new("feedback", error))?;
         // The trace is informational, so it may be missing or in an unknown format.
         let trace = Trace::deserialize(&mut input).unwrap_or_default();
-        Ok(Feedback { words, trace })
+        Ok(Feedback { entries, trace })
     }
 }
 
@@ -90,16 +90,16 @@ mod tests {
     #[test]
     fn nodes_of_two_releases_read_each_others_feedback() {
         let (offer, at) = (Name::from("phone"), Timestamp::from_ms(5));
-        let word = AgentFeedback { offer, kind: ResponseKind::Rejected, reason: None, at };
+        let entry = AgentFeedback { offer, kind: ResponseKind::Rejected, reason: None, at };
         let mut feedback = Feedback::default();
-        feedback.note(word.clone());
+        feedback.record(entry.clone());
         feedback.trace.note("c-1", TraceEvent::GivenUp, at, Some("too late"));
-        let mut written = Vec::new();
-        feedback.write_form(&mut written);
-        assert_eq!(read(written.clone()), feedback);
-        let earlier: Vec<AgentFeedback> = rmp_serde::from_slice(&written).expect("readable");
-        assert_eq!(earlier, std::slice::from_ref(&word));
-        let without = read(rmp_serde::to_vec(&earlier).expect("written"));
-        assert_eq!(without, Feedback { trace: Trace::default(), ..feedback });
+        let mut encoded = Vec::new();
+        feedback.write_form(&mut encoded);
+        assert_eq!(read(encoded.clone()), feedback);
+        let legacy_entries: Vec<AgentFeedback> = rmp_serde::from_slice(&encoded).expect("readable");
+        assert_eq!(legacy_entries, std::slice::from_ref(&entry));
+        let without_trace = read(rmp_serde::to_vec(&legacy_entries).expect("written"));
+        assert_eq!(without_trace, Feedback { trace: Trace::default(), ..feedback });
     }
 }

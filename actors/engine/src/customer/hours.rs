@@ -12,60 +12,61 @@ const HOURS: usize = 24;
 
 /// Engagements by hour, omitting hours without any.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hours {
+pub struct EngagementHours {
     /// Sorted by hour.
-    looks: Vec<(u8, u16)>,
+    #[serde(rename = "looks")]
+    counts: Vec<(u8, u16)>,
 }
 
-impl Hours {
+impl EngagementHours {
     /// Counts an engagement at this local hour, 0 to 23.
-    pub fn note(&mut self, hour: u8) {
+    pub fn record(&mut self, hour: u8) {
         self.add(hour, 1);
-        self.fade();
+        self.decay();
     }
 
     /// The total over all hours.
     pub fn count(&self) -> u32 {
-        self.looks.iter().map(|(_, looks)| u32::from(*looks)).sum()
+        self.counts.iter().map(|(_, count)| u32::from(*count)).sum()
     }
 
-    /// The hours with engagements, best first; empty if the total is below `looks_min`. Counts are smoothed with a 1-2-1 kernel,
+    /// The hours with engagements, best first; empty if the total is below `total_min`. Counts are smoothed with a 1-2-1 kernel,
     /// since habits are inexact. Ties go to the earlier hour.
-    pub fn by_engagement(&self, looks_min: u32) -> Vec<u8> {
-        if self.looks.is_empty() || self.count() < looks_min {
+    pub fn by_engagement(&self, total_min: u32) -> Vec<u8> {
+        if self.counts.is_empty() || self.count() < total_min {
             return Vec::new();
         }
-        let mut around = [0_u32; HOURS];
-        for (hour, looks) in &self.looks {
-            let (hour, looks) = (usize::from(*hour), u32::from(*looks));
-            for (place, weight) in [(hour + HOURS - 1, 1), (hour, 2), (hour + 1, 1)] {
-                around[place % HOURS] += weight * looks;
+        let mut smoothed = [0_u32; HOURS];
+        for (hour, count) in &self.counts {
+            let (hour, count) = (usize::from(*hour), u32::from(*count));
+            for (neighbour, weight) in [(hour + HOURS - 1, 1), (hour, 2), (hour + 1, 1)] {
+                smoothed[neighbour % HOURS] += weight * count;
             }
         }
-        let mut hours: Vec<(u8, u32)> = (0..).zip(around).filter(|(_, looks)| *looks > 0).collect();
-        hours.shared_sort_by_key(|(_, looks)| Reverse(*looks));
+        let mut hours: Vec<(u8, u32)> = (0..).zip(smoothed).filter(|(_, count)| *count > 0).collect();
+        hours.shared_sort_by_key(|(_, count)| Reverse(*count));
         hours.into_iter().map(|(hour, _)| hour).collect()
     }
 
-    /// Adds what is known of the same person under another id.
-    pub fn absorb(&mut self, other: &Hours) {
-        for (hour, looks) in &other.looks {
-            self.add(*hour, *looks);
+    /// Adds a merged customer's counts.
+    pub fn absorb(&mut self, other: &EngagementHours) {
+        for (hour, count) in &other.counts {
+            self.add(*hour, *count);
         }
-        self.fade();
+        self.decay();
     }
 
-    fn add(&mut self, hour: u8, looks: u16) {
-        match self.looks.binary_search_by_key(&hour, |(known, _)| *known) {
-            Ok(place) => self.looks[place].1 = self.looks[place].1.saturating_add(looks),
-            Err(place) => self.looks.insert(place, (hour, looks)),
+    fn add(&mut self, hour: u8, count: u16) {
+        match self.counts.binary_search_by_key(&hour, |(other, _)| *other) {
+            Ok(ix) => self.counts[ix].1 = self.counts[ix].1.saturating_add(count),
+            Err(ix) => self.counts.insert(ix, (hour, count)),
         }
     }
 
-    fn fade(&mut self) {
+    fn decay(&mut self) {
         while self.count() > ENGAGEMENTS_MAX {
-            self.looks.iter_mut().for_each(|(_, looks)| *looks /= 2);
-            self.looks.retain(|(_, looks)| *looks > 0);
+            self.counts.iter_mut().for_each(|(_, count)| *count /= 2);
+            self.counts.retain(|(_, count)| *count > 0);
         }
     }
 }
@@ -74,18 +75,18 @@ impl Hours {
 mod tests {
     use super::*;
 
-    fn hours(looks: &[(u8, u16)]) -> Hours {
-        let mut hours = Hours::default();
-        for (hour, count) in looks {
-            (0..*count).for_each(|_| hours.note(*hour));
+    fn hours(counts: &[(u8, u16)]) -> EngagementHours {
+        let mut hours = EngagementHours::default();
+        for (hour, count) in counts {
+            (0..*count).for_each(|_| hours.record(*hour));
         }
         hours
     }
 
     #[test]
     fn the_best_hour_has_most_engagement_even_across_midnight() {
-        let check = |looks: &[(u8, u16)], expected: &[u8]| {
-            assert_eq!(hours(looks).by_engagement(5), expected, "{looks:?}");
+        let check = |counts: &[(u8, u16)], expected: &[u8]| {
+            assert_eq!(hours(counts).by_engagement(5), expected, "{counts:?}");
         };
         check(&[], &[]);
         check(&[(18, 4)], &[]);
@@ -100,13 +101,13 @@ mod tests {
         let mut hours = hours(&[(8, 2_000)]);
         assert!(hours.count() <= ENGAGEMENTS_MAX);
         for _ in 0..600 {
-            hours.note(20);
+            hours.record(20);
         }
         assert_eq!(hours.by_engagement(5).first(), Some(&20));
         for _ in 0..50_000 {
-            hours.note(3);
+            hours.record(3);
             assert!(hours.count() <= ENGAGEMENTS_MAX);
         }
-        assert_eq!(hours.looks.iter().map(|(hour, _)| *hour).collect::<Vec<_>>().last(), Some(&3));
+        assert_eq!(hours.counts.iter().map(|(hour, _)| *hour).collect::<Vec<_>>().last(), Some(&3));
     }
 }

@@ -13,40 +13,43 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum aliases per customer. More indicate a loop in a client.
 pub const ALIASES_MAX: usize = 64;
-/// Anonymous ids of one customer at most, aliases and merged visitors together. They count against no other limit.
+/// Maximum anonymous ids per customer, counting both aliases and merged visitors. They count against no other limit.
 pub const ANONYMOUS_IDS_MAX: usize = 32;
 
 /// Other ids of a customer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Identity {
-    pub(crate) aliases: Vec<ListedAlias>,
-    /// The last proof number issued.
-    proof: u64,
+    pub(crate) aliases: Vec<AliasLink>,
+    /// The last link number issued. This serial number distinguishes a link from earlier links of the same id.
+    #[serde(rename = "proof")]
+    last_link_number: u64,
     /// The customer is being erased: no id is added any more.
     pub(crate) erasing: bool,
     /// Customers merged into this one.
     #[serde(default)]
     pub(crate) merges: Vec<Merge>,
-    /// Names of merges that were undone, the latest last.
+    /// Ids of undone merges, oldest first.
     #[serde(default)]
     pub(crate) undone: Vec<Name>,
-    /// The record is a visitor's, named only by an anonymous id so far. Such a record has no other ids.
+    /// Whether this is a visitor, so far identified only by an anonymous id. A visitor has no other ids.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) anonymous: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ListedAlias {
+pub(crate) struct AliasLink {
     pub(crate) alias: CustomerId,
-    /// The customer that the alias' entry names.
-    names: CustomerId,
+    /// The customer to which the alias's entry points.
+    #[serde(rename = "names")]
+    target: CustomerId,
     pub(crate) line: Option<Name>,
     since: Timestamp,
-    pub(crate) proof: u64,
+    #[serde(rename = "proof")]
+    pub(crate) link_number: u64,
     pub(crate) state: LinkState,
-    /// The merge by which the link came here.
-    #[serde(default)]
-    pub(crate) came_with: Option<u64>,
+    /// The link number of the merge through which this link was inherited.
+    #[serde(rename = "came_with", default)]
+    pub(crate) inherited_from: Option<u64>,
     /// The alias is a customer that the merged customer had itself absorbed.
     #[serde(default)]
     merged: bool,
@@ -55,29 +58,30 @@ pub(crate) struct ListedAlias {
     pub(crate) anonymous: bool,
 }
 
-impl ListedAlias {
-    pub(crate) fn new(link: &Link, came_with: Option<u64>) -> Self {
-        ListedAlias {
+impl AliasLink {
+    pub(crate) fn new(link: &Link, inherited_from: Option<u64>) -> Self {
+        AliasLink {
             alias: link.alias.clone(),
-            names: link.pointer.customer.clone(),
+            target: link.pointer.customer.clone(),
             line: link.pointer.line.clone(),
             since: link.since,
-            proof: link.pointer.proof,
+            link_number: link.pointer.proof,
             state: link.state,
-            came_with,
+            inherited_from,
             merged: link.merged,
             anonymous: false,
         }
     }
 
     pub(crate) fn link(&self) -> Link {
-        let pointer = Pointer { customer: self.names.clone(), line: self.line.clone(), proof: self.proof };
+        let pointer =
+            Pointer { customer: self.target.clone(), line: self.line.clone(), proof: self.link_number };
         let (alias, merged) = (self.alias.clone(), self.merged);
         Link { alias, pointer, since: self.since, state: self.state, merged }
     }
 
-    pub(crate) fn is(&self, via: &Via) -> bool {
-        self.alias == via.alias && self.proof == via.proof
+    pub(crate) fn matches(&self, via: &Via) -> bool {
+        self.alias == via.alias && self.link_number == via.proof
     }
 }
 
@@ -85,12 +89,12 @@ impl Identity {
     /// All links of the customer with this id, in the order in which they were made.
     pub fn links<'a>(&'a self, id: &'a CustomerId) -> impl Iterator<Item = Link> + 'a {
         let merged = self.merges.iter().map(|merge| merge.link(id));
-        self.aliases.iter().map(ListedAlias::link).chain(merged)
+        self.aliases.iter().map(AliasLink::link).chain(merged)
     }
 
     /// Whether the id was linked at a sign-in, as that of a browser or device.
     pub(crate) fn is_anonymous_id(&self, id: &CustomerId) -> bool {
-        self.aliases.iter().any(|listed| listed.anonymous && listed.alias == *id)
+        self.aliases.iter().any(|alias_link| alias_link.anonymous && alias_link.alias == *id)
             || self.merges.iter().any(|merge| merge.anonymous && merge.from == *id)
     }
 
@@ -103,40 +107,40 @@ impl Identity {
         joined.map(|merge| (&merge.merge_id, &merge.from, merge.since))
     }
 
-    pub(crate) fn admits(&self, via: &Via) -> bool {
+    pub(crate) fn has_link(&self, via: &Via) -> bool {
         let merged = |merge: &Merge| {
-            merge.from == via.alias && merge.proof == via.proof && merge.stage != MergeStage::Open
+            merge.from == via.alias && merge.link_number == via.proof && merge.stage != MergeStage::Open
         };
-        self.aliases.iter().any(|listed| listed.is(via)) || self.merges.iter().any(merged)
+        self.aliases.iter().any(|alias_link| alias_link.matches(via)) || self.merges.iter().any(merged)
     }
 
     /// Redirects calls for a customer that is being unmerged: the unmerge must finish before its id is served.
-    pub(crate) fn leaves(&self, id: &CustomerId, via: &Via) -> Option<Elsewhere> {
-        let released = |merge: &&Merge| merge.proof == via.proof && merge.stage == MergeStage::Released;
-        self.merges.iter().find(released).and_then(|merge| merge.elsewhere(id))
+    pub(crate) fn unmerge_redirect(&self, id: &CustomerId, via: &Via) -> Option<Elsewhere> {
+        let released = |merge: &&Merge| merge.link_number == via.proof && merge.stage == MergeStage::Released;
+        self.merges.iter().find(released).and_then(|merge| merge.redirect(id))
     }
 
     /// Strictly increasing, even across an erasure of the customer.
-    pub(crate) fn next_proof(&mut self, now: Timestamp) -> u64 {
-        self.proof = (self.proof + 1).max(u64::try_from(now.ms()).unwrap_or(0));
-        self.proof
+    pub(crate) fn next_link_number(&mut self, now: Timestamp) -> u64 {
+        self.last_link_number = (self.last_link_number + 1).max(u64::try_from(now.ms()).unwrap_or(0));
+        self.last_link_number
     }
 
-    pub(crate) fn get_mut(&mut self, alias: &CustomerId) -> Option<&mut ListedAlias> {
-        self.aliases.iter_mut().find(|listed| listed.alias == *alias)
+    pub(crate) fn get_mut(&mut self, alias: &CustomerId) -> Option<&mut AliasLink> {
+        self.aliases.iter_mut().find(|alias_link| alias_link.alias == *alias)
     }
 
-    /// A merge that has to be brought to its end before the customer can be merged or erased.
-    pub(crate) fn unfinished(&self, id: &CustomerId) -> Option<Elsewhere> {
-        self.merges.iter().find_map(|merge| merge.elsewhere(id))
+    /// A merge that must be settled before the customer can be merged or erased.
+    pub(crate) fn unfinished_merge(&self, id: &CustomerId) -> Option<Elsewhere> {
+        self.merges.iter().find_map(|merge| merge.redirect(id))
     }
 
-    pub(crate) fn merge_mut(&mut self, proof: u64) -> Option<&mut Merge> {
-        self.merges.iter_mut().find(|merge| merge.proof == proof)
+    pub(crate) fn merge_mut(&mut self, link_number: u64) -> Option<&mut Merge> {
+        self.merges.iter_mut().find(|merge| merge.link_number == link_number)
     }
 
-    pub(crate) fn merge(&self, proof: u64) -> Option<&Merge> {
-        self.merges.iter().find(|merge| merge.proof == proof)
+    pub(crate) fn merge(&self, link_number: u64) -> Option<&Merge> {
+        self.merges.iter().find(|merge| merge.link_number == link_number)
     }
 
     pub(crate) fn depth(&self) -> u32 {

@@ -21,13 +21,14 @@ const EVENT_TEXT_BYTES_MAX: usize = 1_024;
 /// All of a customer's journeys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Journeys {
-    pub(crate) under_way: Vec<JourneyInstance>,
+    #[serde(rename = "under_way")]
+    pub(crate) running: Vec<JourneyInstance>,
     pub(crate) past: Vec<PastJourney>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) turned_away: Option<MissedJourney>,
+    #[serde(rename = "turned_away", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) missed: Option<MissedJourney>,
 }
 
-/// A journey that was not entered, though its entry was open: the customer was in [`INSTANCES_MAX`] others.
+/// A journey that the customer qualified for but did not enter, being in [`INSTANCES_MAX`] others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MissedJourney {
     /// The journey's id.
@@ -65,8 +66,8 @@ pub struct JourneyInstance {
     /// The last steps, oldest first.
     pub trail: Vec<(Name, Timestamp)>,
     /// When the step's offer is sent, if arbitration ranks it first then.
-    #[serde(default)]
-    pub asks_at: Option<Timestamp>,
+    #[serde(rename = "asks_at", default)]
+    pub next_attempt_at: Option<Timestamp>,
     /// Fields of the triggering events that the journey's messages reference.
     #[serde(default)]
     pub event: Vec<(Name, Value)>,
@@ -84,13 +85,13 @@ pub struct PastJourney {
     pub key: Option<Name>,
     pub entered_at: Timestamp,
     pub ended_at: Timestamp,
-    /// Why: `end`, the reason of an exit, `ignored`, `offer_gone`, `definition_gone`, `migrated`.
+    /// `end`, an exit step's reason, `ignored`, `offer_gone`, `definition_gone` or `migrated`.
     pub reason: Name,
     /// Goals reached.
     pub goals: Vec<Name>,
 }
 
-/// What changed in a turn that a journey may listen to.
+/// A turn's changes that may trigger journeys.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ChangedTags {
     /// Tags, in the order of their change.
@@ -100,8 +101,7 @@ pub struct ChangedTags {
 }
 
 impl ChangedTags {
-    /// Whether nothing changed.
-    pub fn is_still(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.tags.is_empty() && !self.products
     }
 }
@@ -123,13 +123,13 @@ impl JourneyInstance {
             goals: Vec::new(),
             step_count: 0,
             trail: Vec::new(),
-            asks_at: None,
+            next_attempt_at: None,
             event: Vec::new(),
             entered_by: None,
         }
     }
 
-    /// The origin of what the current step sends or offers.
+    /// The origin of the current step's message or offer.
     pub fn origin(&self) -> Origin {
         Origin::Journey {
             journey: Name::clone(&self.journey),
@@ -139,22 +139,22 @@ impl JourneyInstance {
     }
 
     /// Stores the event fields that the journey's messages reference. Absent fields keep their earlier values.
-    pub(crate) fn remember_event(&mut self, journey: &Journey, data: &Value) {
+    pub(crate) fn save_event_fields(&mut self, journey: &Journey, data: &Value) {
         for field in &journey.saved_event_fields {
             let Some(value) = data.at(field).filter(|value| is_short(value)) else { continue };
-            self.remember(field, value.clone());
+            self.save_field(field, value.clone());
         }
     }
 
-    /// Remembers something that messages of the journey may name.
-    pub(crate) fn remember(&mut self, field: &str, value: Value) {
-        self.event.retain(|(known, _)| **known != *field);
+    /// Stores a field that the journey's messages may reference.
+    pub(crate) fn save_field(&mut self, field: &str, value: Value) {
+        self.event.retain(|(key, _)| **key != *field);
         self.event.push((field.into(), value));
     }
 
-    pub(crate) fn come_to(&mut self, step: &Name, now: Timestamp) {
+    pub(crate) fn move_to_step(&mut self, step: &Name, now: Timestamp) {
         (self.step, self.since) = (Name::clone(step), now);
-        (self.due_at, self.is_capped, self.offer, self.asks_at) = (None, false, None, None);
+        (self.due_at, self.is_capped, self.offer, self.next_attempt_at) = (None, false, None, None);
         self.step_count += 1;
         if self.trail.len() == TRAIL_MAX {
             self.trail.remove(0);
@@ -187,8 +187,8 @@ fn is_short(value: &Value) -> bool {
 
 impl Journeys {
     /// Active instances, in order of entry.
-    pub fn under_way(&self) -> impl Iterator<Item = &JourneyInstance> {
-        self.under_way.iter()
+    pub fn running(&self) -> impl Iterator<Item = &JourneyInstance> {
+        self.running.iter()
     }
 
     /// Past instances, in the order in which they ended.
@@ -197,28 +197,28 @@ impl Journeys {
     }
 
     /// The last journey missed because of the instance limit.
-    pub fn turned_away(&self) -> Option<&MissedJourney> {
-        self.turned_away.as_ref()
+    pub fn missed(&self) -> Option<&MissedJourney> {
+        self.missed.as_ref()
     }
 
-    /// Whether nothing is under way.
+    /// Whether no instance is running.
     pub fn is_idle(&self) -> bool {
-        self.under_way.is_empty()
+        self.running.is_empty()
     }
 
     /// The earliest timer.
     pub fn next_at(&self) -> Option<Timestamp> {
-        self.under_way.iter().flat_map(|one| [one.due_at, one.asks_at]).flatten().min()
+        self.running.iter().flat_map(|instance| [instance.due_at, instance.next_attempt_at]).flatten().min()
     }
 
-    /// Whether some step offers this now.
+    /// Whether any instance's current step makes this offer.
     pub fn offers(&self, offer: &str) -> bool {
         self.offering(offer).is_some()
     }
 
     /// The instance whose current step makes this offer.
     pub fn offering(&self, offer: &str) -> Option<&JourneyInstance> {
-        self.under_way.iter().find(|one| one.offer.as_deref() == Some(offer))
+        self.running.iter().find(|instance| instance.offer.as_deref() == Some(offer))
     }
 
     /// The last entry into a journey, with this key.
@@ -229,49 +229,49 @@ impl Journeys {
 
     pub(crate) fn end(&mut self, instance: JourneyInstance, reason: Name, now: Timestamp) {
         let JourneyInstance { journey, key, entered_at, goals, .. } = instance;
-        self.remember(PastJourney { journey, key, entered_at, ended_at: now, reason, goals });
+        self.record_past(PastJourney { journey, key, entered_at, ended_at: now, reason, goals });
     }
 
     /// Keeps only the latest instance per journey and key.
-    fn remember(&mut self, past: PastJourney) {
+    fn record_past(&mut self, past: PastJourney) {
         if self.last_entry(&past.journey, past.key.as_ref()) > Some(past.entered_at) {
             return;
         }
-        self.past.retain(|one| one.journey != past.journey || one.key != past.key);
+        self.past.retain(|existing| existing.journey != past.journey || existing.key != past.key);
         self.past.push(past);
         if self.past.len() > PAST_MAX {
-            let place = self.past.iter().position(|one| one.key.is_some()).unwrap_or(0);
-            self.past.remove(place);
+            let ix = self.past.iter().position(|existing| existing.key.is_some()).unwrap_or(0);
+            self.past.remove(ix);
         }
     }
 
     /// Adopts a merged customer's instances, except those that are active or past here too.
-    pub fn take_in(&mut self, other: &Journeys) {
+    pub fn absorb(&mut self, other: &Journeys) {
         for past in &other.past {
-            self.remember(past.clone());
+            self.record_past(past.clone());
         }
-        for instance in &other.under_way {
-            let is_known = self.under_way.iter().any(|one| one.is_same_instance(instance))
+        for instance in &other.running {
+            let is_duplicate = self.running.iter().any(|existing| existing.is_same_instance(instance))
                 || self.last_entry(&instance.journey, instance.key.as_ref()).is_some();
-            let is_full = self.under_way.len() >= INSTANCES_MAX;
-            let in_group =
-                instance.group.is_some() && self.under_way.iter().any(|one| one.group == instance.group);
-            match is_known || is_full || in_group {
+            let is_full = self.running.len() >= INSTANCES_MAX;
+            let in_group = instance.group.is_some()
+                && self.running.iter().any(|existing| existing.group == instance.group);
+            match is_duplicate || is_full || in_group {
                 true => self.end(instance.clone(), "merged".into(), instance.since),
-                false => self.under_way.push(instance.clone()),
+                false => self.running.push(instance.clone()),
             }
         }
     }
 
     /// On unmerge, the survivor keeps the active instances. This customer records the history of both, so that no step is
     /// repeated.
-    pub fn leave(&mut self, survivor: &Journeys) {
-        for instance in std::mem::take(&mut self.under_way) {
+    pub fn split_from(&mut self, survivor: &Journeys) {
+        for instance in std::mem::take(&mut self.running) {
             let since = instance.since;
             self.end(instance, "unmerged".into(), since);
         }
-        survivor.past.iter().for_each(|past| self.remember(past.clone()));
-        for instance in &survivor.under_way {
+        survivor.past.iter().for_each(|past| self.record_past(past.clone()));
+        for instance in &survivor.running {
             self.end(instance.clone(), "unmerged".into(), instance.since);
         }
     }

@@ -8,14 +8,14 @@ use playbook::base::timestamp::Timestamp;
 use playbook::{Playbook, Tag, TagNumber};
 
 impl Customer {
-    /// Whether the tag's lawful basis is there now.
+    /// Whether the tag currently has its lawful basis.
     pub fn may_use(&self, tag: &Tag, now: Timestamp) -> bool {
         let consent = tag.basis.as_deref().and_then(|basis| basis.consent.as_deref());
         consent.is_none_or(|purpose| self.consents.permits_use(purpose, now))
     }
 
     /// Rejects a direct write to a tag that lacks its lawful basis.
-    pub(crate) fn lawful(&self, tag: &Tag, now: Timestamp) -> Result<(), CommandError> {
+    pub(crate) fn check_lawful_basis(&self, tag: &Tag, now: Timestamp) -> Result<(), CommandError> {
         match &tag.basis {
             Some(basis) if !self.may_use(tag, now) => Err(CommandError::new(
                 "no_lawful_basis",
@@ -26,25 +26,25 @@ impl Customer {
     }
 
     /// Tags that currently lack their lawful basis.
-    pub fn barred(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagNumber> {
-        let barred =
+    pub fn tags_without_basis(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagNumber> {
+        let lacks_basis =
             |number: &&TagNumber| playbook.tags.get(number).is_some_and(|tag| !self.may_use(tag, now));
-        playbook.consent_tags.iter().filter(barred).copied().collect()
+        playbook.consent_tags.iter().filter(lacks_basis).copied().collect()
     }
 
     /// Whether events may write to the tag.
-    pub(crate) fn may_note(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
-        let on_consent = playbook.consent_tags.binary_search(&number).is_ok();
-        !on_consent || playbook.tags.get(&number).is_none_or(|tag| self.may_use(tag, now))
+    pub(crate) fn may_write_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
+        let needs_consent = playbook.consent_tags.binary_search(&number).is_ok();
+        !needs_consent || playbook.tags.get(&number).is_none_or(|tag| self.may_use(tag, now))
     }
 
     /// Deletes tags whose consent has ended, regardless of their source.
-    pub(crate) fn forget_unlawful(&mut self, playbook: &Playbook, now: Timestamp) {
+    pub(crate) fn purge_tags_without_basis(&mut self, playbook: &Playbook, now: Timestamp) {
         for number in &playbook.consent_tags {
             let Some(tag) = playbook.tags.get(number) else { continue };
-            let known =
-                self.tags.get(*number).is_some() || self.derivations.tags().any(|kept| kept == *number);
-            if !known || self.may_use(tag, now) {
+            let is_stored =
+                self.tags.get(*number).is_some() || self.derivations.tags().any(|stored| stored == *number);
+            if !is_stored || self.may_use(tag, now) {
                 continue;
             }
             self.derivations.remove(*number);

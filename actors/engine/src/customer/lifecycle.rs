@@ -11,126 +11,132 @@ use playbook::{LifeCycle, Move, Playbook, TagValue};
 use serde::{Deserialize, Serialize};
 
 /// Size of the reorder buffer.
-const MOVES_MAX: usize = 32;
+const TRANSITIONS_MAX: usize = 32;
 
-/// A stage and since when it lasts.
+/// A stage and the time at which it was entered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct InStage {
+pub struct CurrentStage {
     pub name: Name,
     pub since: Timestamp,
 }
 
 /// A possible stage transition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum LifeMove {
+enum StageMove {
     /// The customer was first seen.
     Begin(Name),
-    /// The first of these that leads from the present stage.
-    By(Vec<StagePath>),
+    /// Takes the first path that starts at the current stage.
+    #[serde(rename = "By")]
+    ByPaths(Vec<StagePath>),
     /// Sets the stage unconditionally.
     To(Name),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct StagePath {
-    /// From these stages; empty: from any.
+    /// The source stages. Empty means any stage.
     from: Vec<Name>,
-    /// Also from the beginning.
+    /// Whether the path also applies before any stage is set.
     from_first: bool,
     to: Name,
 }
 
-impl OrderedStep<Option<InStage>> for LifeMove {
-    fn apply(&self, state: &mut Option<InStage>, at: Timestamp) {
+impl OrderedStep<Option<CurrentStage>> for StageMove {
+    fn apply(&self, state: &mut Option<CurrentStage>, at: Timestamp) {
         let to = match (self, &state) {
-            (LifeMove::Begin(_), Some(_)) => return,
-            (LifeMove::Begin(first), None) => first,
-            (LifeMove::To(stage), _) => stage,
-            (LifeMove::By(ways), stage) => {
-                let leads = |way: &&StagePath| match stage {
-                    Some(stage) => way.from.is_empty() || way.from.contains(&stage.name),
-                    None => way.from_first,
+            (StageMove::Begin(_), Some(_)) => return,
+            (StageMove::Begin(first), None) => first,
+            (StageMove::To(stage), _) => stage,
+            (StageMove::ByPaths(paths), stage) => {
+                let applies = |path: &&StagePath| match stage {
+                    Some(stage) => path.from.is_empty() || path.from.contains(&stage.name),
+                    None => path.from_first,
                 };
-                match ways.iter().find(leads) {
-                    Some(way) => &way.to,
+                match paths.iter().find(applies) {
+                    Some(path) => &path.to,
                     None => return,
                 }
             }
         };
         if state.as_ref().is_none_or(|stage| stage.name != *to) {
-            *state = Some(InStage { name: Name::clone(to), since: at });
+            *state = Some(CurrentStage { name: Name::clone(to), since: at });
         }
     }
 }
 
 /// The customer's stage history.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Life(Option<ReorderBuffer<Option<InStage>, LifeMove>>);
+pub struct StageHistory(Option<ReorderBuffer<Option<CurrentStage>, StageMove>>);
 
-impl Life {
+impl StageHistory {
     /// The current stage, if the life cycle has begun.
-    pub fn stage(&self) -> Option<InStage> {
+    pub fn stage(&self) -> Option<CurrentStage> {
         self.0.as_ref()?.state()
     }
 
-    /// Begins at the first stage, unless it has begun.
-    pub fn begin(&mut self, life: &LifeCycle, at: Timestamp) {
+    /// Enters the first stage, unless the life cycle has already begun.
+    pub fn begin(&mut self, lifecycle: &LifeCycle, at: Timestamp) {
         if self.0.is_none() {
-            self.record(LifeMove::Begin(Name::clone(&life.stages[0].name)), at);
+            self.record(StageMove::Begin(Name::clone(&lifecycle.stages[0].name)), at);
         }
     }
 
-    /// Notes the moves that an event may make.
-    pub fn may_move<'a>(&mut self, life: &LifeCycle, moves: impl Iterator<Item = &'a Move>, at: Timestamp) {
-        let name = |ix: &usize| Name::clone(&life.stages[*ix].name);
-        let way = |one: &Move| StagePath {
-            from: one.from.iter().map(name).collect(),
-            from_first: one.from.is_empty() || one.from.contains(&0),
-            to: name(&one.to),
+    /// Records an event's candidate transitions. The stage at that time determines which one applies.
+    pub fn record_transitions<'a>(
+        &mut self,
+        lifecycle: &LifeCycle,
+        transitions: impl Iterator<Item = &'a Move>,
+        at: Timestamp,
+    ) {
+        let name = |ix: &usize| Name::clone(&lifecycle.stages[*ix].name);
+        let to_path = |transition: &Move| StagePath {
+            from: transition.from.iter().map(name).collect(),
+            from_first: transition.from.is_empty() || transition.from.contains(&0),
+            to: name(&transition.to),
         };
-        let ways: Vec<StagePath> = moves.map(way).collect();
-        if !ways.is_empty() {
-            self.record(LifeMove::By(ways), at);
+        let paths: Vec<StagePath> = transitions.map(to_path).collect();
+        if !paths.is_empty() {
+            self.record(StageMove::ByPaths(paths), at);
         }
     }
 
     /// Sets the stage as of `at`. Returns whether this was recorded as new.
     pub fn set(&mut self, stage: &Name, at: Timestamp) -> bool {
-        let said = (at, LifeMove::To(Name::clone(stage)));
-        let known = self.0.as_ref().is_some_and(|known| known.recent().contains(&said));
-        !known && self.record(said.1, at)
+        let step = (at, StageMove::To(Name::clone(stage)));
+        let is_duplicate = self.0.as_ref().is_some_and(|buffer| buffer.recent().contains(&step));
+        !is_duplicate && self.record(step.1, at)
     }
 
     /// Merges both in time order. If both have settled transitions, the one with the newest wins.
-    pub fn united(&self, other: &Life) -> Life {
+    pub fn merged(&self, other: &StageHistory) -> StageHistory {
         let (Some(ours), Some(theirs)) = (&self.0, &other.0) else {
             return if self.0.is_some() { self.clone() } else { other.clone() };
         };
         let newer = if theirs.newest_at() > ours.newest_at() { theirs } else { ours };
-        Life(Some(ours.merged_with(theirs, MOVES_MAX).unwrap_or_else(|| newer.clone())))
+        StageHistory(Some(ours.merged_with(theirs, TRANSITIONS_MAX).unwrap_or_else(|| newer.clone())))
     }
 
-    fn record(&mut self, moved: LifeMove, at: Timestamp) -> bool {
-        self.0.get_or_insert_with(|| ReorderBuffer::new(None, None)).record(at, moved, MOVES_MAX)
+    fn record(&mut self, transition: StageMove, at: Timestamp) -> bool {
+        self.0.get_or_insert_with(|| ReorderBuffer::new(None, None)).record(at, transition, TRANSITIONS_MAX)
     }
 }
 
-/// The source written beside the stage.
+/// The source recorded for the stage tag.
 const SOURCE: &str = "lifecycle";
 
 impl Customer {
     /// Writes the stage into its tag.
-    pub(crate) fn show_stage(&mut self, cycle: &LifeCycle, playbook: &Playbook) {
-        let Some(now) = self.lifecycle.stage() else { return };
-        let Some(stage) = cycle.stages.iter().find(|stage| stage.name == now.name) else { return };
+    pub(crate) fn write_stage_tag(&mut self, lifecycle: &LifeCycle, playbook: &Playbook) {
+        let Some(current) = self.lifecycle.stage() else { return };
+        let Some(stage) = lifecycle.stages.iter().find(|stage| stage.name == current.name) else { return };
         let value = TagValue::Enum(stage.value);
-        let there = self.tags.get(cycle.tag);
-        let changed = there.is_none_or(|entry| entry.value != value);
-        if changed || there.is_none_or(|entry| entry.as_of != now.since) {
-            self.tags.put(cycle.tag, value, now.since, &SOURCE.into());
+        let existing = self.tags.get(lifecycle.tag);
+        let changed = existing.is_none_or(|entry| entry.value != value);
+        if changed || existing.is_none_or(|entry| entry.as_of != current.since) {
+            self.tags.put(lifecycle.tag, value, current.since, &SOURCE.into());
         }
         if changed {
-            self.record_tag_change(cycle.tag, playbook);
+            self.record_tag_change(lifecycle.tag, playbook);
         }
     }
 }
@@ -147,30 +153,34 @@ mod tests {
 
     fn life_cycle() -> LifeCycle {
         let stage = |(value, name): (u16, &str)| LifeStage { name: name.into(), value };
-        let step = |from: &[usize], to: usize| Move { from: from.to_vec(), to, on: None, when: None };
+        let transition = |from: &[usize], to: usize| Move { from: from.to_vec(), to, on: None, when: None };
         LifeCycle {
             tag: TagNumber(1),
             stages: (0..).zip(["new", "active", "leaving"]).map(stage).collect(),
-            moves: vec![step(&[NEW], ACTIVE), step(&[], LEAVING), step(&[LEAVING], ACTIVE)],
+            moves: vec![transition(&[NEW], ACTIVE), transition(&[], LEAVING), transition(&[LEAVING], ACTIVE)],
         }
     }
 
-    /// Takes (minute, move) pairs in arrival order; move -1 is the beginning.
-    fn stage(heard: &[(i64, i32)]) -> Option<(String, i64)> {
-        let cycle = life_cycle();
-        let mut life = Life::default();
-        for (ms, one) in heard {
+    /// Applies (time in ms, transition index) pairs in arrival order. Index -1 only starts the life cycle.
+    fn stage(events: &[(i64, i32)]) -> Option<(String, i64)> {
+        let lifecycle = life_cycle();
+        let mut history = StageHistory::default();
+        for (ms, transition) in events {
             let at = Timestamp::from_ms(*ms);
-            life.begin(&cycle, at);
-            life.may_move(&cycle, usize::try_from(*one).ok().map(|ix| &cycle.moves[ix]).into_iter(), at);
+            history.begin(&lifecycle, at);
+            history.record_transitions(
+                &lifecycle,
+                usize::try_from(*transition).ok().map(|ix| &lifecycle.moves[ix]).into_iter(),
+                at,
+            );
         }
-        life.stage().map(|stage| (stage.name.to_string(), stage.since.ms()))
+        history.stage().map(|stage| (stage.name.to_string(), stage.since.ms()))
     }
 
     #[test]
-    fn a_customer_moves_only_along_the_moves_there_are() {
-        let check = |heard: &[(i64, i32)], expected: (&str, i64)| {
-            assert_eq!(stage(heard), Some((expected.0.to_owned(), expected.1)), "{heard:?}");
+    fn only_declared_transitions_apply() {
+        let check = |events: &[(i64, i32)], expected: (&str, i64)| {
+            assert_eq!(stage(events), Some((expected.0.to_owned(), expected.1)), "{events:?}");
         };
         check(&[(0, -1)], ("new", 0));
         check(&[(0, -1), (1, 2)], ("new", 0));
@@ -182,14 +192,14 @@ mod tests {
     proptest! {
         #[test]
         fn late_transitions_apply_in_event_time_order(
-            moves in proptest::collection::vec(0..3i32, 1..MOVES_MAX - 1), seed in any::<u64>()
+            transitions in proptest::collection::vec(0..3i32, 1..TRANSITIONS_MAX - 1), seed in any::<u64>()
         ) {
-            let in_time: Vec<(i64, i32)> = (1..).zip(moves).collect();
-            let mut late = in_time.clone();
-            late.sort_by_key(|(n, _)| xxhash_rust::xxh3::xxh3_64_with_seed(&n.to_le_bytes(), seed));
-            let (expected, found) = (stage(&in_time), stage(&late));
+            let in_order: Vec<(i64, i32)> = (1..).zip(transitions).collect();
+            let mut shuffled = in_order.clone();
+            shuffled.sort_by_key(|(n, _)| xxhash_rust::xxh3::xxh3_64_with_seed(&n.to_le_bytes(), seed));
+            let (expected, found) = (stage(&in_order), stage(&shuffled));
             prop_assert_eq!(expected.as_ref().map(|(name, _)| name), found.as_ref().map(|(name, _)| name));
-            // The start time matches too, except without any move: then it is that of the first event to arrive.
+            // The start time matches too, unless no transition applied: then it is that of the first event to arrive.
             if expected.as_ref().is_some_and(|(name, _)| name != "new") {
                 prop_assert_eq!(expected, found);
             }

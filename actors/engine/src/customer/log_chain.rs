@@ -15,7 +15,7 @@ pub const CHAIN_SPAN_MS: i64 = 14 * DAY_MS;
 /// The chain of frames that the customer's next decision may continue; the default is none.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogChain {
-    /// How many frames it has.
+    /// The number of frames (logged decisions) in the chain.
     pub frames: u8,
     /// The times of its first and last decision.
     pub first_ms: i64,
@@ -23,9 +23,11 @@ pub struct LogChain {
     /// Distinguishes chains that begin in the same millisecond.
     pub serial: u64,
     /// The hash of each part of the last frame, 8 bytes each.
-    pub(crate) parts: ByteBuf,
-    /// For each item of the last frame: the hash of its offer, terms and words, and its propensity, 8 bytes each.
-    pub(crate) items: ByteBuf,
+    #[serde(rename = "parts")]
+    pub(crate) part_hashes: ByteBuf,
+    /// For each item of the last frame: the hash of its offer, terms and text, and its propensity, 8 bytes each.
+    #[serde(rename = "items")]
+    pub(crate) item_hashes: ByteBuf,
     /// The tags written since the last frame.
     pub(crate) tags: DirtyTags,
 }
@@ -36,7 +38,7 @@ impl Customer {
         Some(&*self.log_chain).filter(|chain| chain.frames > 0 && now_ms <= chain.first_ms + CHAIN_SPAN_MS)
     }
 
-    /// Makes the next decision begin a chain.
+    /// Makes the next decision start a new chain.
     pub fn end_log_chain(&mut self) {
         self.log_chain = Section::default();
     }

@@ -1,4 +1,4 @@
-//! Merges as the survivor remembers them.
+//! The survivor's records of merges.
 
 use crate::customer::union::MergeUndo;
 use playbook::base::customer_id::CustomerId;
@@ -10,23 +10,26 @@ use serde::{Deserialize, Serialize};
 /// Maximum merges per survivor, and maximum undone merges remembered.
 pub const MERGES_MAX: usize = 32;
 
-/// A merge, as the survivor remembers it.
+/// The survivor's record of one merge.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Merge {
     pub merge_id: Name,
     pub from: CustomerId,
-    pub proof: u64,
+    #[serde(rename = "proof")]
+    pub link_number: u64,
     pub since: Timestamp,
     pub stage: MergeStage,
     pub(crate) depth: u32,
-    pub(crate) over: MergeUndo,
-    pub(crate) lost: Vec<Name>,
+    #[serde(rename = "over")]
+    pub(crate) undo: MergeUndo,
+    #[serde(rename = "lost")]
+    pub(crate) removed_products: Vec<Name>,
     /// An anonymous visitor was merged at a sign-in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) anonymous: bool,
 }
 
-/// How far a merge has come.
+/// The progress of a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum MergeStage {
     Open,
@@ -36,16 +39,16 @@ pub(crate) enum MergeStage {
 }
 
 impl Merge {
-    pub(crate) fn named(&self, into: &CustomerId) -> MergeRef {
+    pub(crate) fn to_ref(&self, into: &CustomerId) -> MergeRef {
         MergeRef {
             merge_id: self.merge_id.clone(),
             into: into.clone(),
             from: self.from.clone(),
-            proof: self.proof,
+            proof: self.link_number,
         }
     }
 
-    pub(crate) fn unfinished(&self) -> Option<UnfinishedStage> {
+    pub(crate) fn unfinished_stage(&self) -> Option<UnfinishedStage> {
         match self.stage {
             MergeStage::Open => Some(UnfinishedStage::Open),
             MergeStage::Absorbed => Some(UnfinishedStage::Absorbed),
@@ -55,13 +58,13 @@ impl Merge {
     }
 
     /// The work that must finish before another turn can run; `None` if the merge is complete.
-    pub(crate) fn elsewhere(&self, into: &CustomerId) -> Option<Elsewhere> {
-        let stage = self.unfinished()?;
-        Some(Elsewhere::Unfinished(Unfinished { merge: self.named(into), stage }))
+    pub(crate) fn redirect(&self, into: &CustomerId) -> Option<Elsewhere> {
+        let stage = self.unfinished_stage()?;
+        Some(Elsewhere::Unfinished(Unfinished { merge: self.to_ref(into), stage }))
     }
 
     pub(crate) fn link(&self, into: &CustomerId) -> Link {
-        let pointer = Pointer { customer: into.clone(), line: None, proof: self.proof };
+        let pointer = Pointer { customer: into.clone(), line: None, proof: self.link_number };
         let state = match self.stage {
             MergeStage::Open => LinkState::Pending,
             MergeStage::Absorbed | MergeStage::Joined => LinkState::Active,

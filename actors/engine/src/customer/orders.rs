@@ -20,39 +20,40 @@ pub const OPEN_MAX: usize = 32;
 /// Maximum settled orders; the oldest are evicted.
 const SETTLED_MAX: usize = 32;
 /// Retention of settled orders.
-const SETTLED_KEPT_MS: i64 = 90 * DAY_MS;
+const SETTLED_RETENTION_MS: i64 = 90 * DAY_MS;
 
-/// Something that another system is to do for the customer.
+/// A fulfilment request to another system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Order {
     /// The idempotency key.
     pub key: Name,
-    /// What is ordered, as the playbook names it.
+    /// The id of the order's template in the playbook.
     pub order: Name,
-    /// The channel that leads to the system.
+    /// The channel of the fulfilment system.
     pub channel: Name,
-    /// The offer whose acceptance ordered it.
+    /// The offer whose acceptance placed the order.
     #[serde(default)]
     pub offer: Option<Name>,
     /// The decision that made the offer.
     #[serde(default)]
     pub decision_id: Option<Name>,
-    /// The journey that ordered it, or waits for its result.
+    /// The journey that placed the order or awaits its result.
     #[serde(default)]
     pub journey: Option<JourneyRef>,
     #[serde(default)]
     pub line: Option<Name>,
-    /// Additional payload; cleared once the order is taken.
+    /// Additional payload; cleared once the system has accepted the order.
     #[serde(default)]
     pub data: Vec<(Name, Value)>,
-    pub made_at: Timestamp,
+    #[serde(rename = "made_at")]
+    pub created_at: Timestamp,
     pub state: OrderState,
     /// When the state last changed, by the external system's clock.
     pub changed_at: Timestamp,
-    /// Why it failed, or why the last attempt to hand it over did.
+    /// The reason why the order, or the last attempt to send it, failed.
     #[serde(default)]
     pub reason: Option<Name>,
-    /// What the customer gets by it and needs to know: a voucher's code, an activation key.
+    /// A code for the customer, such as a voucher code or an activation key.
     #[serde(default)]
     pub code: Option<Name>,
     pub attempts: u32,
@@ -61,13 +62,13 @@ pub struct Order {
     pub next_at: Option<Timestamp>,
     /// It is not dispatched at or after this time.
     pub give_up_at: Timestamp,
-    /// How long the system may take to report a result; `None`: taken is done.
+    /// How long the system may take to report a result. With `None`, acceptance completes the order.
     #[serde(default)]
     pub report_within_ms: Option<i64>,
-    /// The time of the latest report that the system gave of its result.
+    /// The time of the system's latest result report.
     #[serde(default)]
     pub reported_at: Option<Timestamp>,
-    /// Whether the system may have taken it without an acknowledgement arriving.
+    /// Whether the system may have accepted the order although no acknowledgement arrived.
     #[serde(default)]
     pub is_doubtful: bool,
 }
@@ -75,12 +76,12 @@ pub struct Order {
 playbook::word_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OrderState {
-        /// The system has not taken it yet.
+        /// The system has not accepted the order yet.
         Waiting = "waiting",
-        /// The system has taken it.
+        /// The system has accepted the order, and has yet to report a result.
         Taken = "taken",
         Done = "done",
-        /// It is not done, and will not be.
+        /// The order failed permanently.
         Failed = "failed",
     }
 }
@@ -111,14 +112,14 @@ impl Order {
         matches!(self.state, OrderState::Waiting | OrderState::Taken)
     }
 
-    /// When its result is known at the latest.
-    pub fn ends_by(&self) -> Timestamp {
+    /// The time by which the order has a result or times out.
+    pub fn result_deadline(&self) -> Timestamp {
         let last = if self.state == OrderState::Taken { self.changed_at } else { self.give_up_at };
         self.next_at.unwrap_or(last).max(last.plus_ms(self.report_within_ms.unwrap_or(0)))
     }
 
-    fn is_old(&self, now: Timestamp) -> bool {
-        !self.is_open() && now.since_ms(self.changed_at) > SETTLED_KEPT_MS
+    fn is_expired(&self, now: Timestamp) -> bool {
+        !self.is_open() && now.since_ms(self.changed_at) > SETTLED_RETENTION_MS
     }
 
     /// Records the final state.
@@ -134,7 +135,7 @@ impl Order {
 pub struct Orders(Vec<Order>);
 
 impl Orders {
-    /// All that are known, oldest first.
+    /// All stored orders, oldest first.
     pub fn all(&self) -> &[Order] {
         &self.0
     }
@@ -147,17 +148,19 @@ impl Orders {
         self.0.iter_mut().find(|order| *order.key == *key)
     }
 
-    /// The order that the acceptance of this offer of this decision made.
-    pub fn of_acceptance(&self, decision_id: &str, offer: &str) -> Option<&Order> {
-        let is_of = |order: &&Order| {
+    /// The order placed by accepting this offer of this decision.
+    pub fn for_acceptance(&self, decision_id: &str, offer: &str) -> Option<&Order> {
+        let is_match = |order: &&Order| {
             order.decision_id.as_deref() == Some(decision_id) && order.offer.as_deref() == Some(offer)
         };
-        self.0.iter().find(is_of)
+        self.0.iter().find(is_match)
     }
 
     /// The last order of this kind that a journey made or waits for.
-    pub fn of_journey(&self, way: &JourneyRef, order: &str) -> Option<&Order> {
-        self.0.iter().rfind(|one| one.journey.as_ref() == Some(way) && *one.order == *order)
+    pub fn for_journey(&self, journey: &JourneyRef, order: &str) -> Option<&Order> {
+        self.0
+            .iter()
+            .rfind(|candidate| candidate.journey.as_ref() == Some(journey) && *candidate.order == *order)
     }
 
     /// The earliest timer.
@@ -165,28 +168,28 @@ impl Orders {
         self.0.iter().filter_map(|order| order.next_at).min()
     }
 
-    pub fn are_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.0.iter().filter(|order| order.is_open()).count() >= OPEN_MAX
     }
 
     pub fn add(&mut self, order: Order) {
-        let now = order.made_at;
+        let now = order.created_at;
         self.0.push(order);
-        self.forget_old(now);
+        self.remove_expired(now);
     }
 
-    /// Whether there are results to forget.
-    pub fn has_old(&self, now: Timestamp) -> bool {
-        self.0.iter().any(|order| order.is_old(now))
+    /// Whether any settled order is past its retention.
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        self.0.iter().any(|order| order.is_expired(now))
     }
 
-    /// Forgets results that are old, or too many.
-    pub fn forget_old(&mut self, now: Timestamp) {
-        self.0.retain(|order| !order.is_old(now));
+    /// Drops settled orders that are past their retention or exceed the limit.
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.0.retain(|order| !order.is_expired(now));
         let settled = self.0.iter().filter(|order| !order.is_open()).count();
         for _ in SETTLED_MAX..settled {
             let oldest = self.0.iter().position(|order| !order.is_open());
-            oldest.map(|place| self.0.remove(place));
+            oldest.map(|ix| self.0.remove(ix));
         }
     }
 
@@ -197,11 +200,11 @@ impl Orders {
                 self.0.push(order.clone());
             }
         }
-        self.0.shared_sort_by_key(|order| order.made_at);
+        self.0.shared_sort_by_key(|order| order.created_at);
     }
 
     /// Drops the open orders after an unmerge: the survivor keeps them.
-    pub fn leave_to_other(&mut self) {
+    pub fn clear_after_unmerge(&mut self) {
         self.0.retain(|order| !order.is_open());
     }
 }
@@ -258,7 +261,7 @@ mod tests {
             journey: None,
             line: None,
             data: vec![("gb".into(), Value::Int(5))],
-            made_at: at,
+            created_at: at,
             state,
             changed_at: at,
             reason: None,
@@ -280,28 +283,28 @@ mod tests {
 
     #[test]
     fn nodes_of_two_releases_read_each_others_instructions() {
-        let mut both = BillingWithOrders::default();
-        let mut earlier = Vec::new();
-        Billing::default().write_form(&mut earlier);
-        assert_eq!(read(earlier.clone()), Ok(both.clone()), "as an earlier release wrote it");
-        both.orders.add(order("o-1", OrderState::Waiting));
+        let mut section = BillingWithOrders::default();
+        let mut legacy_bytes = Vec::new();
+        Billing::default().write_form(&mut legacy_bytes);
+        assert_eq!(read(legacy_bytes.clone()), Ok(section.clone()), "as an earlier release wrote it");
+        section.orders.add(order("o-1", OrderState::Waiting));
         let mut bytes = Vec::new();
-        both.write_form(&mut bytes);
-        assert_eq!(read(bytes.clone()), Ok(both));
-        let as_earlier: Billing = rmp_serde::from_slice(&bytes).expect("an earlier release reads it");
-        assert_eq!(as_earlier, Billing::default());
-        assert!(bytes.starts_with(&earlier));
+        section.write_form(&mut bytes);
+        assert_eq!(read(bytes.clone()), Ok(section));
+        let legacy: Billing = rmp_serde::from_slice(&bytes).expect("an earlier release reads it");
+        assert_eq!(legacy, Billing::default());
+        assert!(bytes.starts_with(&legacy_bytes));
         assert!(read(bytes[..bytes.len() - 1].to_vec()).is_err(), "no order is lost in silence");
     }
 
     #[test]
-    fn what_has_a_result_makes_room_and_what_has_none_stays() {
+    fn settled_orders_are_evicted_and_open_ones_kept() {
         let mut orders = Orders::default();
         orders.add(order("o-open", OrderState::Taken));
         (0..40).for_each(|number| orders.add(order(&format!("o-{number}"), OrderState::Done)));
         assert_eq!(orders.all().len(), 1 + SETTLED_MAX);
         assert!(orders.get("o-open").is_some() && orders.get("o-7").is_none() && orders.get("o-8").is_some());
-        orders.forget_old(Timestamp::from_ms(5 + 91 * DAY_MS));
+        orders.remove_expired(Timestamp::from_ms(5 + 91 * DAY_MS));
         assert_eq!(orders.all().len(), 1);
     }
 }

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum overrides per customer. More call for a playbook rule.
 pub const OVERRIDES_MAX: usize = 16;
-/// How long an override may last: 90 days. What is to last longer is a rule.
-pub const OVERRIDE_LASTS_MS_MAX: i64 = 90 * DAY_MS;
+/// The maximum duration of an override. Anything longer belongs in a playbook rule.
+pub const OVERRIDE_DURATION_MS_MAX: i64 = 90 * DAY_MS;
 /// Maximum length of the reason and of the author.
 pub const OVERRIDE_TEXT_BYTES_MAX: usize = 256;
 
@@ -47,40 +47,40 @@ impl Overrides {
 
     /// The unexpired overrides.
     pub fn in_effect(&self, now: Timestamp) -> impl Iterator<Item = &Override> {
-        self.0.iter().filter(move |one| now < one.expires_at)
+        self.0.iter().filter(move |existing| now < existing.expires_at)
     }
 
     /// Inserts or replaces the offer's override.
-    pub fn put(&mut self, one: Override) {
-        match self.0.binary_search_by(|other| other.offer.cmp(&one.offer)) {
-            Ok(place) => self.0[place] = one,
-            Err(place) => self.0.insert(place, one),
+    pub fn put(&mut self, new_override: Override) {
+        match self.0.binary_search_by(|other| other.offer.cmp(&new_override.offer)) {
+            Ok(ix) => self.0[ix] = new_override,
+            Err(ix) => self.0.insert(ix, new_override),
         }
     }
 
     /// Returns whether the offer had an override.
     pub fn remove(&mut self, offer: &str) -> bool {
         let before = self.0.len();
-        self.0.retain(|one| *one.offer != *offer);
+        self.0.retain(|existing| *existing.offer != *offer);
         self.0.len() != before
     }
 
     /// Merges another customer's overrides. Per offer the newer wins, and on a tie a block. Above the limit the newest are kept.
     pub fn absorb(&mut self, other: &Overrides) {
-        for one in &other.0 {
-            let known = self.0.iter().find(|known| known.offer == one.offer);
-            if known.is_none_or(|known| (known.at, known.action) < (one.at, one.action)) {
-                self.put(one.clone());
+        for incoming in &other.0 {
+            let existing = self.0.iter().find(|existing| existing.offer == incoming.offer);
+            if existing.is_none_or(|existing| (existing.at, existing.action) < (incoming.at, incoming.action))
+            {
+                self.put(incoming.clone());
             }
         }
         while self.0.len() > OVERRIDES_MAX {
-            let oldest = (0..self.0.len()).min_by_key(|place| (self.0[*place].at, *place)).unwrap_or(0);
+            let oldest = (0..self.0.len()).min_by_key(|ix| (self.0[*ix].at, *ix)).unwrap_or(0);
             self.0.remove(oldest);
         }
     }
 
-    /// Drops those that are over.
-    pub fn forget_old(&mut self, now: Timestamp) {
-        self.0.retain(|one| now < one.expires_at);
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.0.retain(|existing| now < existing.expires_at);
     }
 }

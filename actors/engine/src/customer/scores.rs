@@ -22,7 +22,7 @@ impl Customer {
         let value = |customer: &Customer| customer.tags.get(model.tag).map(|entry| entry.value.clone());
         let before = value(self);
         let answer = model.answer(|tag| self.fresh_tag(tag, playbook, now));
-        match answer.filter(|_| self.may_note(model.tag, playbook, now)) {
+        match answer.filter(|_| self.may_write_tag(model.tag, playbook, now)) {
             Some(answer) => {
                 Section::unwritten(&mut self.tags).move_to(model.tag, TagValue::Number(answer), now);
             }

@@ -37,7 +37,7 @@ impl Customer {
         if !other.orders().all().is_empty() {
             self.billing.orders.absorb(other.orders());
         }
-        self.journeys.take_in(&other.journeys);
+        self.journeys.absorb(&other.journeys);
         if !other.addresses.is_empty() {
             self.addresses.absorb(&other.addresses);
         }
@@ -71,7 +71,7 @@ impl Customer {
                 replaced.take_tag(&taken, tag);
             }
         }
-        self.forget_unlawful(playbook, now);
+        self.purge_tags_without_basis(playbook, now);
         self.unite_life(other, playbook, [&mut taken, &mut replaced]);
         self.derivations.tombstones.absorb(&other.derivations.tombstones);
         let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
@@ -124,19 +124,19 @@ impl Customer {
         self.take_back_plans(survivor);
         if !self.outbox.is_empty() {
             // The survivor has it, and sends it.
-            self.outbox.leave_to_other();
+            self.outbox.clear_pending();
         }
         if !self.billing.is_empty() {
             self.billing.clear_after_unmerge();
         }
         if self.orders().all().iter().any(Order::is_open) {
-            self.billing.orders.leave_to_other();
+            self.billing.orders.clear_after_unmerge();
         }
         if !self.targets.is_empty() {
             // The survivor may have been paid for them.
             self.targets.0.clear();
         }
-        self.journeys.leave(&survivor.journeys);
+        self.journeys.split_from(&survivor.journeys);
         self.invalidate_recommendations();
         for product in lost {
             self.products.remove(product);
@@ -199,7 +199,7 @@ impl Customer {
     fn unite_life(&mut self, other: &Customer, playbook: &Playbook, noted: [&mut Customer; 2]) {
         let [taken, replaced] = noted;
         *replaced.lifecycle = (*self.lifecycle).clone();
-        let united = self.lifecycle.united(&other.lifecycle);
+        let united = self.lifecycle.merged(&other.lifecycle);
         if united != *self.lifecycle {
             *self.lifecycle = united;
         }
@@ -208,7 +208,7 @@ impl Customer {
         if !taken.tags_known().contains(&cycle.tag) {
             replaced.take_tag(self, cycle.tag);
         }
-        self.show_stage(cycle, playbook);
+        self.write_stage_tag(cycle, playbook);
         taken.take_tag(self, cycle.tag);
     }
 

@@ -77,7 +77,7 @@ pub fn marks_of_contact(contact: &Contact, customer: &Customer, playbook: &Playb
 
 /// The attributes of an offer in this channel that holds match on.
 pub fn marks_of_offer(offer: &Offer, channel: &Name, customer: &Customer) -> HoldMarks {
-    let offering = customer.journeys.under_way().filter(|one| one.offer.as_ref() == Some(&offer.id));
+    let offering = customer.journeys.running().filter(|one| one.offer.as_ref() == Some(&offer.id));
     HoldMarks {
         channel: Name::clone(channel),
         offer: Some(Name::clone(&offer.id)),

@@ -71,7 +71,7 @@ impl Impact {
             one.loses += u64::from(now_too && !from_then_on);
         }
         for one in &mut self.steps {
-            let mut under_way = customer.journeys.under_way();
+            let mut under_way = customer.journeys.running();
             one.people += u64::from(under_way.any(|it| it.journey == one.journey && it.step == one.step));
         }
     }

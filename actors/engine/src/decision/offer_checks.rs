@@ -182,7 +182,7 @@ impl<'a> Case<'a> {
             }),
             priors: Arc::clone(&moment.priors),
             decision_id: moment.decision_id.clone(),
-            barred: customer.barred(playbook, now),
+            barred: customer.tags_without_basis(playbook, now),
             zone,
             lets_all_in: false,
             revision: moment.revision,
@@ -659,7 +659,7 @@ fn offers_held<'a>(holds: &Holds, customer: &'a Customer, playbook: &'a Playbook
     let is_held = |journey: &Name| {
         holds.iter().any(|hold| hold.scope == HoldScope::Journey && hold.subject == *journey)
     };
-    let under_way = customer.journeys.under_way().filter(|one| is_held(&one.journey));
+    let under_way = customer.journeys.running().filter(|one| is_held(&one.journey));
     named.chain(under_way.filter_map(|one| one.offer.as_ref())).collect()
 }
 

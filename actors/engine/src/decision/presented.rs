@@ -59,12 +59,16 @@ pub(crate) fn present_again(
 
 /// Whether a journey wants to send the offer now.
 fn is_asked_for(customer: &Customer, offer: &str) -> bool {
-    customer.journeys.under_way().any(|one| one.asks_at.is_some() && one.offer.as_deref() == Some(offer))
+    customer
+        .journeys
+        .running()
+        .any(|one| one.next_attempt_at.is_some() && one.offer.as_deref() == Some(offer))
 }
 
 /// Whether journeys want to send something now, and not this.
 fn asks_for_others(customer: &Customer, offer: &str) -> bool {
-    let mut asking = customer.journeys.under_way().filter(|one| one.asks_at.is_some() && one.offer.is_some());
+    let mut asking =
+        customer.journeys.running().filter(|one| one.next_attempt_at.is_some() && one.offer.is_some());
     asking.next().is_some() && !is_asked_for(customer, offer)
 }
 

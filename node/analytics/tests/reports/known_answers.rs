@@ -427,7 +427,7 @@ async fn counts_of_the_earlier_rule_stay_readable_and_are_marked() {
         body: FactFields::new(),
         personal: FactFields::new(),
     };
-    let (body, personal) = encode(&[fact.counting(vec![count])]);
+    let (body, personal) = encode(&[fact.with_counts(vec![count])]);
     let place = FactPlace { at_us: day(-31.0).ms() * 1_000, log: 0 };
     let earlier = StoredFacts { place, customer: None, personal: personal.into(), body: body.into() };
     tenant.store.restore_facts(vec![earlier]).await.expect("a store");

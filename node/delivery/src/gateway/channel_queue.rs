@@ -353,7 +353,7 @@ impl QueueWorker {
     /// Gives a code of a pool, in the words of a system that has carried out its order.
     async fn give_code(&self, pool: &str, order: &Order) -> Attempt {
         let asks_again = order.attempts > 1;
-        let asked = CodeOrder { key: &order.key, asks_again, made_at: order.made_at };
+        let asked = CodeOrder { key: &order.key, asks_again, made_at: order.created_at };
         match self.context.vouchers.give(pool, asked).await {
             Ok(Some(code)) => Attempt { response: OrderResult::gives(&code), ..DispatchResult::Sent.into() },
             Ok(None) => {

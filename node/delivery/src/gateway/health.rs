@@ -7,7 +7,7 @@
 use crate::gateway::breaker::FAILURES_MAX;
 use engine::command::dispatch_report::DispatchResult;
 use engine::command::send_and_retry::OutboundMessage;
-use engine::customer::outbox::patience_ms;
+use engine::customer::outbox::retry_delay_ms;
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -78,7 +78,7 @@ impl GatewayHealth {
     /// A message is on its way to its gateway.
     pub fn hand_out(&self, message: &OutboundMessage, adapter: &Adapter) {
         let key = self.hasher.hash_one(&message.contact_id);
-        let patience = patience_ms(&message.contact_id, message.attempt, adapter);
+        let patience = retry_delay_ms(&message.contact_id, message.attempt, adapter);
         let until = message.dispatched_at.plus_ms(patience + LATE_MS);
         let mut gateways = self.gateways();
         let waiting = &mut gateways.entry(Name::clone(&message.channel)).or_default().waiting;

@@ -8,7 +8,7 @@ use crate::command::identity::identity_outcome;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
-use crate::customer::identity::ListedAlias;
+use crate::customer::identity::AliasLink;
 use crate::customer::merges::{MERGES_MAX, Merge, MergeStage};
 use crate::customer::union::MergeUndo;
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -40,7 +40,7 @@ impl Customer {
                     "this merge_id names another merge; send a new one",
                 );
             }
-            return identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished()));
+            return identity_outcome(IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage()));
         }
         if self.identity.undone.contains(merge_id) {
             return Outcome::refused(
@@ -68,15 +68,15 @@ impl Customer {
         let merge = Merge {
             merge_id: merge_id.clone(),
             from: from.clone(),
-            proof: self.identity.next_proof(turn.now),
+            link_number: self.identity.next_link_number(turn.now),
             since: turn.now,
             stage: MergeStage::Open,
             depth: 1,
-            over: MergeUndo::default(),
-            lost: Vec::new(),
+            undo: MergeUndo::default(),
+            removed_products: Vec::new(),
             anonymous,
         };
-        let reply = IdentityReply::Merge(merge.named(&self.id), merge.unfinished());
+        let reply = IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage());
         self.identity.merges.push(merge);
         Outcome { changed: true, ..identity_outcome(reply) }
     }
@@ -104,11 +104,11 @@ impl Customer {
         }
         let assignment_fact = self.count_merge(&other, turn);
         let undo = self.unite(&other, &turn.active.playbook, turn.now);
-        let inherited = other.identity.links(&from).map(|link| ListedAlias::new(&link, Some(link_number)));
-        let inherited: Vec<ListedAlias> = inherited.collect();
+        let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
+        let inherited: Vec<AliasLink> = inherited.collect();
         self.identity.aliases.extend(inherited);
         if let Some(merge) = self.identity.merge_mut(link_number) {
-            (merge.stage, merge.over, merge.depth) = (MergeStage::Absorbed, undo, depth);
+            (merge.stage, merge.undo, merge.depth) = (MergeStage::Absorbed, undo, depth);
         }
         Outcome {
             changed: true,
@@ -131,16 +131,20 @@ impl Customer {
         match self.identity.merge(link_number) {
             None => identity_outcome(IdentityReply::Done),
             Some(merge) if merge.stage == MergeStage::Open => {
-                self.identity.merges.retain(|merge| merge.proof != link_number);
+                self.identity.merges.retain(|merge| merge.link_number != link_number);
                 Outcome { changed: true, ..identity_outcome(IdentityReply::Done) }
             }
-            Some(merge) => identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
+            Some(merge) => {
+                identity_outcome(IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage()))
+            }
         }
     }
 
     pub(super) fn find_merge(&self, merge_id: &Name) -> Outcome {
         match self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
-            Some(merge) => identity_outcome(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
+            Some(merge) => {
+                identity_outcome(IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage()))
+            }
             None if self.identity.undone.contains(merge_id) => identity_outcome(IdentityReply::Done),
             None => identity_outcome(IdentityReply::NotListed),
         }
@@ -158,23 +162,27 @@ impl Customer {
                 let mut merges = std::mem::take(&mut self.identity.merges);
                 let mut other_undos: Vec<&mut MergeUndo> = merges
                     .iter_mut()
-                    .filter(|other| other.proof != link_number)
-                    .map(|other| &mut other.over)
+                    .filter(|other| other.link_number != link_number)
+                    .map(|other| &mut other.undo)
                     .collect();
-                let removed_products = self.give_up(&merge.over, &mut other_undos);
+                let removed_products = self.give_up(&merge.undo, &mut other_undos);
                 self.identity.merges = merges;
                 if let Some(merge) = self.identity.merge_mut(link_number) {
-                    (merge.stage, merge.lost) = (MergeStage::Released, removed_products);
+                    (merge.stage, merge.removed_products) = (MergeStage::Released, removed_products);
                 }
                 true
             }
         };
         let inherited =
-            self.identity.aliases.iter().filter(|alias_link| alias_link.came_with == Some(link_number));
+            self.identity.aliases.iter().filter(|alias_link| alias_link.inherited_from == Some(link_number));
         let released = ReleasedState {
             survivor: Arc::from(self.encode()),
-            links: inherited.map(|alias_link| alias_link.proof).collect(),
-            lost: self.identity.merge(link_number).map(|merge| merge.lost.clone()).unwrap_or_default(),
+            links: inherited.map(|alias_link| alias_link.link_number).collect(),
+            lost: self
+                .identity
+                .merge(link_number)
+                .map(|merge| merge.removed_products.clone())
+                .unwrap_or_default(),
         };
         Outcome { changed, ..identity_outcome(IdentityReply::Released(released)) }
     }
@@ -185,8 +193,8 @@ impl Customer {
             return identity_outcome(IdentityReply::Done);
         };
         let identity = &mut *self.identity;
-        identity.merges.retain(|merge| merge.proof != link_number);
-        identity.aliases.retain(|alias_link| alias_link.came_with != Some(link_number));
+        identity.merges.retain(|merge| merge.link_number != link_number);
+        identity.aliases.retain(|alias_link| alias_link.inherited_from != Some(link_number));
         identity.undone.push(merge_id);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);
@@ -210,7 +218,7 @@ impl Customer {
             && !grants.is_empty()
             && let Some(merge) = self.identity.merge_mut(via.proof)
         {
-            merge.over.record_grants(grants);
+            merge.undo.record_grants(grants);
         }
         outcome
     }
@@ -223,7 +231,7 @@ impl Customer {
     ) -> Result<(), Unreadable> {
         let survivor = Customer::decode(&self.id, &released.survivor)?;
         let grants =
-            survivor.identity.merge(link_number).map(|merge| merge.over.grants()).unwrap_or_default();
+            survivor.identity.merge(link_number).map(|merge| merge.undo.grants()).unwrap_or_default();
         if self.identity.merges.is_empty() {
             self.leave(&survivor, grants, &released.lost);
         } else {
@@ -236,13 +244,13 @@ impl Customer {
         if !self.experiments.results.is_empty() {
             self.experiments.results.leave_places();
         }
-        self.identity.aliases.retain(|alias_link| released.links.contains(&alias_link.proof));
+        self.identity.aliases.retain(|alias_link| released.links.contains(&alias_link.link_number));
         Ok(())
     }
 
     /// The refusal or redirect, if the customer can't be frozen for a merge now.
     pub(crate) fn check_freeze(&self, merge: &MergeRef) -> Option<Outcome> {
-        if let Some(unfinished) = self.identity.unfinished(&self.id) {
+        if let Some(unfinished) = self.identity.unfinished_merge(&self.id) {
             return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }
         if self.identity.erasing {

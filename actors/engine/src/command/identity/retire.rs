@@ -36,7 +36,7 @@ impl Customer {
         let Some(link) = links.iter().find(|link| link.alias == *id && link.since <= at) else {
             return identity_outcome(IdentityReply::NotListed);
         };
-        if let Some(unfinished) = self.identity.unfinished(&self.id) {
+        if let Some(unfinished) = self.identity.unfinished_merge(&self.id) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
         }
         let dependent_aliases = links.iter().filter(|other| other.pointer.customer == *id);
@@ -80,10 +80,10 @@ impl Customer {
                 }
             }
         }
-        if self.outbox.deferred().any(|deferred| may_reach_line(deferred.question.line.as_ref())) {
+        if self.outbox.deferred().any(|deferred| may_reach_line(deferred.request.line.as_ref())) {
             outcome.changed = true;
             for deferred in self.outbox.take_requests(|request| may_reach_line(request.line.as_ref())) {
-                self.abandon_request(&deferred.question, CODE, &detail(), turn, outcome);
+                self.abandon_request(&deferred.request, CODE, &detail(), turn, outcome);
             }
         }
     }
@@ -95,7 +95,7 @@ impl Customer {
         let Some(joined) = joined else { return false };
         let undone = (!joined.anonymous).then(|| Name::clone(&joined.merge_id));
         let identity = &mut *self.identity;
-        identity.merges.retain(|merge| merge.proof != link_number);
+        identity.merges.retain(|merge| merge.link_number != link_number);
         identity.undone.extend(undone);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);

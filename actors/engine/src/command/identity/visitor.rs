@@ -57,14 +57,16 @@ impl Customer {
     pub(super) fn retire_surplus_ids(&mut self) -> Outcome {
         // Only a sealed merge can be dropped.
         let mut unsealed = self.identity.merges.iter().filter(|merge| merge.stage == MergeStage::Absorbed);
-        if let Some(unfinished) = unsealed.find_map(|merge| merge.elsewhere(&self.id)) {
+        if let Some(unfinished) = unsealed.find_map(|merge| merge.redirect(&self.id)) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
         }
         let aliases = self.identity.aliases.iter().filter(|alias_link| alias_link.anonymous);
         let merges = self.identity.merges.iter();
         let merged = merges.filter(|merge| merge.anonymous && merge.stage == MergeStage::Joined);
-        let mut link_numbers: Vec<u64> =
-            aliases.map(|alias_link| alias_link.proof).chain(merged.map(|merge| merge.proof)).collect();
+        let mut link_numbers: Vec<u64> = aliases
+            .map(|alias_link| alias_link.link_number)
+            .chain(merged.map(|merge| merge.link_number))
+            .collect();
         link_numbers.sort_unstable();
         link_numbers.truncate(link_numbers.len().saturating_sub(ANONYMOUS_IDS_MAX));
         if link_numbers.is_empty() {
@@ -72,12 +74,12 @@ impl Customer {
         }
         let mut surplus = Vec::new();
         for alias_link in &mut self.identity.aliases {
-            if alias_link.anonymous && link_numbers.contains(&alias_link.proof) {
+            if alias_link.anonymous && link_numbers.contains(&alias_link.link_number) {
                 alias_link.state = LinkState::Ending;
                 surplus.push(alias_link.link());
             }
         }
-        let merged = self.identity.merges.iter().filter(|merge| link_numbers.contains(&merge.proof));
+        let merged = self.identity.merges.iter().filter(|merge| link_numbers.contains(&merge.link_number));
         surplus.extend(merged.map(|merge| merge.link(&self.id)));
         Outcome { changed: true, ..identity_outcome(IdentityReply::Linked(surplus)) }
     }

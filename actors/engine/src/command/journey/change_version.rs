@@ -34,8 +34,8 @@ impl Customer {
         let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
         let mut moved = 0;
         let mut ix = 0;
-        for _ in 0..self.journeys.under_way().count() {
-            let Some(instance) = self.journeys.under_way().nth(ix) else { break };
+        for _ in 0..self.journeys.running().count() {
+            let Some(instance) = self.journeys.running().nth(ix) else { break };
             let is_older = instance.journey == newer.id && instance.version != newer.version;
             match targets.get(&instance.step).filter(|_| is_older) {
                 Some(target) => {

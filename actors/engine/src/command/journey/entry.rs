@@ -113,7 +113,7 @@ impl Customer {
             Err(NOT_ROLLED_OUT)
         } else if !self.may_enter(journey, key.as_ref(), turn) {
             Err("entered_before")
-        } else if self.journeys.under_way.len() >= INSTANCES_MAX {
+        } else if self.journeys.running.len() >= INSTANCES_MAX {
             Err("too_many_journeys")
         } else if entry.run.as_ref().is_some_and(is_control) {
             Err("holdout")
@@ -124,7 +124,7 @@ impl Customer {
 
     /// Whether the customer has entered the journey in this round.
     pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
-        let running = self.journeys.under_way.iter().map(|instance| (&instance.journey, instance.entered_at));
+        let running = self.journeys.running.iter().map(|instance| (&instance.journey, instance.entered_at));
         let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
         running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
     }
@@ -140,7 +140,7 @@ impl Customer {
         let subscribed = turn.active.playbook.journeys.on_event(kind);
         let journeys: Vec<&Arc<Journey>> =
             subscribed.filter(|journey| !journey.entry.is_history(applied_event.at, turn.now)).collect();
-        if journeys.is_empty() && self.pending_changes.is_still() && self.journeys.is_idle() {
+        if journeys.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
             return;
         }
         // Journey rules may also read tags that change with time alone.
@@ -154,7 +154,7 @@ impl Customer {
     /// Resumes and enters journeys after tags or products changed.
     pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         for _ in 0..ROUNDS_MAX {
-            if self.pending_changes.is_still() {
+            if self.pending_changes.is_empty() {
                 return;
             }
             let changes = std::mem::take(&mut self.pending_changes);
@@ -192,16 +192,16 @@ impl Customer {
             }
         }
         for (journey, key, _) in candidates {
-            if self.journeys.under_way.len() >= INSTANCES_MAX {
+            if self.journeys.running.len() >= INSTANCES_MAX {
                 let journey = Name::clone(&journey.id);
-                self.journeys.turned_away = Some(MissedJourney { journey, at: turn.now });
+                self.journeys.missed = Some(MissedJourney { journey, at: turn.now });
                 outcome.changed = true;
                 outcome.refused_journeys += 1;
                 continue;
             }
             let mut instance = JourneyInstance::new(journey, key, turn.now);
             if let Some(event) = event {
-                instance.remember_event(journey, event.data);
+                instance.save_event_fields(journey, event.data);
             }
             self.start_journey(instance, journey, turn, outcome);
         }
@@ -209,7 +209,7 @@ impl Customer {
 
     fn may_enter(&self, journey: &Journey, key: Option<&Name>, turn: Turn<'_>) -> bool {
         let journeys = &self.journeys;
-        let is_running = journeys.under_way.iter().any(|instance| {
+        let is_running = journeys.running.iter().any(|instance| {
             (instance.journey == journey.id && instance.key.as_ref() == key)
                 || (instance.group.is_some() && instance.group == journey.group)
         });

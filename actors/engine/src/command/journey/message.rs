@@ -9,7 +9,7 @@ use crate::command::send_and_retry::MessageToSend;
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::UnsentMessage;
-use crate::customer::outbox::drafts::WritingStep;
+use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
 use crate::decision::wording::RenderError;
 use playbook::base::value::Name;
@@ -91,7 +91,7 @@ impl Customer {
         step: &MessageStep,
         turn: Turn<'_>,
     ) -> Result<Outcome, (Word, String)> {
-        let step_ref = WritingStep {
+        let step_ref = MessageStepRef {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),
             event: instance.event.clone(),
@@ -126,7 +126,7 @@ impl Customer {
 
     /// The journey and step that sent a message, if the instance is still running and the step is in its trail.
     pub fn sending_step(&self, contact_id: &str) -> Option<(&Name, &Name)> {
-        self.journeys.under_way().find_map(|instance| {
+        self.journeys.running().find_map(|instance| {
             let mut steps = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
             let ((step, _), _) =
                 steps.find(|(_, count)| self.message_id(&message_key(instance, *count)) == *contact_id)?;

@@ -30,9 +30,9 @@ impl Customer {
     /// Sends the offer of every journey step that is due.
     pub(super) fn send_journey_offers(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         let is_due = |at: &Option<Timestamp>| at.is_some_and(|at| at <= turn.now);
-        for ix in 0..self.journeys.under_way().count() {
-            let Some(instance) = self.journeys.under_way().nth(ix) else { return };
-            if !is_due(&instance.asks_at) {
+        for ix in 0..self.journeys.running().count() {
+            let Some(instance) = self.journeys.running().nth(ix) else { return };
+            if !is_due(&instance.next_attempt_at) {
                 continue;
             }
             let journey = turn.active.journey(&instance.journey, &instance.version).cloned();
@@ -59,12 +59,13 @@ impl Customer {
                 _ => NextAttempt::Never,
             };
             outcome.changed = true;
-            let instance = &mut self.journeys.under_way[ix];
+            let instance = &mut self.journeys.running[ix];
             match next {
-                NextAttempt::Never => instance.asks_at = None,
-                NextAttempt::At(at) => instance.asks_at = Some(at),
+                NextAttempt::Never => instance.next_attempt_at = None,
+                NextAttempt::At(at) => instance.next_attempt_at = Some(at),
                 NextAttempt::Capped { resume_at } => {
-                    (instance.asks_at, instance.due_at, instance.is_capped) = (None, Some(resume_at), true);
+                    (instance.next_attempt_at, instance.due_at, instance.is_capped) =
+                        (None, Some(resume_at), true);
                 }
             }
         }

@@ -89,14 +89,14 @@ impl Customer {
         step: &OrderStep,
         turn: Turn<'_>,
     ) -> NextStep {
-        match self.orders().of_journey(&(&*instance).into(), &step.order) {
+        match self.orders().for_journey(&(&*instance).into(), &step.order) {
             Some(order) if order.is_open() => {
-                instance.due_at = Some(order.ends_by().max(turn.now.plus_ms(MINUTE_MS)));
+                instance.due_at = Some(order.result_deadline().max(turn.now.plus_ms(MINUTE_MS)));
                 NextStep::Stay
             }
             Some(order) if order.state == OrderState::Done => {
                 if let Some(code) = &order.code {
-                    instance.remember(ORDER_CODE, Value::Text(code.to_string()));
+                    instance.save_field(ORDER_CODE, Value::Text(code.to_string()));
                 }
                 NextStep::To(step.then)
             }

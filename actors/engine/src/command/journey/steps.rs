@@ -11,7 +11,7 @@ use crate::command::facts::{self, JourneyEvent};
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
-use crate::customer::outbox::AwaitedAnswer;
+use crate::customer::outbox::OpenResponseWindow;
 use crate::customer::tags::TagWrite;
 use crate::decision::Moment;
 use crate::decision::holdout::Marketing;
@@ -125,7 +125,7 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        if !self.journeys.under_way.iter().any(|instance| instance.offer.as_deref() == Some(offer)) {
+        if !self.journeys.running.iter().any(|instance| instance.offer.as_deref() == Some(offer)) {
             return;
         }
         self.advance_each_instance(turn, outcome, |_, instance, _, action| match action {
@@ -185,17 +185,17 @@ impl Customer {
         next: impl Fn(&Customer, &mut JourneyInstance, &Journey, &Action) -> NextStep,
     ) {
         let mut ix = 0;
-        let mut remaining = self.journeys.under_way.len();
+        let mut remaining = self.journeys.running.len();
         while remaining > 0 {
             remaining -= 1;
-            let Some(mut instance) = self.journeys.under_way.get(ix).cloned() else { return };
+            let Some(mut instance) = self.journeys.running.get(ix).cloned() else { return };
             if let Some((newer, target)) = migration_target(&instance, turn) {
                 self.switch_journey_version(ix, &newer, target, turn, outcome);
                 continue;
             }
             let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
                 if instance.due_at.is_some_and(|at| at <= turn.now) {
-                    self.journeys.under_way[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    self.journeys.running[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
                     outcome.changed = true;
                 }
                 ix += 1;
@@ -207,8 +207,8 @@ impl Customer {
             });
             match next_step {
                 NextStep::Stay => {
-                    if self.journeys.under_way.get(ix) != Some(&instance) {
-                        self.journeys.under_way[ix] = instance;
+                    if self.journeys.running.get(ix) != Some(&instance) {
+                        self.journeys.running[ix] = instance;
                         outcome.changed = true;
                     }
                     ix += 1;
@@ -231,7 +231,7 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        let Some(mut instance) = self.journeys.under_way.get(ix).cloned() else { return };
+        let Some(mut instance) = self.journeys.running.get(ix).cloned() else { return };
         self.remove_instance(ix, outcome);
         let Some(step) = target.and_then(|ix| newer.steps.get(ix)) else {
             return self.end_journey(instance, "migrated".into(), turn, outcome);
@@ -239,18 +239,18 @@ impl Customer {
         let former = turn.active.journey(&instance.journey, &instance.version);
         let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
         let former = former.filter(|former| is_same_wait(former, &step.action));
-        let (since, next_attempt_at) = (instance.since, instance.asks_at);
+        let (since, next_attempt_at) = (instance.since, instance.next_attempt_at);
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
-        instance.come_to(&step.id, turn.now);
+        instance.move_to_step(&step.id, turn.now);
         outcome.emit(facts::from_journey(&instance, event, turn.now));
         if former.is_some() {
             instance.since = since;
         }
         let next = self.enter_step(&mut instance, newer, &step.action, turn, outcome);
         let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
-        if was_sent && instance.asks_at.is_some() {
-            instance.asks_at = next_attempt_at;
+        if was_sent && instance.next_attempt_at.is_some() {
+            instance.next_attempt_at = next_attempt_at;
         }
         self.run_steps(instance, newer, next, turn, outcome);
     }
@@ -267,7 +267,7 @@ impl Customer {
     }
 
     fn remove_instance(&mut self, ix: usize, outcome: &mut Outcome) {
-        let instance = self.journeys.under_way.remove(ix);
+        let instance = self.journeys.running.remove(ix);
         outcome.changed = true;
         if instance.offer.is_some() {
             // Another offer may be the top recommendation now.
@@ -286,20 +286,20 @@ impl Customer {
     ) {
         for _ in 0..STEPS_PER_TURN_MAX {
             let target = match next {
-                NextStep::Stay => return self.journeys.under_way.push(instance),
+                NextStep::Stay => return self.journeys.running.push(instance),
                 NextStep::End(reason) => return self.end_journey(instance, reason, turn, outcome),
                 NextStep::To(target) => target,
             };
             let Some(step) = target.and_then(|ix| journey.steps.get(ix)) else {
                 return self.end_journey(instance, "end".into(), turn, outcome);
             };
-            instance.come_to(&step.id, turn.now);
+            instance.move_to_step(&step.id, turn.now);
             let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
-            outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
+            outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).with_counts(counts));
             next = self.enter_step(&mut instance, journey, &step.action, turn, outcome);
         }
         instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
-        self.journeys.under_way.push(instance);
+        self.journeys.running.push(instance);
     }
 
     /// Runs a step's action on entry.
@@ -342,7 +342,7 @@ impl Customer {
                     instance.goals.push(Name::clone(name));
                     let counts = self.attribute_goal(&instance.journey, name);
                     outcome.emit(
-                        facts::from_journey(instance, JourneyEvent::Goal(name), turn.now).counting(counts),
+                        facts::from_journey(instance, JourneyEvent::Goal(name), turn.now).with_counts(counts),
                     );
                 }
                 NextStep::To(*then)
@@ -353,10 +353,10 @@ impl Customer {
 
     /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
     fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
-        let is_for_offer = |window: &&AwaitedAnswer| {
+        let is_for_offer = |window: &&OpenResponseWindow| {
             self.contacts.get(&window.contact_id).is_some_and(|contact| *contact.offer == *offer)
         };
-        self.outbox.awaited().iter().filter(is_for_offer).map(|window| window.until).next()
+        self.outbox.open_windows().iter().filter(is_for_offer).map(|window| window.until).next()
     }
 
     /// Makes the offer a candidate. If it was refused permanently, takes the rejection branch instead.
@@ -398,11 +398,11 @@ impl Customer {
             return NextStep::Stay;
         }
         instance.offer = Some(Name::clone(&step.offer));
-        instance.asks_at = step.send.is_some().then_some(turn.now);
+        instance.next_attempt_at = step.send.is_some().then_some(turn.now);
         if let Some(capped_branch) = step.capped.filter(|_| self.is_capped(offer, turn)) {
             instance.is_capped = true;
             instance.due_at = Some(turn.now.plus_ms(capped_branch.after_ms));
-            instance.asks_at = None;
+            instance.next_attempt_at = None;
             withhold(self, instance, "cap");
         }
         self.invalidate_recommendations();

@@ -6,7 +6,7 @@ use crate::command::outcome::Turn;
 use crate::command::sample::{MessageSample, no_profiling};
 use crate::command::send_and_retry::MessageToSend;
 use crate::customer::Customer;
-use crate::customer::outbox::drafts::WritingStep;
+use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::context::CaseFacts;
 use crate::decision::filters::Operand;
 use crate::decision::open_experiment::{assign, experiment_states};
@@ -27,7 +27,7 @@ impl Customer {
     pub(crate) fn render_step_text(
         &self,
         journey: &Name,
-        step_ref: &WritingStep,
+        step_ref: &MessageStepRef,
         purpose: &Name,
         channel: &str,
         turn: Turn<'_>,
@@ -174,7 +174,7 @@ fn renderer<'a>(
 /// The step from the active playbook or, if removed there, from the customer's version.
 fn find_message_step<'a>(
     journey: &Name,
-    step_ref: &WritingStep,
+    step_ref: &MessageStepRef,
     turn: Turn<'a>,
 ) -> Option<(&'a Journey, &'a MessageStep)> {
     let active_journey = turn.active.playbook.journeys.get(journey);

@@ -40,8 +40,10 @@ impl Customer {
                 }
                 // The active version's texts may use other fields than the customer's version.
                 let active_journey = turn.active.playbook.journeys.get(&journey.id);
-                instance.remember_event(journey, event.data);
-                active_journey.into_iter().for_each(|journey| instance.remember_event(journey, event.data));
+                instance.save_event_fields(journey, event.data);
+                active_journey
+                    .into_iter()
+                    .for_each(|journey| instance.save_event_fields(journey, event.data));
                 NextStep::To(*then)
             }
             _ => NextStep::Stay,
@@ -64,11 +66,11 @@ impl Customer {
 
     /// A tag load carries no instance key, so a keyed journey follows a changed date only if the instance is unambiguous.
     pub(crate) fn reschedule_date_waits(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        if self.pending_changes.is_still() {
+        if self.pending_changes.is_empty() {
             return;
         }
         self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
-            let siblings = customer.journeys.under_way().filter(|other| other.journey == instance.journey);
+            let siblings = customer.journeys.running().filter(|other| other.journey == instance.journey);
             match action {
                 Action::Wait(wait) if matches!(wait.awaits, Awaits::MomentIn(_)) && siblings.count() == 1 => {
                     customer.evaluate_wait(instance, journey, wait, turn)

@@ -83,10 +83,10 @@ impl<T: SectionFormat> ByTag<T> {
         for ix in 0..count {
             let step = u32::try_from(input.unsigned()?).ok().filter(|step| ix == 0 || *step > 0);
             let next = step.and_then(|step| tag.checked_add(step));
-            tag = next.ok_or_else(|| input.wrong("its tags are not in order"))?;
+            tag = next.ok_or_else(|| input.error("its tags are not in order"))?;
             table.push((TagNumber(tag), input.count(1)?));
         }
-        let read_entry = |(tag, length)| Ok((tag, Section::stored(input.part(length)?)));
+        let read_entry = |(tag, length)| Ok((tag, Section::stored(input.take_slice(length)?)));
         Ok(ByTag { entries: table.into_iter().map(read_entry).collect::<Result<_, _>>()? })
     }
 

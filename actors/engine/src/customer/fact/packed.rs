@@ -1,7 +1,7 @@
-//! The stored form of a turn with a decision, whose offers would repeat the same field names in MessagePack.
+//! A columnar encoding for the facts of a turn with a decision, whose offers would repeat their field names in MessagePack.
 //!
 //! Neighbouring maps with the same fields form a table that names them once; each value is coded against the one above it.
-//! Readers unpack it to the MessagePack of all other turns.
+//! Readers unpack it to the MessagePack format used by all other turns.
 
 use super::{Fact, FactFields, FactValue};
 use crate::compact::{Input, Trend, put_count, put_number, put_signed, put_text};
@@ -10,7 +10,7 @@ use playbook::base::unreadable::Unreadable;
 
 /// Field names and values that take one byte. Their positions are stored: only append.
 #[rustfmt::skip]
-const WORDS: [&str; 38] = [
+const DICTIONARY: [&str; 38] = [
     "offer", "propensity", "shown_probability", "price", "decision", "channel", "direction", "playbook", "arm", "basis",
     "offers", "withheld", "decision_id", "inbound", "outbound", "optimised", "test", "control", "full", "context_only",
     "not_eligible", "placement", "purpose", "experiment", "experiment_arm", "withheld_offer", "request_id", "contact_id",
@@ -18,13 +18,13 @@ const WORDS: [&str; 38] = [
 ];
 
 const TEXT: u8 = 0;
-const WORD: u8 = 1;
+const SYMBOL: u8 = 1;
 const NUMBER: u8 = 2;
 const BOOL: u8 = 3;
 const NAMES: u8 = 4;
 const LIST: u8 = 5;
 
-/// Lists within lists; facts need two levels.
+/// The maximum nesting of lists. Facts need two levels.
 const DEPTH_MAX: u8 = 8;
 /// MessagePack's markers of a list and a map with a 32-bit length.
 const MSGPACK_LIST: u8 = 0xdd;
@@ -34,7 +34,7 @@ pub(super) fn pack_bodies(facts: &[Fact]) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
     put_count(&mut out, facts.len());
     for fact in facts {
-        put_word(&mut out, fact.kind.word());
+        put_symbol(&mut out, fact.kind.word());
         put_signed(&mut out, fact.at.ms());
         put_table(&mut out, &[&fact.body]);
     }
@@ -53,7 +53,7 @@ pub(super) fn unpack_bodies(packed: &[u8]) -> Result<Vec<u8>, Unreadable> {
     put_header(&mut out, MSGPACK_LIST, count);
     for _ in 0..count {
         put_header(&mut out, MSGPACK_LIST, 3);
-        msgpack::write(&mut out, &*take_word(&mut input)?);
+        msgpack::write(&mut out, &*take_symbol(&mut input)?);
         msgpack::write(&mut out, &input.signed()?);
         unpack_table(&mut input, &mut out, 1, 0)?;
     }
@@ -85,24 +85,24 @@ fn put_table(out: &mut Vec<u8>, rows: &[&FactFields]) {
     put_count(out, rows[0].0.len());
     let mut columns = Vec::with_capacity(rows[0].0.len());
     for (name, value) in &rows[0].0 {
-        put_word(out, name);
+        put_symbol(out, name);
         out.push(type_of(value));
         columns.push((type_of(value), first_prediction(name), Trend::default()));
     }
     for row in rows {
-        for ((_, value), (value_type, above, trend)) in row.0.iter().zip(&mut columns) {
+        for ((_, value), (value_type, previous, trend)) in row.0.iter().zip(&mut columns) {
             match value {
-                FactValue::Text(word) if *value_type == WORD => put_word(out, word),
-                FactValue::Text(text) => put_text(out, text, std::mem::replace(above, &**text)),
-                FactValue::Time(text) => put_text(out, text, std::mem::replace(above, &**text)),
+                FactValue::Text(symbol) if *value_type == SYMBOL => put_symbol(out, symbol),
+                FactValue::Text(text) => put_text(out, text, std::mem::replace(previous, &**text)),
+                FactValue::Time(text) => put_text(out, text, std::mem::replace(previous, &**text)),
                 FactValue::Number(number) => {
                     put_number(out, *number, trend.predicted());
                     trend.record(*number);
                 }
-                FactValue::Bool(yes) => out.push(u8::from(*yes)),
+                FactValue::Bool(flag) => out.push(u8::from(*flag)),
                 FactValue::Names(names) => {
                     put_count(out, names.len());
-                    names.iter().for_each(|name| put_word(out, name));
+                    names.iter().for_each(|name| put_symbol(out, name));
                 }
                 FactValue::List(list) => put_list(out, &list.iter().collect::<Vec<_>>()),
             }
@@ -111,11 +111,12 @@ fn put_table(out: &mut Vec<u8>, rows: &[&FactFields]) {
 }
 
 fn unpack_list(input: &mut Input<'_>, out: &mut Vec<u8>, depth: u8) -> Result<(), Unreadable> {
-    let mut left = input.count()?;
-    put_header(out, MSGPACK_LIST, left);
-    while left > 0 {
+    let mut remaining = input.count()?;
+    put_header(out, MSGPACK_LIST, remaining);
+    while remaining > 0 {
         let rows = input.count()?;
-        left = left.checked_sub(rows).filter(|_| depth < DEPTH_MAX).ok_or_else(|| input.corrupt_error())?;
+        remaining =
+            remaining.checked_sub(rows).filter(|_| depth < DEPTH_MAX).ok_or_else(|| input.corrupt_error())?;
         unpack_table(input, out, rows, depth + 1)?;
     }
     Ok(())
@@ -124,19 +125,19 @@ fn unpack_list(input: &mut Input<'_>, out: &mut Vec<u8>, depth: u8) -> Result<()
 fn unpack_table(input: &mut Input<'_>, out: &mut Vec<u8>, rows: usize, depth: u8) -> Result<(), Unreadable> {
     let mut columns = Vec::new();
     for _ in 0..input.count()? {
-        let name = take_word(input)?;
-        let above = first_prediction(&name).to_owned();
-        columns.push((name, input.byte()?, above, Trend::default()));
+        let name = take_symbol(input)?;
+        let previous = first_prediction(&name).to_owned();
+        columns.push((name, input.byte()?, previous, Trend::default()));
     }
     for _ in 0..rows {
         put_header(out, MSGPACK_MAP, columns.len());
-        for (name, value_type, above, trend) in &mut columns {
+        for (name, value_type, previous, trend) in &mut columns {
             msgpack::write(out, &**name);
             match *value_type {
-                WORD => msgpack::write(out, &*take_word(input)?),
+                SYMBOL => msgpack::write(out, &*take_symbol(input)?),
                 TEXT => {
-                    *above = input.text(above)?;
-                    msgpack::write(out, above.as_str());
+                    *previous = input.text(previous)?;
+                    msgpack::write(out, previous.as_str());
                 }
                 NUMBER => {
                     let number = input.number(trend.predicted())?;
@@ -148,7 +149,7 @@ fn unpack_table(input: &mut Input<'_>, out: &mut Vec<u8>, rows: usize, depth: u8
                     let count = input.count()?;
                     put_header(out, MSGPACK_LIST, count);
                     for _ in 0..count {
-                        msgpack::write(out, &*take_word(input)?);
+                        msgpack::write(out, &*take_symbol(input)?);
                     }
                 }
                 LIST => unpack_list(input, out, depth)?,
@@ -161,7 +162,7 @@ fn unpack_table(input: &mut Input<'_>, out: &mut Vec<u8>, rows: usize, depth: u8
 
 fn type_of(value: &FactValue) -> u8 {
     match value {
-        FactValue::Text(text) if WORDS.contains(&&**text) => WORD,
+        FactValue::Text(text) if DICTIONARY.contains(&&**text) => SYMBOL,
         FactValue::Text(_) | FactValue::Time(_) => TEXT,
         FactValue::Number(_) => NUMBER,
         FactValue::Bool(_) => BOOL,
@@ -170,7 +171,7 @@ fn type_of(value: &FactValue) -> u8 {
     }
 }
 
-/// After its prefix an id is hexadecimal, and takes half the room.
+/// The prediction for a column's first value. With its prefix predicted, an id is pure hex and packs into half the space.
 fn first_prediction(field: &str) -> &'static str {
     match field {
         "decision_id" => "d-",
@@ -179,18 +180,20 @@ fn first_prediction(field: &str) -> &'static str {
     }
 }
 
-fn put_word(out: &mut Vec<u8>, word: &str) {
-    let position = WORDS.iter().position(|known| *known == word);
+fn put_symbol(out: &mut Vec<u8>, symbol: &str) {
+    let position = DICTIONARY.iter().position(|candidate| *candidate == symbol);
     put_count(out, position.map_or(0, |position| position + 1));
     if position.is_none() {
-        put_text(out, word, "");
+        put_text(out, symbol, "");
     }
 }
 
-fn take_word(input: &mut Input<'_>) -> Result<std::borrow::Cow<'static, str>, Unreadable> {
+fn take_symbol(input: &mut Input<'_>) -> Result<std::borrow::Cow<'static, str>, Unreadable> {
     match input.index()?.checked_sub(1) {
         None => input.text("").map(Into::into),
-        Some(position) => WORDS.get(position).map(|word| (*word).into()).ok_or_else(|| input.corrupt_error()),
+        Some(position) => {
+            DICTIONARY.get(position).map(|symbol| (*symbol).into()).ok_or_else(|| input.corrupt_error())
+        }
     }
 }
 

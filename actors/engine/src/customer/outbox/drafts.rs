@@ -17,7 +17,7 @@ pub struct MessageDraft {
     /// The playbook that supplied the text.
     pub playbook: Name,
     /// The journey step that defines the text; `None` if the offer does.
-    pub step: Option<WritingStep>,
+    pub step: Option<MessageStepRef>,
     /// The limit under which each of the contact's units was taken.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unit_limits: Vec<u32>,
@@ -25,11 +25,11 @@ pub struct MessageDraft {
 
 /// A journey's message step, with its event data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct WritingStep {
-    /// The version of the journey that the customer went by.
+pub struct MessageStepRef {
+    /// The journey version that the customer followed.
     pub version: Name,
     pub step: Name,
-    /// Fields of the events that led there.
+    /// Saved fields of the triggering events.
     pub event: Vec<(Name, Value)>,
 }
 
@@ -46,9 +46,10 @@ impl OutboxWithDrafts {
     }
 
     /// Keeps a draft while its message is queued or can be resent.
-    pub fn keep_draft(&mut self, draft: MessageDraft) {
-        self.drafts
-            .retain(|known| known.contact_id != draft.contact_id && self.outbox.knows(&known.contact_id));
+    pub fn insert_draft(&mut self, draft: MessageDraft) {
+        self.drafts.retain(|existing| {
+            existing.contact_id != draft.contact_id && self.outbox.contains(&existing.contact_id)
+        });
         self.drafts.push(draft);
     }
 
@@ -57,7 +58,7 @@ impl OutboxWithDrafts {
         self.outbox.absorb(&other.outbox);
         for draft in &other.drafts {
             if self.draft(&draft.contact_id).is_none() {
-                self.keep_draft(draft.clone());
+                self.insert_draft(draft.clone());
             }
         }
     }
@@ -81,7 +82,7 @@ impl SectionFormat for OutboxWithDrafts {
     fn write_form(&self, out: &mut Vec<u8>) {
         self.outbox.write_form(out);
         let drafts: Vec<&MessageDraft> =
-            self.drafts.iter().filter(|draft| self.outbox.knows(&draft.contact_id)).collect();
+            self.drafts.iter().filter(|draft| self.outbox.contains(&draft.contact_id)).collect();
         if !drafts.is_empty() {
             msgpack::write(out, &drafts);
         }
@@ -112,20 +113,20 @@ mod tests {
     #[test]
     fn nodes_of_two_releases_read_each_others_outbox() {
         let mut outbox = OutboxWithDrafts::default();
-        outbox.wait(WaitingMessage {
+        outbox.enqueue(WaitingMessage {
             contact_id: "m-1".into(),
             content: Value::Text("hello".into()),
             script: String::new(),
             attempts: 0,
             next_at: Timestamp::from_ms(5),
             give_up_at: Timestamp::from_ms(9),
-            standing: DeliveryState::NotSent,
+            state: DeliveryState::NotSent,
             last_error: None,
-            question: None,
-            others: Vec::new(),
+            request: None,
+            fallback_channels: Vec::new(),
         });
         let draft = |contact_id: &str| {
-            let step = WritingStep { version: "v".into(), step: "tell".into(), event: Vec::new() };
+            let step = MessageStepRef { version: "v".into(), step: "tell".into(), event: Vec::new() };
             MessageDraft {
                 contact_id: contact_id.into(),
                 playbook: "p".into(),
@@ -133,19 +134,19 @@ mod tests {
                 unit_limits: vec![9],
             }
         };
-        outbox.keep_draft(draft("m-1"));
-        let mut written = Vec::new();
-        outbox.write_form(&mut written);
-        assert_eq!(read(written.clone()), outbox);
-        let earlier: Outbox = rmp_serde::from_slice(&written).expect("readable");
-        assert_eq!(earlier, *outbox);
-        let without = read(rmp_serde::to_vec(&earlier).expect("written"));
-        assert_eq!((without.draft("m-1"), &*without), (None, &earlier));
+        outbox.insert_draft(draft("m-1"));
+        let mut encoded = Vec::new();
+        outbox.write_form(&mut encoded);
+        assert_eq!(read(encoded.clone()), outbox);
+        let legacy: Outbox = rmp_serde::from_slice(&encoded).expect("readable");
+        assert_eq!(legacy, *outbox);
+        let without_drafts = read(rmp_serde::to_vec(&legacy).expect("written"));
+        assert_eq!((without_drafts.draft("m-1"), &*without_drafts), (None, &legacy));
 
-        outbox.keep_draft(draft("m-2"));
+        outbox.insert_draft(draft("m-2"));
         outbox.take("m-1");
-        let mut written = Vec::new();
-        outbox.write_form(&mut written);
-        assert_eq!(read(written).drafts, [], "a message that has left needs none");
+        let mut encoded = Vec::new();
+        outbox.write_form(&mut encoded);
+        assert_eq!(read(encoded).drafts, [], "a message that has left needs none");
     }
 }

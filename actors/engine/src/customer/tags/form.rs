@@ -134,7 +134,7 @@ fn take_blocks(input: &mut SectionReader<'_>) -> Result<Vec<Block>, Unreadable> 
     }
     let mut blocks = Vec::with_capacity(block_count);
     for (first, count, length) in &table {
-        blocks.push(Block::stored(*first, *count, input.part(*length)?));
+        blocks.push(Block::stored(*first, *count, input.take_slice(*length)?));
     }
     Ok(blocks)
 }

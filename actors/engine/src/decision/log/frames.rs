@@ -90,11 +90,11 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_signed(&mut out, decision.expires_at.ms() - at_ms);
     put_text(&mut out, &decision.decision_id, "d-");
 
-    let (seed, known) = (chain.first_ms as u64, std::mem::take(&mut chain.parts));
+    let (seed, known) = (chain.first_ms as u64, std::mem::take(&mut chain.part_hashes));
     let mut put_part = |out: &mut Vec<u8>, part: &[u8], seed: u64| {
         let hash = (part.len() >= HASHED_BYTES_MIN).then(|| xxh3_64_with_seed(part, seed).to_le_bytes());
         let slot = hash.and_then(|hash| known.as_chunks::<8>().0.iter().position(|known| *known == hash));
-        chain.parts.extend(hash.into_iter().flatten());
+        chain.part_hashes.extend(hash.into_iter().flatten());
         put_count(out, slot.map_or(0, |slot| slot + 1));
         if slot.is_none() {
             put_bytes(out, part, &[]);
@@ -106,7 +106,7 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_part(&mut out, &msgpack::to_vec(&decision.lineage), seed);
     put_part(&mut out, &msgpack::to_vec(&(&decision.withheld, &logged.request.request_id)), seed);
     put_count(&mut out, INPUTS_LAST);
-    chain.items = put_items(&mut out, &decision.items, &chain.items, seed).into();
+    chain.item_hashes = put_items(&mut out, &decision.items, &chain.item_hashes, seed).into();
 
     let inputs_at = out.len();
     out.push(HAS_INPUTS);
