@@ -32,7 +32,7 @@ fn hard() -> Vec<Known> {
 
 fn bytes_of(tags: &TagVector) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(4_096);
-    tags.write_form(&mut bytes);
+    tags.encode_section(&mut bytes);
     bytes
 }
 
@@ -44,8 +44,8 @@ fn plain(known: &[Known]) -> PlainMap {
 }
 
 fn read_all(bytes: &SectionBytes) -> TagVector {
-    let tags = TagVector::read_form(bytes).expect("readable");
-    tags.check_form().expect("whole");
+    let tags = TagVector::decode_section(bytes).expect("readable");
+    tags.validate_section().expect("whole");
     tags
 }
 
@@ -75,7 +75,7 @@ fn tags(criterion: &mut Criterion) {
         });
         criterion.bench_function(&format!("{mix}: change one tag of stored bytes and write"), |b| {
             b.iter(|| {
-                let mut tags = TagVector::read_form(black_box(&section)).expect("readable");
+                let mut tags = TagVector::decode_section(black_box(&section)).expect("readable");
                 let one = &known[TAGS / 2];
                 tags.put(TagNumber(one.number), TagValue::Int(9), one.as_of, &"lake-1".into());
                 bytes_of(&tags)

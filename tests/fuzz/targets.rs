@@ -81,9 +81,9 @@ fn snapshots() -> Vec<Vec<u8>> {
 pub fn tags(bytes: &[u8]) {
     let bytes: Arc<[u8]> = bytes.into();
     let length = bytes.len();
-    let read = TagVector::read_form(&SectionBytes::new(&bytes, 0..length));
+    let read = TagVector::decode_section(&SectionBytes::new(&bytes, 0..length));
     if let Ok(tags) = read
-        && tags.check_form().is_ok()
+        && tags.validate_section().is_ok()
     {
         assert_eq!(tags.iter().count(), tags.len());
     }
@@ -104,7 +104,7 @@ fn tag_vectors() -> Vec<Vec<u8>> {
             tags.put(TagNumber(n * 13), value, as_of, &format!("source-{}", n % 3).as_str().into());
         }
         let mut bytes = Vec::new();
-        tags.write_form(&mut bytes);
+        tags.encode_section(&mut bytes);
         bytes
     };
     [1, 40, 300].map(vector).to_vec()

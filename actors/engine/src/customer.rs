@@ -42,7 +42,7 @@ pub mod snapshot;
 pub use identity::ANONYMOUS_IDS_MAX;
 
 use crate::customer::lifecycle::StageHistory;
-use crate::customer::recommendations::{StandingOffer, StandingOffers};
+use crate::customer::recommendations::{TopRecommendation, TopRecommendations};
 use consent::Consents;
 use contact_history::ContactHistory;
 use dedupe::RecentIds;
@@ -65,7 +65,7 @@ use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::CapWindow;
 use playbook::{Derived, EventType, Playbook, Tag, TagKind, TagNumber, TagValue, Update};
-use results::TrialsWithResults;
+use results::ExperimentsWithResults;
 use section::Section;
 use std::collections::BTreeSet;
 use suppression::Refusals;
@@ -89,7 +89,7 @@ pub struct Customer {
     /// Recently received ids, for deduplication.
     pub recent: Section<RecentIds>,
     /// Current top recommendations and presented offers.
-    pub recommendations: Section<StandingOffers>,
+    pub recommendations: Section<TopRecommendations>,
     /// Number of decisions so far; makes decision ids unique.
     pub decision_count: Section<u64>,
     /// Agents' feedback on offers.
@@ -108,7 +108,7 @@ pub struct Customer {
     /// Unacknowledged billing events, and orders to other systems.
     pub billing: Section<BillingWithOrders>,
     /// Experiment outcomes and report memberships.
-    pub experiments: Section<TrialsWithResults>,
+    pub experiments: Section<ExperimentsWithResults>,
     pub overrides: Section<Overrides>,
     /// Running and past journeys.
     pub journeys: Section<Journeys>,
@@ -217,7 +217,7 @@ impl Customer {
         self.recent.remove_expired(now);
         self.refusals.forget_old(now);
         self.contacts.remove_expired(contact_retention_ms(playbook), now);
-        self.recommendations.forget_old(now);
+        self.recommendations.remove_expired(now);
         let local_now = self.local_now(playbook, now);
         let declared = |number| playbook.tags.get(&number).map(|tag| tag.derived.as_ref());
         self.derivations.remove_expired(declared, &local_now);
@@ -233,8 +233,8 @@ impl Customer {
         if self.log_chain.frames > 0 && now.ms() > self.log_chain.first_ms + log_chain::CHAIN_SPAN_MS {
             self.end_log_chain();
         }
-        if self.plans.has_old(now) {
-            self.plans.forget_old(now);
+        if self.plans.has_expired(now) {
+            self.plans.remove_expired(now);
         }
         if self.outbox.has_expired(now) {
             self.outbox.remove_expired(now);
@@ -310,9 +310,10 @@ impl Customer {
         }
     }
 
-    pub(crate) fn set_recommendation(&mut self, recommendation: StandingOffer) {
-        let is_retained = |other: &StandingOffer| {
-            other.asked_purpose != recommendation.asked_purpose && recommendation.at < other.expires_at
+    pub(crate) fn set_recommendation(&mut self, recommendation: TopRecommendation) {
+        let is_retained = |other: &TopRecommendation| {
+            other.requested_purpose != recommendation.requested_purpose
+                && recommendation.at < other.expires_at
         };
         self.recommendations.retain(is_retained);
         self.recommendations.push(recommendation);
@@ -352,7 +353,7 @@ impl Customer {
                     self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
                     self.tags.set_apart(tag.number);
                 }
-                _ => Section::unwritten(&mut self.tags).move_to(tag.number, value, as_of),
+                _ => Section::transient_mut(&mut self.tags).move_to(tag.number, value, as_of),
             }
         }
         changed

@@ -76,7 +76,7 @@ use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
 use playbook::{Playbook, TagNumber};
 
-use crate::customer::recommendations::{PresentedOffer, StandingKey, StandingOffer};
+use crate::customer::recommendations::{PresentedOffer, RecommendationKey, TopRecommendation};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::reserve::reserve;
@@ -119,7 +119,7 @@ pub struct DecisionEffects {
     /// Units of totals that the slots take.
     pub taken: Vec<TakenUnit>,
     /// The new top recommendation; `None`: unchanged.
-    pub standing: Option<StandingOffer>,
+    pub standing: Option<TopRecommendation>,
     /// The quiet time that holds back what was to be delivered.
     pub rest: Option<QuietHold>,
     /// What it found in the customer's contacts, where they are too many for the log.
@@ -465,9 +465,9 @@ fn explore_share(case: &Case<'_>, moment: &Moment) -> f64 {
 /// What is to lead a decision, and why.
 pub(crate) struct LeadingOffer<'a> {
     /// The top recommendation that stands, here or in other channels.
-    pub standing: Option<&'a StandingOffer>,
+    pub standing: Option<&'a TopRecommendation>,
     /// The same, if it may be shown here.
-    pub repeated: Option<&'a StandingOffer>,
+    pub repeated: Option<&'a TopRecommendation>,
     /// The override that puts an offer first, if it may be shown.
     pub pinned: Option<&'a Override>,
     /// The presented offer, if that is the one repeated.
@@ -479,7 +479,7 @@ pub(crate) struct LeadingOffer<'a> {
 impl<'a> LeadingOffer<'a> {
     /// In order of precedence: a pin, a presented offer, the current top recommendation, the head of a marketer's own list. All
     /// but a presented offer must pass the checks and have a positive value.
-    pub(crate) fn of(case: &Case<'a>, question: &StandingKey<'_>) -> Self {
+    pub(crate) fn of(case: &Case<'a>, question: &RecommendationKey<'_>) -> Self {
         let is_worth = |offer| arbitration::value(case, offer).is_ok_and(|value| value > 0.0);
         let may_be_shown = |id: &Name| {
             let offer = case.facts.playbook.offer(id);
@@ -488,9 +488,9 @@ impl<'a> LeadingOffer<'a> {
         let pinned = case.pins.iter().copied().find(|pin| may_be_shown(&pin.offer));
         let told = presented::find_leading(case);
         if let Some((told, scored)) =
-            told.filter(|(told, _)| pinned.is_none_or(|pin| pin.offer == told.first.offer))
+            told.filter(|(told, _)| pinned.is_none_or(|pin| pin.offer == told.original.offer))
         {
-            let first = Some(&told.first);
+            let first = Some(&told.original);
             let lead = Some(Lead::Presented(scored));
             return LeadingOffer { standing: first, repeated: first, pinned, told: Some(told), lead };
         }
@@ -516,22 +516,25 @@ impl<'a> LeadingOffer<'a> {
 }
 
 /// The request attributes that a top recommendation must match to be repeated.
-pub(crate) fn question<'a>(case: &Case<'a>) -> StandingKey<'a> {
+pub(crate) fn question<'a>(case: &Case<'a>) -> RecommendationKey<'a> {
     let facts = &case.facts;
-    StandingKey {
+    RecommendationKey {
         playbook: &facts.playbook.id,
         purpose: facts.request.purpose.as_ref(),
-        moment_mark: arbitration::moment_mark(facts),
+        context_fingerprint: arbitration::moment_mark(facts),
         now: facts.now,
     }
 }
 
 /// The current top recommendation for this request.
-pub(crate) fn standing_for<'a>(case: &Case<'a>, question: &StandingKey<'_>) -> Option<&'a StandingOffer> {
-    case.facts.customer.recommendations.iter().find(|standing| standing.answers(question))
+pub(crate) fn standing_for<'a>(
+    case: &Case<'a>,
+    question: &RecommendationKey<'_>,
+) -> Option<&'a TopRecommendation> {
+    case.facts.customer.recommendations.iter().find(|standing| standing.matches(question))
 }
 
-fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&PresentedOffer>) -> Lineage {
+fn lineage(case: &Case<'_>, standing: &TopRecommendation, told: Option<&PresentedOffer>) -> Lineage {
     let last = told.and_then(PresentedOffer::last).map(|last| (Name::clone(&last.channel), last.at));
     Lineage {
         decision_id: standing.decision_id.clone(),
@@ -541,17 +544,21 @@ fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&PresentedOff
     }
 }
 
-fn stand(question: &StandingKey<'_>, decision: &Decision, until: Timestamp) -> Option<StandingOffer> {
+fn stand(
+    question: &RecommendationKey<'_>,
+    decision: &Decision,
+    until: Timestamp,
+) -> Option<TopRecommendation> {
     let first = decision.items.first()?;
-    Some(StandingOffer {
+    Some(TopRecommendation {
         decision_id: decision.decision_id.clone(),
         offer: Name::clone(&first.offer),
         at: decision.at,
         expires_at: until,
         channel: Name::clone(&decision.channel),
         playbook: Name::clone(&decision.playbook),
-        asked_purpose: question.purpose.cloned(),
-        moment_mark: question.moment_mark,
+        requested_purpose: question.purpose.cloned(),
+        context_fingerprint: question.context_fingerprint,
         arm: decision.arm,
         shown_probability: first.shown_probability,
         plan: first.plan.clone(),

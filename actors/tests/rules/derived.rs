@@ -404,7 +404,7 @@ fn a_state_does_not_grow_with_the_history() {
             ann.record(event(round * 1000 + n, &happening, ann.now));
         }
         let mut bytes = Vec::new();
-        ann.customer().derivations.write_form(&mut bytes);
+        ann.customer().derivations.encode_section(&mut bytes);
         sizes.push(bytes.len());
     }
     let (early, late) = (sizes[3], sizes[5]);

@@ -6,7 +6,7 @@ use engine::command::Command;
 use engine::customer::alias::ALIAS_VERSION;
 use engine::customer::contact_history::ContactHistory;
 use engine::customer::fact;
-use engine::customer::plans::{Cancelled, LedgerEntry};
+use engine::customer::plans::{CancelledPlan, LedgerEntry};
 use engine::customer::section::SectionFormat;
 use engine::customer::trace::{Trace, TraceEvent, row_with_steps};
 use learning::difference::difference;
@@ -67,8 +67,9 @@ fn rows(subject: &Subject) -> Vec<(&'static str, Vec<u8>)> {
     let mut history = ContactHistory::clone(&customer.contacts);
     history.pack(0);
     let mut packed = Vec::new();
-    history.write_form(&mut packed);
-    let cancelled = Cancelled { instance: "p1".into(), at: subject.now, reason: None, by: ResponseBy::Agent };
+    history.encode_section(&mut packed);
+    let cancelled =
+        CancelledPlan { instance: "p1".into(), at: subject.now, reason: None, by: ResponseBy::Agent };
     let link = ChainLink { chain_ms: 1_000, serial: 300, index: 2 };
     vec![
         ("contact row", row_with_steps(contact, trace.steps())),

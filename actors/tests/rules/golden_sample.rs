@@ -16,7 +16,7 @@ use engine::customer::addresses::UsedAddress;
 use engine::customer::billing::Instruction;
 use engine::customer::outbox::{DeliveryState, WaitingMessage};
 use engine::customer::overrides::{Override, OverrideAction};
-use engine::customer::plans::{Cancelled, LedgerEntry};
+use engine::customer::plans::{CancelledPlan, LedgerEntry};
 use engine::customer::targets::{Amount, Target, TargetState};
 use engine::decision::PlanTerms;
 use learning::Outcomes;
@@ -93,7 +93,7 @@ pub fn with_a_past() -> Subject {
         fallback_channels: Vec::new(),
     });
     customer.hours.record(18);
-    let entry = LedgerEntry::Cancelled(Cancelled {
+    let entry = LedgerEntry::Cancelled(CancelledPlan {
         instance: "p-1".into(),
         at: ann.now,
         reason: None,
@@ -148,7 +148,12 @@ fn hold_a_plan(ann: &mut Subject) {
     customer.plans.mark_presented(&terms("p-1"), "d-1", "own");
     customer.plans.accept("d-1", "own", &ann.id, ann.now, ResponseBy::Customer);
     let (instance, at) = ("p-1".into(), ann.now.plus_ms(DAY_MS));
-    customer.plans.cancel(Cancelled { instance, at, reason: Some("moved".into()), by: ResponseBy::Agent });
+    customer.plans.cancel(CancelledPlan {
+        instance,
+        at,
+        reason: Some("moved".into()),
+        by: ResponseBy::Agent,
+    });
     customer.plans.mark_presented(&terms("p-2"), "d-2", "own");
     customer.overrides.put(Override {
         offer: "coupon".into(),

@@ -5,7 +5,9 @@ use crate::fixture::{Subject, at, playbook_of, request, response};
 use engine::command::plans::PlanCancel;
 use engine::command::respond::Response;
 use engine::command::{Command, Reply};
-use engine::customer::plans::{Issued, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_by, rates};
+use engine::customer::plans::{
+    IssuedPlan, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_from_ledger, rates,
+};
 use engine::decision::{Decision, Item, PlanTerms};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -140,7 +142,7 @@ fn shown(subject: &mut Subject) -> IssuedPlans {
 }
 
 /// The instance that counts for GB, or why none does.
-fn rated(plans: &[Issued], when: Timestamp) -> Option<Result<String, NoPlan>> {
+fn rated(plans: &[IssuedPlan], when: Timestamp) -> Option<Result<String, NoPlan>> {
     let rates: Vec<Rate<'_>> = rates(plans, when);
     let gb = rates.iter().find(|rate| &**rate.unit == "GB" && rate.line.is_none())?;
     Some(gb.plan.map(|plan| plan.terms.instance.to_string()))
@@ -310,9 +312,9 @@ fn an_accepted_plan_is_issued_once_as_presented() {
     assert_eq!((&issued.terms, issued.accepted_at, &issued.holder), (&terms, subject.now, &subject.id));
     assert_eq!(ledger.0[0].id(), *terms.instance);
     let row = ledger.0[0].to_row();
-    assert_eq!(LedgerEntry::of_row(&row).expect("readable"), ledger.0[0]);
-    assert!(LedgerEntry::of_row(&row[1..]).is_err());
-    assert_eq!(shown(&mut subject).issued, issued_by(ledger.0.clone()));
+    assert_eq!(LedgerEntry::from_row(&row).expect("readable"), ledger.0[0]);
+    assert!(LedgerEntry::from_row(&row[1..]).is_err());
+    assert_eq!(shown(&mut subject).issued, issued_from_ledger(ledger.0.clone()));
 }
 
 /// Every decision presents 13 plans, 12 of them new.
@@ -416,7 +418,7 @@ fn billing_can_determine_the_applicable_plan_at_any_time() {
     );
     assert!(matches!(ledger.cancel(&mut subject, "p-nobody", day(15)), Reply::Refused(_)));
     let plans = shown(&mut subject).issued;
-    assert_eq!(plans, issued_by(ledger.0.clone()), "the ledger tells the same");
+    assert_eq!(plans, issued_from_ledger(ledger.0.clone()), "the ledger tells the same");
     let check = |when: Timestamp, expected: Result<&PlanTerms, NoPlan>| {
         let expected = expected.map(|terms| terms.instance.to_string());
         assert_eq!(rated(&plans, when), Some(expected), "{when}");
@@ -471,7 +473,7 @@ fn what_is_let_go_is_in_the_ledger_and_the_customer_says_since_when() {
     }
     let kept = shown(&mut subject);
     let since = kept.complete_since.expect("some were let go");
-    let all = issued_by(ledger.0.clone());
+    let all = issued_from_ledger(ledger.0.clone());
     assert_eq!((kept.issued.len(), all.len()), (24, 40));
     for hours in 0..90 * 24 {
         let when = at("2026-11-10T12:00:00Z").plus_ms(hours * 3_600_000);
@@ -483,14 +485,14 @@ fn what_is_let_go_is_in_the_ledger_and_the_customer_says_since_when() {
         rated(&all, since.plus_ms(-1)).is_some_and(|plan| plan.is_ok()),
         "before it only the ledger knows"
     );
-    assert_eq!(subject.customer().plans.entered(), 40);
+    assert_eq!(subject.customer().plans.ledger_entry_count(), 40);
 }
 
-fn issued(n: u8, begins_day: i64, lasts_days: i64, cancelled_day: Option<i64>) -> Issued {
+fn issued(n: u8, begins_day: i64, lasts_days: i64, cancelled_day: Option<i64>) -> IssuedPlan {
     let day = |days: i64| Timestamp::from_ms(days * DAY_MS);
     let mut subject = light_user();
     let (_, terms) = present(&mut subject, "app");
-    Issued {
+    IssuedPlan {
         terms: PlanTerms {
             instance: format!("p-{n}").into(),
             valid_from: day(begins_day),
@@ -505,12 +507,12 @@ fn issued(n: u8, begins_day: i64, lasts_days: i64, cancelled_day: Option<i64>) -
 }
 
 /// The plainest possible account: go through time day by day and keep who counts.
-fn account(plans: &[Issued], until_day: i64) -> Vec<Option<String>> {
+fn account(plans: &[IssuedPlan], until_day: i64) -> Vec<Option<String>> {
     let day = |days: i64| Timestamp::from_ms(days * DAY_MS);
-    let mut counting: Option<&Issued> = None;
+    let mut counting: Option<&IssuedPlan> = None;
     let mut account = Vec::new();
     for now in 0..until_day {
-        let mut beginning: Vec<&Issued> = plans
+        let mut beginning: Vec<&IssuedPlan> = plans
             .iter()
             .filter(|plan| plan.begins_at() == day(now))
             .filter(|plan| plan.cancelled_at.is_none_or(|at| at > plan.begins_at()))
@@ -519,7 +521,7 @@ fn account(plans: &[Issued], until_day: i64) -> Vec<Option<String>> {
         if let Some(last) = beginning.last() {
             counting = Some(last);
         }
-        let over = |plan: &&Issued| {
+        let over = |plan: &&IssuedPlan| {
             plan.terms.valid_to <= day(now) || plan.cancelled_at.is_some_and(|at| at <= day(now))
         };
         if counting.as_ref().is_some_and(over) {
@@ -538,7 +540,7 @@ proptest! {
         drawn in prop::collection::vec((0..30i64, 1..15i64, prop::option::of(0..40i64)), 1..8),
         order in any::<u64>(),
     ) {
-        let plans: Vec<Issued> = drawn
+        let plans: Vec<IssuedPlan> = drawn
             .iter()
             .enumerate()
             .map(|(n, (begins, lasts, cancelled))| issued(n as u8, *begins, *lasts, *cancelled))
@@ -549,16 +551,16 @@ proptest! {
                 let cancelled = plan.cancelled_at.map(|at| {
                     let instance = plan.terms.instance.clone();
                     let by = ResponseBy::Agent;
-                    LedgerEntry::Cancelled(engine::customer::plans::Cancelled { instance, at, reason: None, by })
+                    LedgerEntry::Cancelled(engine::customer::plans::CancelledPlan { instance, at, reason: None, by })
                 });
-                let open = Issued { cancelled_at: None, ..plan.clone() };
+                let open = IssuedPlan { cancelled_at: None, ..plan.clone() };
                 [Some(LedgerEntry::Issued(open.clone())), cancelled, Some(LedgerEntry::Issued(open))]
             })
             .flatten()
             .collect();
         let turns = entries.len().max(1);
         entries.rotate_left((order % turns as u64) as usize);
-        let told = issued_by(entries);
+        let told = issued_from_ledger(entries);
         let rated: Vec<Option<String>> = (0..60)
             .map(|day| rated(&told, Timestamp::from_ms(day * DAY_MS)).and_then(Result::ok))
             .collect();

@@ -90,7 +90,7 @@ fn check_what_is_new(snapshot: &[u8]) {
     assert_eq!((&*plan.terms.instance, plan.terms.volume, plan.terms.price()), ("p-1", 2.3, 8.8));
     assert_eq!(plan.cancelled_at, Some(plan.accepted_at.plus_ms(DAY_MS)));
     assert_eq!(customer.plans.acceptance("d-2", "own").map(|told| told.issued), Some(false));
-    assert_eq!(customer.plans.entered(), 2);
+    assert_eq!(customer.plans.ledger_entry_count(), 2);
     let waiting: Vec<u32> = customer.outbox.waiting().map(|message| message.attempts).collect();
     assert_eq!(waiting, [1]);
     let [word] = customer.overrides.all() else { panic!("{:?}", customer.overrides) };

@@ -7,7 +7,7 @@ use crate::time::Time;
 use crate::words::{LedgerWord, NoPlanWord, Word};
 use engine::command::plans::PlanCancel;
 use engine::customer::billing::BillingState;
-use engine::customer::plans::{Issued, LedgerEntry, NoPlan, Rate};
+use engine::customer::plans::{IssuedPlan, LedgerEntry, NoPlan, Rate};
 use engine::decision::PlanTerms;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
@@ -89,7 +89,7 @@ pub struct IssuedAnswer {
 
 impl IssuedAnswer {
     /// As JSON.
-    pub fn of(issued: &Issued) -> Self {
+    pub fn of(issued: &IssuedPlan) -> Self {
         IssuedAnswer {
             plan: PlanAnswer::of(&issued.terms),
             offer: issued.terms.offer.clone(),

@@ -143,7 +143,7 @@ async fn look_by_draft(
     let look = move || {
         let snapshot = match stored {
             Some(stored) => Snapshot::check_entry(stored.snapshot)?,
-            None => Snapshot::none(),
+            None => Snapshot::empty(),
         };
         let active = as_if_active(draft, in_force, now);
         let turn = Turn { active: &active, now, before: snapshot.bytes(), units_left: &[], addresses: None };

@@ -6,7 +6,7 @@
 use actix_web::web;
 use engine::command::plans::expected_ledger_entries;
 use engine::command::{Command, Reply};
-use engine::customer::plans::{IssuedPlans, issued_by, rates};
+use engine::customer::plans::{IssuedPlans, issued_from_ledger, rates};
 use node_api::cursor::{read_scan_cursor, write_scan_cursor};
 use node_api::plan::{
     BillingAnswer, CancelAnswer, CancelQuery, LedgerEntryAnswer, LedgerPage, LedgerQuery, RateAnswer,
@@ -47,7 +47,7 @@ pub async fn rate(
     let issued = match complete_since {
         Some(since) if at < since => {
             let (_, view) = load_view(&core, &customer).await?;
-            issued_by(
+            issued_from_ledger(
                 CustomerRows::of_customer(&view)
                     .ledger(&*core.store)
                     .await?

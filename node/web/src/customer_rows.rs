@@ -95,7 +95,7 @@ impl CustomerRows {
             loop {
                 let rows = store.plans(&key(id), page.clone()).await?;
                 for row in &rows {
-                    all.push((id.clone(), LedgerEntry::of_row(&row.body)?));
+                    all.push((id.clone(), LedgerEntry::from_row(&row.body)?));
                 }
                 match rows.last().filter(|_| rows.len() >= page.rows_max) {
                     Some(last) => page.after = Some((last.at_ms, last.entry_id.clone())),

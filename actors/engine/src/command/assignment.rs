@@ -116,12 +116,12 @@ impl Customer {
         let membership = self
             .experiments
             .results
-            .places_mut()
+            .memberships_mut()
             .find(|membership| membership.kind == kind && membership.id == *id);
         if let Some(membership) =
             membership.filter(|membership| presented > 0 && membership.count(OFFERED) == 0)
         {
-            counts.push(membership.credit(ReportOutcome::of(&OFFERED.into())));
+            counts.push(membership.credit(ReportOutcome::new(&OFFERED.into())));
         }
         counts
     }
@@ -194,9 +194,13 @@ impl Customer {
         if *assignment.group != *OPTIMISED {
             assignment
         } else if is_in_run_control(&run_round.run, control_buckets, self.id()) {
-            AssignedGroup { group: RUN_CONTROL.into(), chance: assignment.chance * share, ..assignment }
+            AssignedGroup {
+                group: RUN_CONTROL.into(),
+                probability: assignment.probability * share,
+                ..assignment
+            }
         } else {
-            AssignedGroup { chance: assignment.chance * (1.0 - share), ..assignment }
+            AssignedGroup { probability: assignment.probability * (1.0 - share), ..assignment }
         }
     }
 
@@ -265,7 +269,7 @@ impl Customer {
         for holdout in &holdouts {
             if !self.experiments.results.has_diverged(&holdout.id) {
                 groups.extend(self.holdout_group(holdout, &holdouts).filter(|_| holdout.matches.is_some()));
-                self.experiments.results.diverge(&holdout.id, self.products.iter());
+                self.experiments.results.record_divergence(&holdout.id, self.products.iter());
             }
         }
         self.record_exposures(&groups, channel, turn.now, turn)
@@ -314,13 +318,13 @@ impl Customer {
             playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none()).collect();
         let mut counts = Vec::new();
         for holdout in &universal {
-            if self.experiments.results.is_assigned_for_good(&holdout.id) {
+            if self.experiments.results.is_assignment_final(&holdout.id) {
                 continue;
             }
             let Some(group) = self.holdout_group(holdout, &universal) else { continue };
             if self.experiments.results.group(ReportKind::Experiment, &holdout.id).is_some() {
                 // The customer was treated or held out under the earlier assignment rule.
-                self.experiments.results.diverge(&holdout.id, self.products.iter());
+                self.experiments.results.record_divergence(&holdout.id, self.products.iter());
             }
             let (segments, channel) = (self.segments(turn), Name::default());
             counts.extend(
@@ -357,7 +361,7 @@ impl Customer {
         let is_new = groups.iter().any(|group| self.experiments.results.is_new(group));
         let segments = if is_new { self.segments(turn) } else { Vec::new() };
         let context = exposure_context(at, channel, &segments, &turn.active.playbook);
-        groups.iter().flat_map(|group| self.experiments.results.come(group, context)).collect()
+        groups.iter().flat_map(|group| self.experiments.results.expose(group, context)).collect()
     }
 
     /// The customer's groups for an offer, its campaign and its use case: `fixed_group` if given, otherwise as their holdouts assign.

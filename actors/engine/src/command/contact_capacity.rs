@@ -6,7 +6,7 @@
 use crate::command::outcome::Turn;
 use crate::customer::contact_history::ContactEntry;
 use crate::customer::journey::Journeys;
-use crate::customer::recommendations::StandingOffer;
+use crate::customer::recommendations::TopRecommendation;
 use crate::customer::{Customer, window_retention_ms};
 use crate::decision::contact_policy::counts;
 use crate::decision::totals::is_total;
@@ -43,7 +43,7 @@ impl Customer {
 /// The state that determines which contacts are still needed.
 struct ContactRetention<'a> {
     playbook: &'a Playbook,
-    recommendations: &'a [StandingOffer],
+    recommendations: &'a [TopRecommendation],
     journeys: &'a Journeys,
     now: Timestamp,
 }

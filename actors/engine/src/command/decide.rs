@@ -6,7 +6,7 @@ use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::ContactHistory;
 use crate::customer::dedupe::{FingerprintMatch, IdHash};
-use crate::customer::snapshot::logged::read_by_decision;
+use crate::customer::snapshot::logged::decision_inputs;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::experiment_states;
@@ -176,8 +176,9 @@ impl Customer {
             .body
             .with_some("state", self.repeats_offer(pending, &decision).then_some("repeated"));
         let window_ms = playbook.objective.window_ms().unwrap_or(0);
-        let trial = trial
-            .filter(|trial| self.experiments.results.open_trials.begin(&trial.offer, turn.now, window_ms));
+        let trial = trial.filter(|trial| {
+            self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)
+        });
         if let Some(trial) = &trial {
             let group = if trial.is_treated { "treated" } else { "untreated" };
             decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
@@ -188,7 +189,7 @@ impl Customer {
         let logged = LoggedDecision {
             decision: Arc::clone(&decision),
             request,
-            snapshot: read_by_decision(before, contact_summary.as_ref()),
+            snapshot: decision_inputs(before, contact_summary.as_ref()),
             learning_since: turn.active.learning_since,
             evidence: env.priors.evidence().cloned(),
             left: env.left,

@@ -18,8 +18,8 @@ use crate::customer::orders::Orders;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Overrides;
 use crate::customer::plans::Plans;
-use crate::customer::recommendations::{PresentedOffer, StandingOffer};
-use crate::customer::results::Results;
+use crate::customer::recommendations::{PresentedOffer, TopRecommendation};
+use crate::customer::results::ReportMemberships;
 use crate::customer::suppression::Refusals;
 use crate::customer::targets::Targets;
 use crate::customer::trace::Trace;
@@ -65,7 +65,7 @@ pub struct ExportState {
     pub recent: RecentIds,
     /// Current top recommendations.
     #[serde(rename = "standing")]
-    pub recommendations: Vec<StandingOffer>,
+    pub recommendations: Vec<TopRecommendation>,
     /// Presented offers whose response window is open.
     #[serde(rename = "told", skip_serializing_if = "Vec::is_empty")]
     pub presented: Vec<PresentedOffer>,
@@ -90,8 +90,8 @@ pub struct ExportState {
     /// Outcome counts per experiment.
     pub trials: Trials,
     /// The customer's exposures and groups in reports.
-    #[serde(skip_serializing_if = "Results::is_empty")]
-    pub results: Results,
+    #[serde(skip_serializing_if = "ReportMemberships::is_empty")]
+    pub results: ReportMemberships,
     pub overrides: Overrides,
     /// Active and past journeys.
     pub journeys: Journeys,

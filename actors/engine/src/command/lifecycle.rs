@@ -9,7 +9,7 @@ impl Customer {
     /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
     pub(super) fn advance_lifecycle(&mut self, event: Option<&str>, applied_event: &AppliedEvent<'_>) {
         // Transitions may depend on model scores, and models on the stage.
-        self.score_again(applied_event.playbook, applied_event.local_now.now);
+        self.rescore(applied_event.playbook, applied_event.local_now.now);
         let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
         let before = self.lifecycle.stage();
         if before.is_none() {
@@ -45,7 +45,7 @@ impl Customer {
             }
         }
         self.write_stage_tag(lifecycle, applied_event.playbook);
-        self.score_again(applied_event.playbook, applied_event.local_now.now);
+        self.rescore(applied_event.playbook, applied_event.local_now.now);
     }
 
     /// Sets the stage from an external source.

@@ -111,7 +111,7 @@ impl Customer {
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let impression_channel = || self.impressions.only_channel(&offer.id).cloned();
         let presented =
-            self.recommendations.presented(turn.now).find(|presented| presented.first.offer == offer.id);
+            self.recommendations.presented(turn.now).find(|presented| presented.original.offer == offer.id);
         let cause = OrderCause {
             key: format!("{decision_id}\n{}", offer.id),
             offer: Some(offer),

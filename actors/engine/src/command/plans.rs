@@ -6,7 +6,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::check_timestamp;
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
-use crate::customer::plans::{Acceptance, Cancelled, IssuedPlans, LedgerEntry, OfferedPlan};
+use crate::customer::plans::{Acceptance, CancelledPlan, IssuedPlans, LedgerEntry, OfferedPlan};
 use crate::customer::snapshot::Snapshot;
 use crate::decision::Decision;
 use playbook::Playbook;
@@ -32,7 +32,7 @@ pub struct PlanCancel {
 
 impl Customer {
     pub(super) fn on_plans(&self) -> Outcome {
-        let own_plans = self.plans.issued().iter().filter(|plan| self.answers_for(&plan.holder));
+        let own_plans = self.plans.issued().iter().filter(|plan| self.owns_id(&plan.holder));
         let view = IssuedPlans {
             issued: own_plans.cloned().collect(),
             complete_since: self.plans.complete_since(),
@@ -47,13 +47,13 @@ impl Customer {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
         let issued = self.plans.issued().iter().find(|plan| plan.terms.instance == cancel.instance);
-        if !issued.is_some_and(|plan| self.answers_for(&plan.holder)) {
+        if !issued.is_some_and(|plan| self.owns_id(&plan.holder)) {
             let detail = format!("no plan {} was issued to this customer", cancel.instance);
             return Outcome::refused("unknown_plan", detail);
         }
         let (instance, reason) = (Name::clone(&cancel.instance), cancel.reason.clone());
         let mut plans = (*self.plans).clone();
-        let Some(entry) = plans.cancel(Cancelled { instance, at, reason, by: cancel.by }) else {
+        let Some(entry) = plans.cancel(CancelledPlan { instance, at, reason, by: cancel.by }) else {
             return Outcome::unchanged(Reply::PlanCancelled { applied: false });
         };
         if self.is_billing_behind(&turn.active.playbook) {
@@ -82,7 +82,7 @@ impl Customer {
         }
         let (recommendations, contacts) = (&self.recommendations, &self.contacts);
         let is_current = |offered: &OfferedPlan| {
-            let presented = recommendations.presented(decision.at).map(|offer| &offer.first);
+            let presented = recommendations.presented(decision.at).map(|offer| &offer.original);
             let mut plans = recommendations
                 .iter()
                 .chain(presented)
@@ -135,9 +135,9 @@ impl Customer {
 pub fn expected_ledger_entries(id: &CustomerId, stored: &Arc<[u8]>) -> Result<u64, Unreadable> {
     let snapshot = Snapshot::check_entry(Arc::clone(stored))?;
     match StoredEntry::open(id, &snapshot) {
-        StoredEntry::Customer(customer) => Ok(customer.plans.entered()),
+        StoredEntry::Customer(customer) => Ok(customer.plans.ledger_entry_count()),
         StoredEntry::Alias(alias) => match alias.pre_merge_state() {
-            Some(bytes) => Ok(Customer::decode(id, bytes)?.plans.entered()),
+            Some(bytes) => Ok(Customer::decode(id, bytes)?.plans.ledger_entry_count()),
             None => Ok(0),
         },
     }

@@ -6,7 +6,7 @@
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::recommendations::{ChannelPresentation, PresentedOffer, StandingOffer};
+use crate::customer::recommendations::{ChannelPresentation, PresentedOffer, TopRecommendation};
 use crate::customer::suppression::Subject;
 use playbook::arms::Arm;
 use playbook::base::decision_request::Direction;
@@ -38,13 +38,18 @@ impl Customer {
         match response.kind {
             Accepted | Rejected | Ignored => {
                 let decision_id = self.response_decision_id(response, target);
-                let plan = decision_id.and_then(|decision| self.plans.presented_by(decision, offer));
+                let plan = decision_id.and_then(|decision| self.plans.presented_terms(decision, offer));
                 let plan = plan.map(|plan| Name::clone(&plan.instance));
                 let is_same_plan = |presented: &PresentedOffer| {
-                    presented.first.plan.as_ref().is_some_and(|terms| Some(&terms.instance) == plan.as_ref())
+                    presented
+                        .original
+                        .plan
+                        .as_ref()
+                        .is_some_and(|terms| Some(&terms.instance) == plan.as_ref())
                 };
-                let is_answered =
-                    |presented: &PresentedOffer| presented.first.offer == *offer || is_same_plan(presented);
+                let is_answered = |presented: &PresentedOffer| {
+                    presented.original.offer == *offer || is_same_plan(presented)
+                };
                 if self.recommendations.presented(turn.now).any(is_answered) {
                     self.recommendations.end(is_answered);
                 }
@@ -55,7 +60,7 @@ impl Customer {
                     .filter(|contact| !contact.holds_slot())
                     .map(|contact| Name::clone(&contact.channel));
                 if let Some(channel) = failed_channel.filter(|_| self.recommendations.has_presented(offer)) {
-                    self.recommendations.take_back(offer, &channel);
+                    self.recommendations.retract(offer, &channel);
                 }
             }
             Sent | Delivered | Seen | Clicked => {
@@ -84,40 +89,40 @@ impl Customer {
         let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
         let source = self.channel_presentation(response, target, turn)?;
         let mut existing =
-            self.recommendations.presented(turn.now).filter(|presented| presented.first.offer == *offer);
+            self.recommendations.presented(turn.now).filter(|presented| presented.original.offer == *offer);
         if existing.any(|presented| {
             presented
-                .presented_by(&source.presentation.channel)
+                .presented_at(&source.presentation.channel)
                 .is_some_and(|at| at >= source.presentation.at)
         }) {
             return None;
         }
         let window = self.response_window(response, target, playbook)?;
-        let plan = self.plans.presented_by(&source.decision_id, offer).cloned();
+        let plan = self.plans.presented_terms(&source.decision_id, offer).cloned();
         let until = plan.as_ref().map_or(window.until, |plan| window.until.min(plan.accept_until));
         if turn.now >= until || self.has_responded(offer, window.from) {
             return None;
         }
-        let instance = |recommendation: &StandingOffer| {
+        let instance = |recommendation: &TopRecommendation| {
             recommendation.plan.as_ref().map(|plan| Name::clone(&plan.instance))
         };
         let presented_instance = plan.as_ref().map(|plan| Name::clone(&plan.instance));
-        let is_repeated = |recommendation: &&StandingOffer| {
+        let is_repeated = |recommendation: &&TopRecommendation| {
             recommendation.offer == *offer
                 && recommendation.at <= window.from
                 && instance(recommendation) == presented_instance
         };
         let original = match self.recommendations.iter().find(is_repeated) {
-            Some(original) => StandingOffer { expires_at: until, ..original.clone() },
-            None => StandingOffer {
+            Some(original) => TopRecommendation { expires_at: until, ..original.clone() },
+            None => TopRecommendation {
                 decision_id: source.decision_id,
                 offer: Name::clone(offer),
                 at: window.from,
                 expires_at: until,
                 channel: Name::clone(&source.presentation.channel),
                 playbook: Name::clone(&playbook.id),
-                asked_purpose: None,
-                moment_mark: 0,
+                requested_purpose: None,
+                context_fingerprint: 0,
                 arm: Arm::Optimised,
                 shown_probability: 1.0,
                 plan,
@@ -125,7 +130,7 @@ impl Customer {
         };
         let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| original.plan.is_none());
         let presented = PresentedOffer {
-            first: original,
+            original,
             presentations: vec![source.presentation],
             price,
             holds_unit: source.holds_unit,

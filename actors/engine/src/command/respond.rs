@@ -16,7 +16,7 @@ use crate::customer::fact::{Fact, FactKind};
 use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
 use crate::customer::plans::{Acceptance, LedgerEntry};
-use crate::customer::recommendations::StandingOffer;
+use crate::customer::recommendations::TopRecommendation;
 use crate::customer::suppression::{Subject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
@@ -398,7 +398,8 @@ impl Customer {
             return Ok(ResponseTarget { contact: Some(contact.id.clone()), subject });
         }
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
-        let is_same_decision = |recommendation: &&StandingOffer| recommendation.decision_id == decision_id;
+        let is_same_decision =
+            |recommendation: &&TopRecommendation| recommendation.decision_id == decision_id;
         let top_offer =
             self.recommendations.iter().find(is_same_decision).map(|recommendation| &recommendation.offer);
         let from_state = top_offer.filter(|offer| {

@@ -4,7 +4,7 @@
 
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::recommendations::StandingOffer;
+use crate::customer::recommendations::TopRecommendation;
 use crate::decision::log::LoggedDecision;
 use playbook::Playbook;
 use playbook::base::decision_request::{Delivery, Direction};
@@ -82,7 +82,7 @@ impl Customer {
 
     /// How an offer without a contact was presented, according to the decision log or else the customer's state.
     pub(super) fn presentation(&self, response: &Response) -> Option<Presentation> {
-        let is_same_decision = |recommendation: &&StandingOffer| {
+        let is_same_decision = |recommendation: &&TopRecommendation| {
             Some(&recommendation.decision_id) == response.decision_id.as_ref()
         };
         let recommendation = self.recommendations.iter().find(is_same_decision);

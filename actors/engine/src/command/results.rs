@@ -12,7 +12,7 @@ use crate::command::respond::Response;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact, MESSAGE};
 use crate::customer::fact::{Fact, FactFields};
-use crate::customer::results::{CountedPlace, LISTED, ReportKind, ReportOutcome};
+use crate::customer::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::Marketing;
 use crate::decision::{Basis, arbitration};
@@ -94,7 +94,7 @@ impl Customer {
         for stage in &stages {
             let sent = message.filter(|_| **stage == *"sent");
             let cost = sent.map_or(0.0, |message| Charge::from_contact(message, playbook).cost);
-            let report_outcome = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::of(stage) };
+            let report_outcome = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::new(stage) };
             counts.extend(self.credit_response(context, report_outcome, turn));
         }
         if is_counted {
@@ -107,7 +107,7 @@ impl Customer {
             let metric = response.kind.word().into();
             counts.extend(self.credit_response(
                 context,
-                ReportOutcome { worth, ..ReportOutcome::of(&metric) },
+                ReportOutcome { worth, ..ReportOutcome::new(&metric) },
                 turn,
             ));
             let amount =
@@ -116,7 +116,7 @@ impl Customer {
                 let metric = format!("kpi:{}", playbook.kpi).into();
                 counts.extend(self.credit_response(
                     context,
-                    ReportOutcome { amount, ..ReportOutcome::of(&metric) },
+                    ReportOutcome { amount, ..ReportOutcome::new(&metric) },
                     turn,
                 ));
             }
@@ -155,7 +155,7 @@ impl Customer {
         let step = context.origin.and_then(Origin::step).filter(|_| context.offer.is_none());
         let subject =
             step.map_or_else(|| Name::clone(context.id), |(journey, step)| step_key(journey, step).into());
-        let is_credited = |membership: &&mut CountedPlace| match membership.kind {
+        let is_credited = |membership: &&mut ReportMembership| match membership.kind {
             // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
             ReportKind::Experiment if playbook.holdouts.iter().any(|holdout| holdout.id == membership.id) => {
                 holdouts.contains(&&membership.id)
@@ -166,7 +166,7 @@ impl Customer {
                     .experiments
                     .iter()
                     .find(|candidate| *candidate.id == *experiment && candidate.is_content_test());
-                membership.observes(context.at, window_ms)
+                membership.is_in_window(context.at, window_ms)
                     && [presented_at, context.at].into_iter().all(|at| is_in_phase(membership, at, turn))
                     && content_test
                         .is_none_or(|test| test.arms.iter().any(|arm| arm.content.contains_key(&subject)))
@@ -175,13 +175,13 @@ impl Customer {
             ReportKind::Campaign if membership.offer.is_some() => {
                 context.origin.is_none()
                     && membership.offer.as_ref() == Some(context.id)
-                    && membership.observes(presented_at, i64::MAX)
+                    && membership.is_in_window(presented_at, i64::MAX)
             }
             kind => reports.contains(&(kind, &membership.id)),
         };
         let mut counts = Vec::new();
         let mut credit =
-            |membership: &mut CountedPlace| {
+            |membership: &mut ReportMembership| {
                 // Costs are set against the gains of the same window.
                 if report_outcome.worth == 0.0 || context.at.since_ms(membership.since) <= window_ms {
                     return counts.push(membership.credit(report_outcome));
@@ -190,13 +190,15 @@ impl Customer {
                 let late = LATE_COST.into();
                 counts.push(membership.credit(ReportOutcome {
                     amount: Some(-report_outcome.worth),
-                    ..ReportOutcome::of(&late)
+                    ..ReportOutcome::new(&late)
                 }));
             };
-        if let Some(membership) = run.and_then(|run_round| self.experiments.results.place_in_run(run_round)) {
+        if let Some(membership) =
+            run.and_then(|run_round| self.experiments.results.run_membership_mut(run_round))
+        {
             credit(membership);
         }
-        self.experiments.results.places_mut().filter(is_credited).for_each(credit);
+        self.experiments.results.memberships_mut().filter(is_credited).for_each(credit);
         counts.extend(self.experiments.results.credit_programme(
             &holdouts,
             days(context.at, turn),
@@ -229,13 +231,13 @@ impl Customer {
             }
             let (metric, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
             let report_outcome =
-                ReportOutcome { what: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
+                ReportOutcome { metric: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
             let mut counts = self.assign_universal_holdouts(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
                 let results = &mut self.experiments.results;
-                let observing = results.places_mut().filter(|membership| {
-                    membership.observes(applied_event.at, rule.within_ms)
+                let observing = results.memberships_mut().filter(|membership| {
+                    membership.is_in_window(applied_event.at, rule.within_ms)
                         && is_in_phase(membership, applied_event.at, turn)
                 });
                 counts.extend(observing.map(|membership| membership.credit(report_outcome)));
@@ -268,10 +270,10 @@ impl Customer {
             return Vec::new();
         }
         let metric = format!("goal:{goal}").into();
-        let memberships = self.experiments.results.places_mut();
+        let memberships = self.experiments.results.memberships_mut();
         let journey_memberships = memberships
             .filter(|membership| membership.kind == ReportKind::Journey && membership.id == *journey);
-        journey_memberships.map(|membership| membership.credit(ReportOutcome::of(&metric))).collect()
+        journey_memberships.map(|membership| membership.credit(ReportOutcome::new(&metric))).collect()
     }
 
     /// An offer's value in the active KPI.
@@ -304,7 +306,7 @@ fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
 }
 
 /// Whether `at` lies in the membership's experiment phase. Always true for other reports.
-fn is_in_phase(membership: &CountedPlace, at: Timestamp, turn: Turn<'_>) -> bool {
+fn is_in_phase(membership: &ReportMembership, at: Timestamp, turn: Turn<'_>) -> bool {
     membership.kind != ReportKind::Experiment
         || turn.active.phases.includes(&membership.id, at)
         || turn.active.playbook.holdouts.iter().any(|holdout| holdout.id == membership.id)

@@ -8,7 +8,7 @@ use crate::customer::journey::{JourneyInstance, MissedJourney};
 use crate::customer::orders::Order;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Override;
-use crate::customer::recommendations::{ChannelPresentation, StandingOffer};
+use crate::customer::recommendations::{ChannelPresentation, TopRecommendation};
 use crate::customer::suppression::Suppressed;
 use crate::customer::tags::TagEntry;
 use crate::customer::trace::{TraceEvent, TraceStep};
@@ -252,15 +252,15 @@ impl Customer {
 
     /// The unanswered top recommendations, with when and where they were presented.
     fn open_decisions(&self, now: Timestamp, title: impl Fn(&str) -> Option<Name>) -> Vec<OpenDecision> {
-        let is_shown = |recommendation: &&StandingOffer| {
+        let is_shown = |recommendation: &&TopRecommendation| {
             now < recommendation.expires_at && !self.recommendations.has_presented(&recommendation.offer)
         };
         let shown =
             self.recommendations.iter().filter(is_shown).map(|recommendation| (recommendation, Vec::new()));
         let presented =
-            self.recommendations.presented(now).map(|offer| (&offer.first, offer.presentations.clone()));
+            self.recommendations.presented(now).map(|offer| (&offer.original, offer.presentations.clone()));
         let open =
-            |(recommendation, presentations): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
+            |(recommendation, presentations): (&TopRecommendation, Vec<ChannelPresentation>)| OpenDecision {
                 title: title(&recommendation.offer),
                 presentations,
                 decision_id: recommendation.decision_id.clone(),

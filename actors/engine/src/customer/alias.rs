@@ -56,7 +56,7 @@ impl Alias {
     pub(crate) fn encode(&self) -> Snapshot {
         let mut bytes = vec![ALIAS_VERSION];
         msgpack::write(&mut bytes, self);
-        Snapshot::of_alias(bytes)
+        Snapshot::from_alias(bytes)
     }
 
     /// A customer frozen for a merge keeps its timer, which completes the merge when it fires. Other aliases have no timer.

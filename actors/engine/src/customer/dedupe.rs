@@ -123,7 +123,9 @@ impl RecentHashes {
 
     fn drop_oldest(&mut self) {
         match &mut self.stored {
-            Some(stored) if !stored.is_empty() => *stored = stored.part(size_of::<HashBytes>()..stored.len()),
+            Some(stored) if !stored.is_empty() => {
+                *stored = stored.slice(size_of::<HashBytes>()..stored.len())
+            }
             _ => _ = self.added.remove(0),
         }
         if let Some((_, first)) = self.hours.first_mut() {
@@ -163,20 +165,20 @@ impl RecentHashes {
 
 /// The event ring, the response ring, then the answered requests.
 impl SectionFormat for RecentIds {
-    fn write_form(&self, out: &mut Vec<u8>) {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         self.events.write(out);
         self.responses.write(out);
         Section::write(&self.answered, out);
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = SectionReader::new(section, "recent ids");
         let events = RecentHashes::read(&mut input)?;
         let responses = RecentHashes::read(&mut input)?;
-        Ok(RecentIds { events, responses, answered: Section::stored(input.rest()) })
+        Ok(RecentIds { events, responses, answered: Section::from_stored(input.rest()) })
     }
 
-    fn check_form(&self) -> Result<(), Unreadable> {
+    fn validate_section(&self) -> Result<(), Unreadable> {
         Section::check(&self.answered)
     }
 }

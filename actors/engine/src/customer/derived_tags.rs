@@ -476,18 +476,18 @@ impl DerivationState {
 
 /// The per-tag states, each decoded lazily, followed by the tombstones.
 impl SectionFormat for Derivations {
-    fn write_form(&self, out: &mut Vec<u8>) {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         self.states.write(out);
         Section::write(&self.tombstones, out);
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = SectionReader::new(section, "derivations");
         let states = ByTag::read(&mut input)?;
-        Ok(Derivations { states, tombstones: Section::stored(input.rest()) })
+        Ok(Derivations { states, tombstones: Section::from_stored(input.rest()) })
     }
 
-    fn check_form(&self) -> Result<(), Unreadable> {
+    fn validate_section(&self) -> Result<(), Unreadable> {
         self.states.check()?;
         Section::check(&self.tombstones)
     }

@@ -59,14 +59,14 @@ impl Feedback {
 
 /// The feedback, followed by the trace unless it is empty.
 impl SectionFormat for Feedback {
-    fn write_form(&self, out: &mut Vec<u8>) {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         msgpack::write(out, &self.entries);
         if !self.trace.is_empty() {
             msgpack::write(out, &self.trace);
         }
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(section);
         let entries = Vec::deserialize(&mut input).map_err(|error| Unreadable::new("feedback", error))?;
         // The trace is informational, so it may be missing or in an unknown format.
@@ -84,7 +84,7 @@ mod tests {
     fn read(bytes: Vec<u8>) -> Feedback {
         let snapshot: Arc<[u8]> = bytes.into();
         let end = snapshot.len();
-        Feedback::read_form(&SectionBytes::new(&snapshot, 0..end)).expect("readable")
+        Feedback::decode_section(&SectionBytes::new(&snapshot, 0..end)).expect("readable")
     }
 
     #[test]
@@ -95,7 +95,7 @@ mod tests {
         feedback.record(entry.clone());
         feedback.trace.note("c-1", TraceEvent::GivenUp, at, Some("too late"));
         let mut encoded = Vec::new();
-        feedback.write_form(&mut encoded);
+        feedback.encode_section(&mut encoded);
         assert_eq!(read(encoded.clone()), feedback);
         let legacy_entries: Vec<AgentFeedback> = rmp_serde::from_slice(&encoded).expect("readable");
         assert_eq!(legacy_entries, std::slice::from_ref(&entry));

@@ -50,7 +50,7 @@ impl Customer {
             self.derivations.remove(*number);
             self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
             self.record_tag_change(*number, playbook);
-            self.score_again(playbook, now);
+            self.rescore(playbook, now);
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::customer::billing::Billing;
 use crate::customer::journey::JourneyInstance;
-use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
+use crate::customer::section::{SectionBytes, SectionFormat, read_with_extension};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -231,16 +231,16 @@ impl DerefMut for BillingWithOrders {
 }
 
 impl SectionFormat for BillingWithOrders {
-    fn write_form(&self, out: &mut Vec<u8>) {
-        self.billing.write_form(out);
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.billing.encode_section(out);
         if !self.orders.0.is_empty() {
             // Named fields, so that later releases can add some.
             msgpack::write_named(out, &self.orders);
         }
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let (billing, orders) = read_with_addition(section, ["billing", "orders"])?;
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let (billing, orders) = read_with_extension(section, ["billing", "orders"])?;
         Ok(BillingWithOrders { billing, orders })
     }
 }
@@ -278,18 +278,18 @@ mod tests {
     fn read(bytes: Vec<u8>) -> Result<BillingWithOrders, Unreadable> {
         let snapshot: Arc<[u8]> = bytes.into();
         let end = snapshot.len();
-        BillingWithOrders::read_form(&SectionBytes::new(&snapshot, 0..end))
+        BillingWithOrders::decode_section(&SectionBytes::new(&snapshot, 0..end))
     }
 
     #[test]
     fn nodes_of_two_releases_read_each_others_instructions() {
         let mut section = BillingWithOrders::default();
         let mut legacy_bytes = Vec::new();
-        Billing::default().write_form(&mut legacy_bytes);
+        Billing::default().encode_section(&mut legacy_bytes);
         assert_eq!(read(legacy_bytes.clone()), Ok(section.clone()), "as an earlier release wrote it");
         section.orders.add(order("o-1", OrderState::Waiting));
         let mut bytes = Vec::new();
-        section.write_form(&mut bytes);
+        section.encode_section(&mut bytes);
         assert_eq!(read(bytes.clone()), Ok(section));
         let legacy: Billing = rmp_serde::from_slice(&bytes).expect("an earlier release reads it");
         assert_eq!(legacy, Billing::default());

@@ -29,12 +29,12 @@ impl<'a> SectionReader<'a> {
     pub fn take_slice(&mut self, length: usize) -> Result<SectionBytes, Unreadable> {
         let start = self.offset;
         self.take(length)?;
-        Ok(self.section.part(start..self.offset))
+        Ok(self.section.slice(start..self.offset))
     }
 
     /// Everything that is left, to be decoded later.
     pub fn rest(&self) -> SectionBytes {
-        self.section.part(self.offset..self.section.len())
+        self.section.slice(self.offset..self.section.len())
     }
 
     pub fn unsigned(&mut self) -> Result<u64, Unreadable> {

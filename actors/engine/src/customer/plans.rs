@@ -29,12 +29,14 @@ const LATE_ACCEPTANCE_MS: i64 = 7 * DAY_MS;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Plans {
-    told: Vec<OfferedPlan>,
+    #[serde(rename = "told")]
+    presented: Vec<OfferedPlan>,
     /// Sorted by start time and name.
-    issued: Vec<Issued>,
+    issued: Vec<IssuedPlan>,
     /// Entries written to the ledger under the customer's own id.
-    entered: u64,
-    /// Some plans that ended before this are no longer here.
+    #[serde(rename = "entered")]
+    ledger_entry_count: u64,
+    /// Some plans that ended before this time have been evicted.
     complete_since: Option<Timestamp>,
 }
 
@@ -48,24 +50,24 @@ pub(crate) struct OfferedPlan {
 
 /// A plan that was accepted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Issued {
+pub struct IssuedPlan {
     pub terms: PlanTerms,
-    /// The id of the customer it was issued to, as it was then.
+    /// The customer's id at the time of issue.
     pub holder: CustomerId,
     pub accepted_at: Timestamp,
-    /// Who reported the acceptance.
+    /// The party that reported the acceptance.
     pub by: ResponseBy,
     pub cancelled_at: Option<Timestamp>,
 }
 
-/// Plans issued to a customer, as it shows them.
+/// A view of a customer's issued plans.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct IssuedPlans {
-    /// In the order of their beginnings.
-    pub issued: Vec<Issued>,
-    /// Since when they are complete; `None`: from the beginning.
+    /// Sorted by start time.
+    pub issued: Vec<IssuedPlan>,
+    /// The time from which the list is complete, or `None` if nothing has been evicted.
     pub complete_since: Option<Timestamp>,
-    /// How far billing is behind.
+    /// The customer's billing backlog.
     #[serde(default)]
     pub billing: BillingState,
 }
@@ -73,20 +75,20 @@ pub struct IssuedPlans {
 /// An entry in the ledger. Entries are written once and never changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum LedgerEntry {
-    /// A plan was issued: it is to be rated by.
-    Issued(Issued),
-    /// A plan was cancelled: it is not to be rated by any more.
-    Cancelled(Cancelled),
+    /// A plan was issued, and applies to rating.
+    Issued(IssuedPlan),
+    /// A plan was cancelled, and no longer applies.
+    Cancelled(CancelledPlan),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Cancelled {
-    /// The plan.
+pub struct CancelledPlan {
+    /// The plan's instance id.
     pub instance: Name,
-    /// From when on.
+    /// The effective time.
     pub at: Timestamp,
     pub reason: Option<Name>,
-    /// Who reported the cancellation.
+    /// The party that reported the cancellation.
     pub by: ResponseBy,
 }
 
@@ -97,7 +99,7 @@ pub struct Acceptance {
     pub instance: Option<Name>,
     /// Whether the plan is issued, now or before.
     pub issued: bool,
-    /// Why it is not: `too_late`, `not_told`, `too_many_plans` or `billing_behind`.
+    /// The reason if it was not issued: `too_late`, `not_told`, `too_many_plans` or `billing_behind`.
     #[serde(deserialize_with = "playbook::base::word::known_if_any")]
     pub reason: Option<playbook::base::word::Word>,
 }
@@ -105,29 +107,31 @@ pub struct Acceptance {
 /// The plan that applies to one unit and line at a given time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rate<'a> {
-    /// What is counted.
+    /// The unit of usage.
     pub unit: &'a Name,
-    /// On which line; `None`: on any that has no plan of its own.
+    /// `None` covers every line without a plan of its own.
     pub line: Option<&'a Name>,
     /// The plan, or why none applies.
-    pub plan: Result<&'a Issued, NoPlan>,
+    pub plan: Result<&'a IssuedPlan, NoPlan>,
 }
 
-/// Why no plan counts.
+/// The reason why no plan applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoPlan {
-    /// The first one begins then.
+    /// The first plan starts at this time.
     NotBegun(Timestamp),
-    /// The last one's time ended then.
+    /// The last plan expired at this time.
     Expired(Timestamp),
-    /// The last one was cancelled then.
+    /// The last plan was cancelled at this time.
     Cancelled(Timestamp),
 }
 
 impl OfferedPlan {
     /// The (decision, offer) pairs that presented it.
     pub(crate) fn presentations(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.decisions.iter().map(|one| one.split_once('\n').unwrap_or((one, &self.terms.offer)))
+        self.decisions
+            .iter()
+            .map(|presentation| presentation.split_once('\n').unwrap_or((presentation, &self.terms.offer)))
     }
 }
 
@@ -140,7 +144,7 @@ impl LedgerEntry {
         }
     }
 
-    /// When it happened.
+    /// The time of the acceptance or cancellation.
     pub fn at(&self) -> Timestamp {
         match self {
             LedgerEntry::Issued(issued) => issued.accepted_at,
@@ -153,16 +157,16 @@ impl LedgerEntry {
         msgpack::to_vec_named(self)
     }
 
-    /// Reads a row.
+    /// Decodes a ledger row.
     ///
     /// # Errors
-    /// [`Unreadable`] when it is damaged or of a newer version.
-    pub fn of_row(row: &[u8]) -> Result<Self, Unreadable> {
+    /// [`Unreadable`] if the row is corrupt or from a newer version.
+    pub fn from_row(row: &[u8]) -> Result<Self, Unreadable> {
         msgpack::from_slice(row).map_err(|error| Unreadable::new("entry in the ledger of plans", error))
     }
 }
 
-impl Issued {
+impl IssuedPlan {
     /// The start of validity, never before the acceptance.
     pub fn begins_at(&self) -> Timestamp {
         self.terms.valid_from.max(self.accepted_at)
@@ -183,19 +187,19 @@ impl Issued {
     }
 
     fn cancel(&mut self, at: Timestamp) {
-        self.cancelled_at = Some(self.cancelled_at.map_or(at, |known| known.min(at)));
+        self.cancelled_at = Some(self.cancelled_at.map_or(at, |existing| existing.min(at)));
     }
 }
 
 /// The applicable plan per unit and line. Exact for any time for which `issued` is complete, in any order.
-pub fn rates<'a>(issued: impl IntoIterator<Item = &'a Issued>, at: Timestamp) -> Vec<Rate<'a>> {
-    let mut kinds: BTreeMap<(&Name, Option<&Name>), Vec<&Issued>> = BTreeMap::new();
+pub fn rates<'a>(issued: impl IntoIterator<Item = &'a IssuedPlan>, at: Timestamp) -> Vec<Rate<'a>> {
+    let mut by_unit_and_line: BTreeMap<(&Name, Option<&Name>), Vec<&IssuedPlan>> = BTreeMap::new();
     for plan in issued.into_iter().filter(|plan| plan.ever_begins()) {
-        kinds.entry((&plan.terms.unit, plan.terms.line.as_ref())).or_default().push(plan);
+        by_unit_and_line.entry((&plan.terms.unit, plan.terms.line.as_ref())).or_default().push(plan);
     }
-    let rate = |((unit, line), plans): ((&'a Name, Option<&'a Name>), Vec<&'a Issued>)| {
-        let begun = plans.iter().filter(|plan| plan.begins_at() <= at).max_by_key(|plan| plan.key());
-        let plan = match begun {
+    let rate = |((unit, line), plans): ((&'a Name, Option<&'a Name>), Vec<&'a IssuedPlan>)| {
+        let latest_started = plans.iter().filter(|plan| plan.begins_at() <= at).max_by_key(|plan| plan.key());
+        let plan = match latest_started {
             None => {
                 let first = plans.iter().map(|plan| plan.begins_at()).min().unwrap_or(at);
                 Err(NoPlan::NotBegun(first))
@@ -206,71 +210,72 @@ pub fn rates<'a>(issued: impl IntoIterator<Item = &'a Issued>, at: Timestamp) ->
         };
         Rate { unit, line, plan }
     };
-    kinds.into_iter().map(rate).collect()
+    by_unit_and_line.into_iter().map(rate).collect()
 }
 
 /// Reconstructs the issued plans from ledger entries in any order.
-pub fn issued_by(entries: impl IntoIterator<Item = LedgerEntry>) -> Vec<Issued> {
+pub fn issued_from_ledger(entries: impl IntoIterator<Item = LedgerEntry>) -> Vec<IssuedPlan> {
     let mut plans = Plans::default();
     let mut cancelled = Vec::new();
     for entry in entries {
         match entry {
-            LedgerEntry::Issued(issued) => plans.note(&issued),
-            LedgerEntry::Cancelled(one) => cancelled.push(one),
+            LedgerEntry::Issued(issued) => plans.upsert(&issued),
+            LedgerEntry::Cancelled(cancellation) => cancelled.push(cancellation),
         }
     }
-    for one in cancelled {
-        if let Some(plan) = plans.issued.iter_mut().find(|plan| plan.terms.instance == one.instance) {
-            plan.cancel(one.at);
+    for cancellation in cancelled {
+        if let Some(plan) = plans.issued.iter_mut().find(|plan| plan.terms.instance == cancellation.instance)
+        {
+            plan.cancel(cancellation.at);
         }
     }
     plans.issued
 }
 
 impl Plans {
-    /// Issued plans that are still here, in the order of their beginnings.
-    pub fn issued(&self) -> &[Issued] {
+    /// The retained issued plans, sorted by start time.
+    pub fn issued(&self) -> &[IssuedPlan] {
         &self.issued
     }
 
-    /// Since when [`Plans::issued`] is complete; `None`: from the beginning.
+    /// The time from which [`Plans::issued`] is complete, or `None` if nothing has been evicted.
     pub fn complete_since(&self) -> Option<Timestamp> {
         self.complete_since
     }
 
     /// Entries that the ledger holds under the customer's own id.
-    pub fn entered(&self) -> u64 {
-        self.entered
+    pub fn ledger_entry_count(&self) -> u64 {
+        self.ledger_entry_count
     }
 
     /// Records that a decision presented a plan with an offer. A repeated plan becomes the newest.
     pub fn mark_presented(&mut self, terms: &PlanTerms, decision_id: &str, offer: &str) {
-        let known = self.told.iter().position(|told| told.terms.instance == terms.instance);
-        let mut told = match known {
-            Some(place) => self.told.remove(place),
+        let existing = self.presented.iter().position(|offered| offered.terms.instance == terms.instance);
+        let mut offered = match existing {
+            Some(ix) => self.presented.remove(ix),
             None => OfferedPlan { terms: terms.clone(), decisions: Vec::new() },
         };
-        if told.decisions.len() >= PRESENTATIONS_MAX {
-            told.decisions.remove(1);
+        if offered.decisions.len() >= PRESENTATIONS_MAX {
+            offered.decisions.remove(1);
         }
-        told.decisions.push(match *offer == *terms.offer {
+        offered.decisions.push(match *offer == *terms.offer {
             true => decision_id.to_owned(),
             false => format!("{decision_id}\n{offer}"),
         });
-        self.told.push(told);
+        self.presented.push(offered);
     }
 
-    /// Evicts excess presented plans: the oldest that is not held, or else the oldest.
-    pub(crate) fn evict_surplus(&mut self, is_held: impl Fn(&OfferedPlan) -> bool) {
-        while self.told.len() > PRESENTED_MAX {
-            let gone = self.told.iter().position(|told| !is_held(told)).unwrap_or(0);
-            self.told.remove(gone);
+    /// Evicts excess presented plans: the oldest that is not in use, or else the oldest.
+    pub(crate) fn evict_surplus(&mut self, is_in_use: impl Fn(&OfferedPlan) -> bool) {
+        while self.presented.len() > PRESENTED_MAX {
+            let evict_ix = self.presented.iter().position(|offered| !is_in_use(offered)).unwrap_or(0);
+            self.presented.remove(evict_ix);
         }
     }
 
     /// Whether the plan presented with this decision and offer is issued; `None` if no such plan is known.
     pub fn acceptance(&self, decision_id: &str, offer: &str) -> Option<Acceptance> {
-        let terms = self.presented_by(decision_id, offer)?;
+        let terms = self.presented_terms(decision_id, offer)?;
         let issued = self.issued_for(terms);
         let instance = Name::clone(&issued.map_or(terms, |issued| &issued.terms).instance);
         Some(Acceptance { instance: Some(instance), issued: issued.is_some(), reason: None })
@@ -278,18 +283,18 @@ impl Plans {
 
     /// The issued plan that satisfies these terms: the same instance, or one of the same kind accepted after they were presented.
     /// Accepting both issues one plan.
-    fn issued_for(&self, terms: &PlanTerms) -> Option<&Issued> {
-        let is_same = |issued: &&Issued| issued.terms.instance == terms.instance;
-        let is_instead = |issued: &&Issued| {
+    fn issued_for(&self, terms: &PlanTerms) -> Option<&IssuedPlan> {
+        let is_same = |issued: &&IssuedPlan| issued.terms.instance == terms.instance;
+        let is_equivalent = |issued: &&IssuedPlan| {
             let is_same_kind = issued.terms.plan == terms.plan && issued.terms.line == terms.line;
             is_same_kind && terms.valid_from <= issued.accepted_at && issued.cancelled_at.is_none()
         };
-        self.issued.iter().find(is_same).or_else(|| self.issued.iter().find(is_instead))
+        self.issued.iter().find(is_same).or_else(|| self.issued.iter().find(is_equivalent))
     }
 
     /// The acceptance deadline of the plan presented with this decision and offer.
     pub fn accept_until(&self, decision_id: &str, offer: &str) -> Option<Timestamp> {
-        Some(self.presented_by(decision_id, offer)?.accept_until)
+        Some(self.presented_terms(decision_id, offer)?.accept_until)
     }
 
     /// Issues the plan presented with this decision and offer, unless it is issued already.
@@ -302,7 +307,7 @@ impl Plans {
         by: ResponseBy,
     ) -> (Acceptance, Option<LedgerEntry>) {
         let refused = |instance, reason| (Acceptance { instance, issued: false, reason: Some(reason) }, None);
-        let Some(terms) = self.presented_by(decision_id, offer).cloned() else {
+        let Some(terms) = self.presented_terms(decision_id, offer).cloned() else {
             return refused(None, "not_told");
         };
         let accepted = |instance| Acceptance { instance: Some(instance), issued: true, reason: None };
@@ -313,31 +318,31 @@ impl Plans {
         if at >= terms.accept_until {
             return refused(Some(instance), "too_late");
         }
-        let issued = Issued { terms, holder: holder.clone(), accepted_at: at, by, cancelled_at: None };
-        if !self.has_room(at) {
+        let issued = IssuedPlan { terms, holder: holder.clone(), accepted_at: at, by, cancelled_at: None };
+        if !self.has_capacity(at) {
             return refused(Some(instance), "too_many_plans");
         }
-        self.note(&issued);
+        self.upsert(&issued);
         self.trim();
-        self.entered += 1;
+        self.ledger_entry_count += 1;
         (accepted(instance), Some(LedgerEntry::Issued(issued)))
     }
 
-    /// Cancels an issued plan from `at` on; `None` when that says nothing new: the plan is cancelled or over by then, or is not here.
-    pub fn cancel(&mut self, cancelled: Cancelled) -> Option<LedgerEntry> {
+    /// Cancels an issued plan. Returns `None` if it is unknown, already cancelled, or over by that time.
+    pub fn cancel(&mut self, cancelled: CancelledPlan) -> Option<LedgerEntry> {
         let plan = self.issued.iter_mut().find(|plan| plan.terms.instance == cancelled.instance)?;
         if cancelled.at >= plan.ends_at() || plan.cancelled_at.is_some() {
             return None;
         }
         plan.cancel(cancelled.at);
-        self.entered += 1;
+        self.ledger_entry_count += 1;
         Some(LedgerEntry::Cancelled(cancelled))
     }
 
-    /// Merges another customer's plans that were issued to these holders.
-    pub fn absorb(&mut self, other: &Plans, of: impl Fn(&CustomerId) -> bool) {
-        for plan in other.issued.iter().filter(|plan| of(&plan.holder)) {
-            self.note(plan);
+    /// Merges those of another customer's issued plans whose holder matches.
+    pub fn absorb(&mut self, other: &Plans, is_holder: impl Fn(&CustomerId) -> bool) {
+        for plan in other.issued.iter().filter(|plan| is_holder(&plan.holder)) {
+            self.upsert(plan);
         }
         self.complete_since = self.complete_since.max(other.complete_since);
         self.trim();
@@ -345,66 +350,69 @@ impl Plans {
 
     /// Merges another customer's presented plans.
     pub fn absorb_presented(&mut self, other: &Plans) {
-        for told in &other.told {
-            if !self.told.iter().any(|known| known.terms.instance == told.terms.instance) {
-                self.told.push(told.clone());
+        for offered in &other.presented {
+            if !self.presented.iter().any(|existing| existing.terms.instance == offered.terms.instance) {
+                self.presented.push(offered.clone());
             }
         }
-        self.told.shared_sort_by(|a, b| {
+        self.presented.shared_sort_by(|a, b| {
             (a.terms.valid_from, &a.terms.instance).cmp(&(b.terms.valid_from, &b.terms.instance))
         });
-        let surplus = self.told.len().saturating_sub(PRESENTED_MAX);
-        self.told.drain(..surplus);
+        let surplus = self.presented.len().saturating_sub(PRESENTED_MAX);
+        self.presented.drain(..surplus);
     }
 
-    /// Whether [`Plans::forget_old`] would drop something.
-    pub fn has_old(&self, now: Timestamp) -> bool {
-        self.told.iter().any(|told| is_old(told, now))
+    /// Whether [`Plans::remove_expired`] would drop something.
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        self.presented.iter().any(|offered| is_expired(offered, now))
     }
 
     /// Drops presented plans for which even a late acceptance can no longer arrive.
-    pub fn forget_old(&mut self, now: Timestamp) {
-        self.told.retain(|told| !is_old(told, now));
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.presented.retain(|offered| !is_expired(offered, now));
     }
 
     /// The plan presented with this decision and offer, while it may be accepted.
-    pub fn presented_by(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
-        let told =
-            self.told.iter().find(|told| told.presentations().any(|telling| telling == (decision_id, offer)));
-        told.map(|told| &told.terms)
+    pub fn presented_terms(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
+        let offered = self
+            .presented
+            .iter()
+            .find(|offered| offered.presentations().any(|presentation| presentation == (decision_id, offer)));
+        offered.map(|offered| &offered.terms)
     }
 
     /// Inserts a plan in order, or updates a known one.
-    fn note(&mut self, plan: &Issued) {
-        match self.issued.iter_mut().find(|known| known.terms.instance == plan.terms.instance) {
-            Some(known) => {
+    fn upsert(&mut self, plan: &IssuedPlan) {
+        match self.issued.iter_mut().find(|existing| existing.terms.instance == plan.terms.instance) {
+            Some(existing) => {
                 if let Some(at) = plan.cancelled_at {
-                    known.cancel(at);
+                    existing.cancel(at);
                 }
             }
             None => {
-                let place = self.issued.partition_point(|known| known.key() < plan.key());
-                self.issued.insert(place, plan.clone());
+                let ix = self.issued.partition_point(|existing| existing.key() < plan.key());
+                self.issued.insert(ix, plan.clone());
             }
         }
     }
 
-    /// Whether another plan can be kept: there is a free place, or one that no longer counts can be let go.
-    fn has_room(&self, at: Timestamp) -> bool {
-        let counts = |ix: usize| self.replaced_at(ix).is_none() && at < self.issued[ix].ends_at();
-        self.issued.len() < ISSUED_MAX || !(0..self.issued.len()).all(counts)
+    /// Whether another plan can be stored, if necessary by evicting one that no longer applies.
+    fn has_capacity(&self, at: Timestamp) -> bool {
+        let applies = |ix: usize| self.replaced_at(ix).is_none() && at < self.issued[ix].ends_at();
+        self.issued.len() < ISSUED_MAX || !(0..self.issued.len()).all(applies)
     }
 
     /// Evicts excess plans: the oldest replaced one, or else the one that ends first.
     fn trim(&mut self) {
         while self.issued.len() > ISSUED_MAX {
-            let all = 0..self.issued.len();
-            let replaced = all.clone().find(|ix| self.replaced_at(*ix).is_some());
-            let gone = replaced.or_else(|| all.min_by_key(|ix| self.issued[*ix].ends_at())).unwrap_or(0);
-            let ended = self.issued[gone].ends_at();
-            let ended = self.replaced_at(gone).map_or(ended, |at| at.min(ended));
-            self.complete_since = self.complete_since.max(Some(ended));
-            self.issued.remove(gone);
+            let indexes = 0..self.issued.len();
+            let replaced = indexes.clone().find(|ix| self.replaced_at(*ix).is_some());
+            let evict_ix =
+                replaced.or_else(|| indexes.min_by_key(|ix| self.issued[*ix].ends_at())).unwrap_or(0);
+            let ended_at = self.issued[evict_ix].ends_at();
+            let ended_at = self.replaced_at(evict_ix).map_or(ended_at, |at| at.min(ended_at));
+            self.complete_since = self.complete_since.max(Some(ended_at));
+            self.issued.remove(evict_ix);
         }
     }
 
@@ -414,37 +422,37 @@ impl Plans {
         let next = self.issued[ix + 1..].iter().find(|plan| {
             plan.ever_begins() && plan.terms.unit == terms.unit && plan.terms.line == terms.line
         });
-        next.map(Issued::begins_at)
+        next.map(IssuedPlan::begins_at)
     }
 }
 
 impl Customer {
-    /// Whether what was issued to this id is this customer's: it is its own id, or one that was merged in.
-    pub(crate) fn answers_for(&self, holder: &CustomerId) -> bool {
-        let taken_in = |link: Link| link.state == LinkState::Active && link.alias == *holder;
-        self.id == *holder || self.identity.links(&self.id).any(taken_in)
+    /// Whether `holder` is this customer's own id or an active linked one, so that its plans belong here.
+    pub(crate) fn owns_id(&self, holder: &CustomerId) -> bool {
+        let is_linked = |link: Link| link.state == LinkState::Active && link.alias == *holder;
+        self.id == *holder || self.identity.links(&self.id).any(is_linked)
     }
 
-    /// Takes in the plans of another that was merged in.
-    pub(super) fn unite_plans(&mut self, other: &Customer) {
+    /// Adopts a merged customer's plans.
+    pub(super) fn merge_plans(&mut self, other: &Customer) {
         if *other.plans != Plans::default() {
             self.plans.absorb_presented(&other.plans);
-            self.plans.absorb(&other.plans, |holder| other.answers_for(holder));
+            self.plans.absorb(&other.plans, |holder| other.owns_id(holder));
         }
     }
 
     /// On unmerge, copies the changes to this customer's plans back from the survivor.
-    pub(super) fn take_back_plans(&mut self, survivor: &Customer) {
+    pub(super) fn restore_plans(&mut self, survivor: &Customer) {
         let mut plans = (*self.plans).clone();
-        plans.absorb(&survivor.plans, |holder| self.answers_for(holder));
+        plans.absorb(&survivor.plans, |holder| self.owns_id(holder));
         if *self.plans != plans {
             *self.plans = plans;
         }
     }
 }
 
-fn is_old(told: &OfferedPlan, now: Timestamp) -> bool {
-    now.since_ms(told.terms.accept_until) > LATE_ACCEPTANCE_MS
+fn is_expired(offered: &OfferedPlan, now: Timestamp) -> bool {
+    now.since_ms(offered.terms.accept_until) > LATE_ACCEPTANCE_MS
 }
 
 /// The immutable terms of a plan offered to one customer.
@@ -455,19 +463,19 @@ pub struct PlanTerms {
     /// The kind of plan.
     pub plan: Name,
     pub offer: Name,
-    /// What the volume is counted in.
+    /// The unit of the volume.
     pub unit: Name,
-    /// How much it holds, in the unit.
+    /// The included volume.
     pub volume: f64,
     /// The price in minor currency units.
     pub price_minor: i64,
-    /// Decimals of the currency's smallest part.
+    /// The number of decimal places of the currency.
     pub price_decimals: u8,
     /// ISO 4217 code.
     pub currency: Name,
-    /// The customer's line that it is for; `None`: all of them.
+    /// The line to which the plan applies, or `None` for all lines.
     pub line: Option<Name>,
-    /// The playbook whose formulas made it.
+    /// The playbook whose formulas computed the terms.
     pub playbook: Name,
     pub valid_from: Timestamp,
     /// Exclusive.
@@ -477,7 +485,7 @@ pub struct PlanTerms {
 }
 
 impl PlanTerms {
-    /// What it costs, in the currency.
+    /// The price in major currency units.
     pub fn price(&self) -> f64 {
         in_unit(self.price_minor, self.price_decimals)
     }

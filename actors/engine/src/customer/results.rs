@@ -1,20 +1,20 @@
-//! The reports that count this customer: each offer, campaign, use case, journey and experiment that it was exposed to, with its
-//! group and later outcomes. Each such membership is a *place*.
+//! The customer's report memberships: each offer, campaign, use case, journey and experiment that it was exposed to, with its group and
+//! later outcomes.
 //!
 //! A customer counts once, from its exposure. Tracking that here makes a report a sum over facts, without customer lookups. For
 //! exposure, see `command::assignment`; for attribution, see [`crate::command::results`].
 
 mod open_trials;
-mod place;
+mod membership;
 mod programme;
 
+pub(crate) use membership::ReportMembership;
 pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
-pub(crate) use place::CountedPlace;
 pub use programme::period_id;
 
 use crate::customer::experiments::Trials;
 use crate::customer::fact::FactFields;
-use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
+use crate::customer::section::{SectionBytes, SectionFormat, read_with_extension};
 use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
 use playbook::base::origin::RunRound;
@@ -24,9 +24,9 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
-/// Maximum places per customer, about 70 bytes each. The least recently decided is evicted, those in uncompared groups first.
-pub const PLACES_MAX: usize = 64;
-/// Rounds of one run that are remembered, for late events.
+/// Maximum memberships per customer, about 70 bytes each. The least recently decided is evicted, those in uncompared groups first.
+pub const MEMBERSHIPS_MAX: usize = 64;
+/// Rounds retained per run, for late events.
 const ROUNDS_MAX: usize = 3;
 /// Credited events kept for deduplication regardless of age, eight bytes each.
 const EVENTS_MAX: usize = 64;
@@ -37,7 +37,7 @@ pub const OPTIMISED: &str = "optimised";
 pub const TEST: &str = "test";
 /// The group of an offer that was accepted or clicked although another ranked first.
 pub const LISTED: &str = "listed";
-/// The group of an offer that led only because of earlier marketing, which a control group never gets.
+/// The group of an offer that ranked first only because of earlier marketing, which a control group never gets.
 pub const FOLLOW_UP: &str = "follow_up";
 /// A campaign run's own control group.
 pub const RUN_CONTROL: &str = "campaign_control";
@@ -45,7 +45,7 @@ pub const RUN_CONTROL: &str = "campaign_control";
 pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
 
 playbook::word_enum! {
-    /// What a report is about.
+    /// The subject of a report.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum ReportKind {
         /// An entry of `use_cases`.
@@ -71,33 +71,33 @@ pub struct AssignedGroup {
     pub id: Name,
     pub group: Name,
     /// The assignment probability; 0 if unknown.
-    pub chance: f64,
+    pub probability: f64,
     /// The round of a recurring run; 0 for the first one, and for everything else.
     pub round: u32,
 }
 
 impl AssignedGroup {
     /// A group outside any campaign run.
-    pub fn new(kind: ReportKind, id: &Name, group: Name, chance: f64) -> Self {
-        AssignedGroup { kind, id: Name::clone(id), group, chance, round: 0 }
+    pub fn new(kind: ReportKind, id: &Name, group: Name, probability: f64) -> Self {
+        AssignedGroup { kind, id: Name::clone(id), group, probability, round: 0 }
     }
 }
 
 /// A customer's report memberships.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Results {
+pub struct ReportMemberships {
     #[serde(rename = "p", default, skip_serializing_if = "Vec::is_empty")]
-    places: Vec<CountedPlace>,
+    memberships: Vec<ReportMembership>,
     /// Hashes of events that counted, oldest first.
     #[serde(rename = "e", default, skip_serializing_if = "Vec::is_empty")]
     events: Vec<u64>,
-    /// For each universal holdout the whole time since the assignment, and the open calendar periods.
+    /// For each universal holdout, one membership for all time since the assignment, and one per open calendar period.
     #[serde(rename = "w", default, skip_serializing_if = "Vec::is_empty")]
-    programme: Vec<CountedPlace>,
+    programme: Vec<ReportMembership>,
     /// Holdouts under which the customer has been treated or held out. Until then both of their groups have the same history.
     #[serde(rename = "h", default, skip_serializing_if = "Vec::is_empty")]
     diverged: Vec<Name>,
-    /// What the customer owned before that.
+    /// The products that the customer owned before first being treated or held out.
     #[serde(rename = "b", default, skip_serializing_if = "Vec::is_empty")]
     baseline_products: Vec<Name>,
     #[serde(rename = "o", default, skip_serializing_if = "OpenTrials::is_empty")]
@@ -112,98 +112,112 @@ pub struct ExposureContext<'a> {
     pub channel: &'a Name,
     /// The tenant's time zone, which defines days.
     pub zone: &'a TimeZone,
-    /// Decisions no farther apart are one stretch.
+    /// Decisions at most this far apart belong to the same streak.
     pub gap_ms: i64,
     /// The segments that the customer is in.
     pub segments: &'a [Name],
 }
 
-/// Something that happened after an exposure.
+/// A result to be credited to an exposure.
 #[derive(Clone, Copy, Debug)]
 pub struct ReportOutcome<'a> {
-    /// `accepted`, `clicked`, or the kind and name of something else: `outcome:purchase`.
-    pub what: &'a Name,
-    /// Its size, in any unit.
+    /// `accepted`, `clicked`, or a kind and name such as `outcome:purchase`.
+    pub metric: &'a Name,
+    /// The quantity, in the metric's own unit.
     pub amount: Option<f64>,
     /// Whether the amount is an answer to a survey: a customer's answers are averaged, not added.
     pub is_score: bool,
-    /// What it gains in the tenant's currency; a cost is negative.
+    /// The gain in the tenant's currency; negative for a cost.
     pub worth: f64,
 }
 
 impl<'a> ReportOutcome<'a> {
     /// An outcome without an amount or worth.
-    pub fn of(what: &'a Name) -> Self {
-        ReportOutcome { what, amount: None, is_score: false, worth: 0.0 }
+    pub fn new(metric: &'a Name) -> Self {
+        ReportOutcome { metric, amount: None, is_score: false, worth: 0.0 }
     }
 }
 
-impl Results {
-    /// Whether [`Results::come`] would count the customer.
-    pub fn is_new(&self, dealt: &AssignedGroup) -> bool {
-        let known = self.places.iter().find(|place| place.is(dealt.kind, &dealt.id, dealt.round));
-        known.is_none_or(|known| known.gives_way_to(dealt))
+impl ReportMemberships {
+    /// Whether [`ReportMemberships::expose`] would count the customer.
+    pub fn is_new(&self, assignment: &AssignedGroup) -> bool {
+        let existing = self
+            .memberships
+            .iter()
+            .find(|membership| membership.matches(assignment.kind, &assignment.id, assignment.round));
+        existing.is_none_or(|existing| existing.is_superseded_by(assignment))
     }
 
     /// Whether the customer counts in a group that is compared.
     pub fn is_compared(&self, kind: ReportKind, id: &str) -> bool {
-        self.places.iter().any(|place| place.is(kind, id, 0) && place.is_compared())
+        self.memberships.iter().any(|membership| membership.matches(kind, id, 0) && membership.is_compared())
     }
 
-    /// Exposes the customer, and returns what that changes in the counts. Only the first time counts, unless the customer moves from a
-    /// group that is never compared to one that is.
-    pub fn come(&mut self, dealt: &AssignedGroup, coming: ExposureContext<'_>) -> Vec<FactFields> {
-        let known = self.places.iter().position(|place| place.is(dealt.kind, &dealt.id, dealt.round));
-        if let Some(known) = known.filter(|ix| !self.places[*ix].gives_way_to(dealt)) {
-            self.places[known].come_again(coming);
+    /// Records an exposure and returns the changes to the counts. Only the first exposure counts, unless the customer moves from an
+    /// uncompared group to a compared one.
+    pub fn expose(&mut self, assignment: &AssignedGroup, exposure: ExposureContext<'_>) -> Vec<FactFields> {
+        let existing = self
+            .memberships
+            .iter()
+            .position(|membership| membership.matches(assignment.kind, &assignment.id, assignment.round));
+        if let Some(existing) = existing.filter(|ix| !self.memberships[*ix].is_superseded_by(assignment)) {
+            self.memberships[existing].record_repeat(exposure);
             return Vec::new();
         }
-        let mut place = CountedPlace::new(dealt, coming);
+        let mut membership = ReportMembership::new(assignment, exposure);
         let mut counts = Vec::new();
-        if let Some(former) = known.map(|ix| self.places.remove(ix)) {
+        if let Some(former) = existing.map(|ix| self.memberships.remove(ix)) {
             counts = former.retraction();
-            place.take_tallies(&former, &|what| !is_outcome(what));
+            membership.add_tallies_from(&former, &|metric| !is_outcome(metric));
         }
-        if dealt.round > 0 {
-            self.end_rounds_before(&mut place);
+        if assignment.round > 0 {
+            self.end_rounds_before(&mut membership);
         }
-        counts.extend(place.entries());
-        self.forget_beyond(PLACES_MAX - 1);
-        self.places.push(place);
+        counts.extend(membership.entries());
+        self.evict_down_to(MEMBERSHIPS_MAX - 1);
+        self.memberships.push(membership);
         counts
     }
 
     /// A new round ends the outcome window of the one before, so that no outcome counts twice.
-    fn end_rounds_before(&mut self, next: &mut CountedPlace) {
+    fn end_rounds_before(&mut self, next: &mut ReportMembership) {
         let (kind, id) = (next.kind, Name::clone(&next.id));
-        let is_of_run = |place: &CountedPlace| place.kind == kind && place.id == id;
-        if let Some(last) =
-            self.places.iter_mut().filter(|place| is_of_run(place)).max_by_key(|place| place.since)
+        let is_same_run = |membership: &ReportMembership| membership.kind == kind && membership.id == id;
+        if let Some(last) = self
+            .memberships
+            .iter_mut()
+            .filter(|membership| is_same_run(membership))
+            .max_by_key(|membership| membership.since)
         {
             next.follow(last);
         }
         let repeats = next.repeats as usize;
-        self.places.retain(|place| !is_of_run(place) || place.repeats as usize + ROUNDS_MAX > repeats);
+        self.memberships.retain(|membership| {
+            !is_same_run(membership) || membership.repeats as usize + ROUNDS_MAX > repeats
+        });
     }
 
-    fn forget_beyond(&mut self, places_max: usize) {
-        while self.places.len() > places_max {
-            let rank = |place: &CountedPlace| (place.is_compared(), place.last_decided_at());
-            let first = (0..self.places.len()).min_by_key(|ix| rank(&self.places[*ix]));
-            first.map(|ix| self.places.remove(ix));
+    fn evict_down_to(&mut self, len_max: usize) {
+        while self.memberships.len() > len_max {
+            let rank =
+                |membership: &ReportMembership| (membership.is_compared(), membership.last_decided_at());
+            let first = (0..self.memberships.len()).min_by_key(|ix| rank(&self.memberships[*ix]));
+            first.map(|ix| self.memberships.remove(ix));
         }
     }
 
-    /// The customer's place in this round of a run, or in the nearest round that it still remembers.
-    pub(crate) fn place_in_run(&mut self, of: &RunRound) -> Option<&mut CountedPlace> {
-        let rounds =
-            self.places.iter_mut().filter(|place| place.kind == ReportKind::Campaign && place.id == of.run);
-        rounds.min_by_key(|place| place.round.max(1).abs_diff(of.round))
+    /// The customer's membership for this round of a run, or for the nearest retained round.
+    pub(crate) fn run_membership_mut(&mut self, run_round: &RunRound) -> Option<&mut ReportMembership> {
+        let rounds = self
+            .memberships
+            .iter_mut()
+            .filter(|membership| membership.kind == ReportKind::Campaign && membership.id == run_round.run);
+        rounds.min_by_key(|membership| membership.round.max(1).abs_diff(run_round.round))
     }
 
-    /// The places outside the programme.
-    pub(crate) fn places_mut(&mut self) -> impl Iterator<Item = &mut CountedPlace> {
-        self.places.iter_mut()
+    /// All memberships except those of universal holdouts.
+    pub(crate) fn memberships_mut(&mut self) -> impl Iterator<Item = &mut ReportMembership> {
+        self.memberships.iter_mut()
     }
 
     /// The experiment and arm with the latest decision in the `within_ms` before `at`.
@@ -211,12 +225,14 @@ impl Results {
         &self,
         at: Timestamp,
         within_ms: i64,
-        is_meant: impl Fn(&str) -> bool,
+        predicate: impl Fn(&str) -> bool,
     ) -> Option<(&Name, &Name)> {
-        let meant = self.places.iter().filter(|place| {
-            place.kind == ReportKind::Experiment && place.is_followed_by(at, within_ms) && is_meant(&place.id)
+        let candidates = self.memberships.iter().filter(|membership| {
+            membership.kind == ReportKind::Experiment
+                && membership.has_decision_within(at, within_ms)
+                && predicate(&membership.id)
         });
-        let last = meant.max_by_key(|place| place.last_decided_at())?;
+        let last = candidates.max_by_key(|membership| membership.last_decided_at())?;
         Some((&last.id, &last.group))
     }
 
@@ -234,12 +250,18 @@ impl Results {
 
     /// The group in which the customer counts.
     pub fn group(&self, kind: ReportKind, id: &str) -> Option<&Name> {
-        self.places.iter().find(|place| place.is(kind, id, 0)).map(|place| &place.group)
+        self.memberships
+            .iter()
+            .find(|membership| membership.matches(kind, id, 0))
+            .map(|membership| &membership.group)
     }
 
-    /// How often this has happened there.
-    pub fn count(&self, kind: ReportKind, id: &str, what: &str) -> u32 {
-        self.places.iter().find(|place| place.is(kind, id, 0)).map_or(0, |place| place.count(what))
+    /// The customer's count of a metric in one report.
+    pub fn count(&self, kind: ReportKind, id: &str, metric: &str) -> u32 {
+        self.memberships
+            .iter()
+            .find(|membership| membership.matches(kind, id, 0))
+            .map_or(0, |membership| membership.count(metric))
     }
 
     /// Whether the customer has been treated or held out under this holdout.
@@ -247,8 +269,8 @@ impl Results {
         self.diverged.iter().any(|id| **id == *holdout)
     }
 
-    /// Notes that the customer is treated or held out under this holdout from now on.
-    pub fn diverge<'a>(&mut self, holdout: &Name, products: impl Iterator<Item = &'a Name>) {
+    /// Records that the customer is treated or held out under this holdout from now on.
+    pub fn record_divergence<'a>(&mut self, holdout: &Name, products: impl Iterator<Item = &'a Name>) {
         if self.diverged.is_empty() {
             self.baseline_products = products.cloned().collect();
         }
@@ -257,53 +279,58 @@ impl Results {
         }
     }
 
-    /// What the customer owned before the first treatment.
+    /// The products that the customer owned before the first treatment.
     pub fn baseline_products(&self) -> &[Name] {
         &self.baseline_products
     }
 
-    /// Takes in the places of another id of the same customer, and returns the corrections that make the two count once. Of two places
-    /// the earlier exposure stays. It takes over the other's outcomes if its window for them, `within_ms`, is still open.
+    /// Merges another customer's memberships, and returns the corrections that make the two count once. In each report the earlier exposure
+    /// survives, and inherits the other's outcomes if its window `within_ms` is still open.
     pub fn absorb(
         &mut self,
-        other: &Results,
+        other: &ReportMemberships,
         now: Timestamp,
         within_ms: &dyn Fn(&str) -> i64,
     ) -> Vec<FactFields> {
         let mut counts = self.absorb_programme(other);
-        for place in &other.places {
-            let Some(kept) = self.places.iter_mut().find(|own| own.is(place.kind, &place.id, place.round))
+        for membership in &other.memberships {
+            let Some(survivor) = self
+                .memberships
+                .iter_mut()
+                .find(|existing| existing.matches(membership.kind, &membership.id, membership.round))
             else {
-                self.places.push(place.clone());
+                self.memberships.push(membership.clone());
                 continue;
             };
-            let rank = |place: &CountedPlace| (!place.is_compared(), place.since);
-            let dropped = if rank(kept) <= rank(place) {
-                place.clone()
+            let rank = |membership: &ReportMembership| (!membership.is_compared(), membership.since);
+            let dropped = if rank(survivor) <= rank(membership) {
+                membership.clone()
             } else {
-                std::mem::replace(kept, place.clone())
+                std::mem::replace(survivor, membership.clone())
             };
-            let age_ms = now.since_ms(kept.since);
-            counts.extend(kept.replace(&dropped, &|what| !is_outcome(what) || age_ms <= within_ms(what)));
+            let age_ms = now.since_ms(survivor.since);
+            counts.extend(
+                survivor.replace(&dropped, &|metric| !is_outcome(metric) || age_ms <= within_ms(metric)),
+            );
         }
-        self.forget_beyond(PLACES_MAX);
+        self.evict_down_to(MEMBERSHIPS_MAX);
         for event in &other.events {
             self.record_event(*event);
         }
         for holdout in &other.diverged {
-            self.diverge(holdout, other.baseline_products.iter());
+            self.record_divergence(holdout, other.baseline_products.iter());
         }
         counts
     }
 
-    /// After an unmerge, the survivor keeps the places and this customer starts without any.
-    pub fn leave_places(&mut self) {
-        self.places.clear();
+    /// After an unmerge, the survivor keeps the memberships and this customer starts without any.
+    pub fn clear_after_unmerge(&mut self) {
+        self.memberships.clear();
         self.programme.clear();
     }
 
     pub fn is_empty(&self) -> bool {
-        self.places.is_empty()
+        self.memberships.is_empty()
             && self.events.is_empty()
             && self.programme.is_empty()
             && self.diverged.is_empty()
@@ -311,43 +338,43 @@ impl Results {
     }
 }
 
-fn is_outcome(what: &str) -> bool {
-    what.starts_with("outcome:")
+fn is_outcome(metric: &str) -> bool {
+    metric.starts_with("outcome:")
 }
 
 /// The section that holds experiment outcomes and report memberships.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct TrialsWithResults {
-    trials: Trials,
-    pub results: Results,
+pub struct ExperimentsWithResults {
+    experiments: Trials,
+    pub results: ReportMemberships,
 }
 
-impl Deref for TrialsWithResults {
+impl Deref for ExperimentsWithResults {
     type Target = Trials;
 
     fn deref(&self) -> &Trials {
-        &self.trials
+        &self.experiments
     }
 }
 
-impl DerefMut for TrialsWithResults {
+impl DerefMut for ExperimentsWithResults {
     fn deref_mut(&mut self) -> &mut Trials {
-        &mut self.trials
+        &mut self.experiments
     }
 }
 
-impl SectionFormat for TrialsWithResults {
-    fn write_form(&self, out: &mut Vec<u8>) {
-        self.trials.write_form(out);
+impl SectionFormat for ExperimentsWithResults {
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.experiments.encode_section(out);
         if !self.results.is_empty() {
             // Named fields, so that later releases can add some.
             msgpack::write_named(out, &self.results);
         }
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let (trials, results) = read_with_addition(section, ["trials", "results"])?;
-        Ok(TrialsWithResults { trials, results })
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let (experiments, results) = read_with_extension(section, ["trials", "results"])?;
+        Ok(ExperimentsWithResults { experiments, results })
     }
 }
 
@@ -361,57 +388,58 @@ mod tests {
         Timestamp::from_ms(1_766_404_800_000 + day * DAY_MS)
     }
 
-    fn come(results: &mut Results, id: &str, at: Timestamp) -> bool {
-        let dealt = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
+    fn expose(results: &mut ReportMemberships, id: &str, at: Timestamp) -> bool {
+        let group = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
         let (channel, zone) = ("app".into(), TimeZone::UTC);
-        let coming =
+        let exposure =
             ExposureContext { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
-        !results.come(&dealt, coming).is_empty()
+        !results.expose(&group, exposure).is_empty()
     }
 
     #[test]
     fn later_decisions_do_not_extend_the_outcome_window() {
-        let mut results = Results::default();
-        assert!(come(&mut results, "xl", day(0)));
-        assert!((1..60).all(|at| !come(&mut results, "xl", day(at))));
-        let is_observed = |at| results.places[0].observes(day(at), 30 * DAY_MS);
+        let mut results = ReportMemberships::default();
+        assert!(expose(&mut results, "xl", day(0)));
+        assert!((1..60).all(|at| !expose(&mut results, "xl", day(at))));
+        let is_observed = |at| results.memberships[0].is_in_window(day(at), 30 * DAY_MS);
         assert_eq!([-1, 0, 30, 31, 59].map(is_observed), [false, true, true, false, false]);
         assert!(
-            results.places[0].is_followed_by(day(80), 30 * DAY_MS),
+            results.memberships[0].has_decision_within(day(80), 30 * DAY_MS),
             "figures over time go by the last one"
         );
     }
 
     #[test]
-    fn what_is_remembered_is_bounded_and_an_event_counts_once() {
-        let mut results = Results::default();
-        for place in 0..100 {
-            assert!(come(&mut results, &format!("offer {place}"), day(place)));
+    fn memberships_are_bounded_and_an_event_counts_once() {
+        let mut results = ReportMemberships::default();
+        for n in 0..100 {
+            assert!(expose(&mut results, &format!("offer {n}"), day(n)));
         }
-        assert_eq!(results.places.len(), PLACES_MAX);
+        assert_eq!(results.memberships.len(), MEMBERSHIPS_MAX);
         assert_eq!(results.group(ReportKind::Offer, "offer 99").map(|group| &**group), Some("optimised"));
         assert_eq!(results.group(ReportKind::Offer, "offer 35"), None);
         assert!(results.record_event(7) && !results.record_event(7));
     }
 
     #[test]
-    fn nodes_of_two_releases_read_each_others_trials() {
+    fn nodes_of_two_releases_read_each_others_experiment_outcomes() {
         let read = |bytes: &[u8]| {
             let snapshot: Arc<[u8]> = bytes.into();
-            TrialsWithResults::read_form(&SectionBytes::new(&snapshot, 0..bytes.len()))
+            ExperimentsWithResults::decode_section(&SectionBytes::new(&snapshot, 0..bytes.len()))
         };
-        let (mut earlier, mut written) = (Vec::new(), Vec::new());
-        Trials::default().write_form(&mut earlier);
-        let mut both = TrialsWithResults::default();
-        both.write_form(&mut written);
-        assert_eq!(written, earlier, "a customer without results has the bytes that it had");
-        come(&mut both.results, "xl", day(0));
-        let what = "outcome:purchase".into();
-        both.results.places[0].credit(ReportOutcome { amount: Some(5.0), ..ReportOutcome::of(&what) });
-        written.clear();
-        both.write_form(&mut written);
-        assert_eq!(read(&written), Ok(both));
-        assert_eq!(rmp_serde::from_slice::<Trials>(&written).ok(), Some(Trials::default()));
-        assert!(written.len() < 160, "{}", written.len());
+        let (mut legacy_bytes, mut encoded) = (Vec::new(), Vec::new());
+        Trials::default().encode_section(&mut legacy_bytes);
+        let mut section = ExperimentsWithResults::default();
+        section.encode_section(&mut encoded);
+        assert_eq!(encoded, legacy_bytes, "a customer without results has the bytes that it had");
+        expose(&mut section.results, "xl", day(0));
+        let metric = "outcome:purchase".into();
+        section.results.memberships[0]
+            .credit(ReportOutcome { amount: Some(5.0), ..ReportOutcome::new(&metric) });
+        encoded.clear();
+        section.encode_section(&mut encoded);
+        assert_eq!(read(&encoded), Ok(section));
+        assert_eq!(rmp_serde::from_slice::<Trials>(&encoded).ok(), Some(Trials::default()));
+        assert!(encoded.len() < 160, "{}", encoded.len());
     }
 }

@@ -9,7 +9,7 @@ use playbook::{Playbook, TagValue};
 
 impl Customer {
     /// Re-evaluates all models after a tag change, and records which scores changed.
-    pub(crate) fn score_again(&mut self, playbook: &Playbook, now: Timestamp) {
+    pub(crate) fn rescore(&mut self, playbook: &Playbook, now: Timestamp) {
         for model in &playbook.models {
             if self.score(model, playbook, now) {
                 self.record_tag_change(model.tag, playbook);
@@ -21,12 +21,12 @@ impl Customer {
     pub(super) fn score(&mut self, model: &ImportedModel, playbook: &Playbook, now: Timestamp) -> bool {
         let value = |customer: &Customer| customer.tags.get(model.tag).map(|entry| entry.value.clone());
         let before = value(self);
-        let answer = model.answer(|tag| self.fresh_tag(tag, playbook, now));
-        match answer.filter(|_| self.may_write_tag(model.tag, playbook, now)) {
-            Some(answer) => {
-                Section::unwritten(&mut self.tags).move_to(model.tag, TagValue::Number(answer), now);
+        let score = model.answer(|tag| self.fresh_tag(tag, playbook, now));
+        match score.filter(|_| self.may_write_tag(model.tag, playbook, now)) {
+            Some(score) => {
+                Section::transient_mut(&mut self.tags).move_to(model.tag, TagValue::Number(score), now);
             }
-            None => Section::unwritten(&mut self.tags).clear_moving(model.tag),
+            None => Section::transient_mut(&mut self.tags).clear_moving(model.tag),
         }
         value(self) != before
     }

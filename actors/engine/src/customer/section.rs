@@ -13,18 +13,17 @@ use std::sync::{Arc, OnceLock};
 /// The encoding of a section. Types with `Serialize`, `Deserialize`, `Default` and `PartialEq` get MessagePack; frequently read
 /// sections have a custom encoding.
 pub trait SectionFormat: Default + PartialEq {
-    /// Writes the part at the end of `out`.
-    fn write_form(&self, out: &mut Vec<u8>);
+    /// Appends the encoded section to `out`.
+    fn encode_section(&self, out: &mut Vec<u8>);
 
-    /// Reads what [`SectionFormat::write_form`] wrote, all of it. The bytes may be kept: they are a part of `section.snapshot`.
+    /// Decodes the complete output of [`SectionFormat::encode_section`]. The result may keep references into the shared snapshot.
     ///
     /// # Errors
-    /// [`Unreadable`] when it is damaged or of a newer version. Never panics, never allocates more than the bytes can
-    /// hold.
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable>;
+    /// [`Unreadable`] if the section is corrupt or from a newer version. Never panics, and allocations are bounded by the input size.
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable>;
 
-    /// Validates what [`SectionFormat::read_form`] left undecoded.
-    fn check_form(&self) -> Result<(), Unreadable> {
+    /// Validates what [`SectionFormat::decode_section`] left undecoded.
+    fn validate_section(&self) -> Result<(), Unreadable> {
         Ok(())
     }
 }
@@ -33,25 +32,25 @@ pub trait SectionFormat: Default + PartialEq {
 ///
 /// # Errors
 /// [`Unreadable`], with the name of the corrupt part.
-pub fn read_with_addition<T: DeserializeOwned, A: DeserializeOwned + Default>(
+pub fn read_with_extension<T: DeserializeOwned, A: DeserializeOwned + Default>(
     section: &SectionBytes,
-    [known_name, addition_name]: [&'static str; 2],
+    [base_name, extension_name]: [&'static str; 2],
 ) -> Result<(T, A), Unreadable> {
     let mut input = msgpack::Reader::new(section);
-    let known = input.read().map_err(|error| Unreadable::new(known_name, error))?;
-    let addition = match input.is_at_end() {
+    let base = input.read().map_err(|error| Unreadable::new(base_name, error))?;
+    let extension = match input.is_at_end() {
         true => A::default(),
-        false => input.read().map_err(|error| Unreadable::new(addition_name, error))?,
+        false => input.read().map_err(|error| Unreadable::new(extension_name, error))?,
     };
-    Ok((known, addition))
+    Ok((base, extension))
 }
 
 impl<T: Serialize + DeserializeOwned + Default + PartialEq> SectionFormat for T {
-    fn write_form(&self, out: &mut Vec<u8>) {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         msgpack::write(out, self);
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         msgpack::from_slice(section).map_err(|error| Unreadable::new("customer snapshot", error))
     }
 }
@@ -60,22 +59,22 @@ impl<T: Serialize + DeserializeOwned + Default + PartialEq> SectionFormat for T 
 #[derive(Clone, Debug)]
 pub struct SectionBytes {
     snapshot: Arc<[u8]>,
-    place: Range<usize>,
+    range: Range<usize>,
 }
 
 impl SectionBytes {
-    pub fn new(snapshot: &Arc<[u8]>, place: Range<usize>) -> Self {
+    pub fn new(snapshot: &Arc<[u8]>, range: Range<usize>) -> Self {
         assert!(
-            place.start <= place.end && place.end <= snapshot.len(),
+            range.start <= range.end && range.end <= snapshot.len(),
             "a section lies inside its snapshot"
         );
-        SectionBytes { snapshot: Arc::clone(snapshot), place }
+        SectionBytes { snapshot: Arc::clone(snapshot), range }
     }
 
     /// A subrange.
-    pub(super) fn part(&self, place: Range<usize>) -> Self {
-        let start = self.place.start;
-        SectionBytes::new(&self.snapshot, start + place.start..start + place.end)
+    pub(super) fn slice(&self, range: Range<usize>) -> Self {
+        let start = self.range.start;
+        SectionBytes::new(&self.snapshot, start + range.start..start + range.end)
     }
 }
 
@@ -83,7 +82,7 @@ impl Deref for SectionBytes {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
-        &self.snapshot[self.place.clone()]
+        &self.snapshot[self.range.clone()]
     }
 }
 
@@ -93,14 +92,14 @@ impl Deref for SectionBytes {
 /// changes. Its functions take no `self`, so that they cannot shadow the inner type's methods.
 #[derive(Clone, Default)]
 pub struct Section<T> {
-    /// As it was read; `None` when it is new or may have been changed.
+    /// The encoded bytes, or `None` if the section is new or dirty.
     stored: Option<SectionBytes>,
     value: OnceLock<T>,
 }
 
 impl<T: SectionFormat> Section<T> {
     /// Wraps stored bytes; empty bytes mean the default. This or another copy must be [checked](Section::check) before use.
-    pub(super) fn stored(bytes: SectionBytes) -> Self {
+    pub(super) fn from_stored(bytes: SectionBytes) -> Self {
         Section { stored: Some(bytes).filter(|bytes| !bytes.is_empty()), value: OnceLock::new() }
     }
 
@@ -110,14 +109,14 @@ impl<T: SectionFormat> Section<T> {
     /// [`Unreadable`] if it is corrupt or of a newer version.
     pub(super) fn check(this: &Self) -> Result<(), Unreadable> {
         let Some(stored) = &this.stored else { return Ok(()) };
-        let value = T::read_form(stored)?;
-        value.check_form()?;
+        let value = T::decode_section(stored)?;
+        value.validate_section()?;
         let _ = this.value.set(value);
         Ok(())
     }
 
     /// Borrows mutably without marking the section dirty, for transient state.
-    pub(super) fn unwritten(this: &mut Self) -> &mut T {
+    pub(super) fn transient_mut(this: &mut Self) -> &mut T {
         let _ = &**this;
         this.value.get_mut().expect("just decoded")
     }
@@ -127,7 +126,7 @@ impl<T: SectionFormat> Section<T> {
         this.stored.is_some()
     }
 
-    /// Its size as it was read, without decoding it; 0 when it is new or may have been changed.
+    /// The encoded size, without decoding; 0 if the section is new or dirty.
     pub(crate) fn stored_bytes(this: &Self) -> usize {
         this.stored.as_ref().map_or(0, |stored| stored.len())
     }
@@ -136,7 +135,7 @@ impl<T: SectionFormat> Section<T> {
     pub(super) fn write(this: &Self, out: &mut Vec<u8>) {
         match (&this.stored, this.value.get()) {
             (Some(stored), _) => out.extend_from_slice(stored),
-            (None, Some(value)) if *value != T::default() => value.write_form(out),
+            (None, Some(value)) if *value != T::default() => value.encode_section(out),
             (None, _) => {}
         }
     }
@@ -147,7 +146,7 @@ impl<T: SectionFormat> Deref for Section<T> {
 
     fn deref(&self) -> &T {
         self.value.get_or_init(|| match &self.stored {
-            Some(stored) => T::read_form(stored).expect("sections are checked before they are used"),
+            Some(stored) => T::decode_section(stored).expect("sections are checked before they are used"),
             None => T::default(),
         })
     }
@@ -198,24 +197,24 @@ mod tests {
 
     fn stored(value: &Vec<u64>) -> Section<Vec<u64>> {
         let mut bytes = vec![0xff; 3];
-        value.write_form(&mut bytes);
+        value.encode_section(&mut bytes);
         let snapshot: Arc<[u8]> = bytes.into();
         let end = snapshot.len();
-        Section::stored(SectionBytes::new(&snapshot, 3..end))
+        Section::from_stored(SectionBytes::new(&snapshot, 3..end))
     }
 
-    fn written(section: &Section<Vec<u64>>) -> Vec<u8> {
+    fn encode(section: &Section<Vec<u64>>) -> Vec<u8> {
         let mut out = Vec::new();
         Section::write(section, &mut out);
         out
     }
 
     #[test]
-    fn what_is_only_read_is_written_back_as_it_was() {
+    fn unmodified_sections_are_written_back_verbatim() {
         let section = stored(&vec![7, 8]);
         assert_eq!(section.iter().sum::<u64>(), 15);
         assert!(Section::is_untouched(&section));
-        assert_eq!(written(&section), written(&vec![7, 8].into()));
+        assert_eq!(encode(&section), encode(&vec![7, 8].into()));
     }
 
     #[test]
@@ -223,16 +222,16 @@ mod tests {
         let mut section = stored(&vec![7, 8]);
         section.push(9);
         assert!(!Section::is_untouched(&section));
-        assert_eq!(written(&section), written(&vec![7, 8, 9].into()));
+        assert_eq!(encode(&section), encode(&vec![7, 8, 9].into()));
         section.clear();
-        assert!(written(&section).is_empty());
-        assert!(written(&Section::default()).is_empty());
+        assert!(encode(&section).is_empty());
+        assert!(encode(&Section::default()).is_empty());
     }
 
     #[test]
     fn a_damaged_section_is_found_by_its_check() {
         let snapshot: Arc<[u8]> = vec![0xc1].into();
-        let damaged = Section::<Vec<u64>>::stored(SectionBytes::new(&snapshot, 0..1));
+        let damaged = Section::<Vec<u64>>::from_stored(SectionBytes::new(&snapshot, 0..1));
         assert!(Section::check(&damaged).is_err());
         assert!(Section::check(&stored(&vec![1])).is_ok());
     }

@@ -34,14 +34,14 @@ pub const VERSION: u8 = 2;
 /// Declares the sections: number, field of [`Customer`].
 macro_rules! sections {
     ($($number:literal => $field:ident),+ $(,)?) => {
-        /// The numbers of the sections there are, ascending.
+        /// All section numbers, ascending.
         const NUMBERS: &[u8] = &[$($number),+];
 
-        /// The names of the sections there are, in the order of their numbers.
+        /// All section names, ordered by number.
         pub const SECTIONS: &[&str] = &[$(stringify!($field)),+];
 
         /// A customer backed by these ranges. Decodes nothing.
-        fn with_sections(id: &CustomerId, places: &SectionPlaces) -> Customer {
+        fn with_sections(id: &CustomerId, places: &SectionRanges) -> Customer {
             Customer { id: id.clone(), $($field: places.section($number)),+, pending_changes: ChangedTags::default() }
         }
 
@@ -91,7 +91,7 @@ sections! {
     255 => test_release,
 }
 
-const WHAT: &str = "customer snapshot";
+const FORMAT_NAME: &str = "customer snapshot";
 const CHECKSUM_BYTES: usize = 8;
 /// Version and count, and for each section its number and at most four bytes of its length.
 const HEAD_BYTES_MAX: usize = 2 + NUMBERS.len() * 5;
@@ -106,24 +106,24 @@ thread_local! {
 pub struct Snapshot(Arc<[u8]>);
 
 impl Snapshot {
-    /// A customer never seen: no bytes.
-    pub fn none() -> Self {
+    /// The empty snapshot of a customer who has never been stored.
+    pub fn empty() -> Self {
         Snapshot(Arc::new([]))
     }
 
-    /// Checks bytes from outside; no bytes are a customer never seen.
+    /// Validates untrusted bytes. Empty input is a new customer.
     ///
     /// # Errors
-    /// [`Unreadable`] when they are damaged or of a newer version.
+    /// [`Unreadable`] if the bytes are corrupt or from a newer version.
     pub fn check(bytes: Arc<[u8]>) -> Result<Self, Unreadable> {
         if !bytes.is_empty() {
-            let nobody = CustomerId::new("-").expect("an id");
-            decode(&nobody, &bytes)?;
+            let placeholder_id = CustomerId::new("-").expect("an id");
+            decode(&placeholder_id, &bytes)?;
         }
         Ok(Snapshot(bytes))
     }
 
-    /// As [`check`](Self::check), for what is kept under any id: a customer, or an alias of one.
+    /// Like [`check`](Self::check), but also accepts an alias record.
     pub fn check_entry(bytes: Arc<[u8]>) -> Result<Self, Unreadable> {
         match bytes.first() {
             Some(&ALIAS_VERSION) => Alias::decode(&bytes).map(|_| Snapshot(bytes)),
@@ -131,24 +131,24 @@ impl Snapshot {
         }
     }
 
-    /// The bytes of an alias.
-    pub(crate) fn of_alias(bytes: Vec<u8>) -> Self {
+    /// Wraps an encoded alias record.
+    pub(crate) fn from_alias(bytes: Vec<u8>) -> Self {
         Snapshot(bytes.into())
     }
 
-    /// Skips validation, for tests that only count bytes: [`open`](Self::open) panics if they are no snapshot.
+    /// Skips validation, for tests that only count bytes. [`open`](Self::open) panics if they are invalid.
     #[doc(hidden)]
     pub fn unchecked(bytes: Vec<u8>) -> Self {
         Snapshot(bytes.into())
     }
 
-    /// The customer, none of it decoded yet.
+    /// Opens the customer. Sections are decoded lazily.
     pub fn open(&self, id: &CustomerId) -> Customer {
         match self.0.first() {
             None => Customer::new(id),
             Some(&VERSION) => {
-                let places = SectionPlaces::read(&self.0).expect("a snapshot is checked before it is one");
-                with_sections(id, &places)
+                let ranges = SectionRanges::read(&self.0).expect("a snapshot is checked before it is one");
+                with_sections(id, &ranges)
             }
             Some(_) => decode(id, &self.0).expect("a snapshot is checked before it is one"),
         }
@@ -159,16 +159,16 @@ impl Snapshot {
         &self.0
     }
 
-    /// The names of the sections that hold something.
+    /// The names of the non-empty sections.
     pub fn sections(&self) -> Vec<&'static str> {
         match self.0.first() {
             Some(&VERSION) => {
-                let places =
-                    SectionPlaces::read(&self.0).expect("a snapshot is checked before it is one").places;
+                let ranges =
+                    SectionRanges::read(&self.0).expect("a snapshot is checked before it is one").ranges;
                 SECTIONS
                     .iter()
-                    .zip(&places)
-                    .filter(|(_, place)| !place.is_empty())
+                    .zip(&ranges)
+                    .filter(|(_, range)| !range.is_empty())
                     .map(|(name, _)| *name)
                     .collect()
             }
@@ -187,25 +187,24 @@ impl Snapshot {
 }
 
 impl Customer {
-    /// A customer never seen before.
+    /// A customer without any state.
     pub fn new(id: &CustomerId) -> Self {
-        with_sections(id, &SectionPlaces::default())
+        with_sections(id, &SectionRanges::default())
     }
 
-    /// The customer's bytes.
     pub fn encode(&self) -> Vec<u8> {
-        sealed(|bytes| write_sections(self, bytes), <[u8]>::to_vec)
+        assemble(|bytes| write_sections(self, bytes), <[u8]>::to_vec)
     }
 
-    /// The customer as a snapshot to keep.
+    /// Encodes the customer as a shareable snapshot.
     pub fn snapshot(&self) -> Snapshot {
-        Snapshot(sealed(|bytes| write_sections(self, bytes), |bytes| bytes.into()))
+        Snapshot(assemble(|bytes| write_sections(self, bytes), |bytes| bytes.into()))
     }
 
-    /// Reads a customer from bytes of any version, all of it.
+    /// Decodes and validates all sections of a snapshot of any supported version.
     ///
     /// # Errors
-    /// [`Unreadable`] when they are damaged or of a newer version.
+    /// [`Unreadable`] if the bytes are corrupt or from a newer version.
     pub fn decode(id: &CustomerId, bytes: &[u8]) -> Result<Customer, Unreadable> {
         decode(id, &bytes.into())
     }
@@ -213,11 +212,11 @@ impl Customer {
 
 fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
     match bytes.first() {
-        None => Err(Unreadable::new(WHAT, "it is empty")),
+        None => Err(Unreadable::new(FORMAT_NAME, "it is empty")),
         Some(1) => version_1::decode(id, &bytes[1..]),
         Some(&VERSION) => {
             check_checksum(bytes)?;
-            let customer = with_sections(id, &SectionPlaces::read(bytes)?);
+            let customer = with_sections(id, &SectionRanges::read(bytes)?);
             check_sections(&customer)?;
             if *customer.test_release && !ClusterVersion::TEST.is_supported() {
                 return Err(newer_section(255));
@@ -225,21 +224,21 @@ fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
             Ok(customer)
         }
         Some(version) => Err(Unreadable::new(
-            WHAT,
+            FORMAT_NAME,
             format!("version {version} is newer than {VERSION}; upgrade this node"),
         )),
     }
 }
 
 fn in_section(section: &str, error: &Unreadable) -> Unreadable {
-    Unreadable::new(WHAT, format!("section {section}: {}", error.detail))
+    Unreadable::new(FORMAT_NAME, format!("section {section}: {}", error.detail))
 }
 
-/// Assembles version, table, bodies and checksum. `write` appends the bodies and returns their table; `keep` copies the result.
+/// Assembles version, table, bodies and checksum. `write` appends the bodies and returns their table; `copy_out` copies the result.
 /// Every modifying turn runs this, so it uses one buffer and one copy.
-fn sealed<T>(
+fn assemble<T>(
     write: impl FnOnce(&mut Vec<u8>) -> [(u8, usize); NUMBERS.len()],
-    keep: impl FnOnce(&[u8]) -> T,
+    copy_out: impl FnOnce(&[u8]) -> T,
 ) -> T {
     let mut bytes = SCRATCH.take();
     bytes.clear();
@@ -248,17 +247,17 @@ fn sealed<T>(
     let start = put_head(&table, &mut bytes);
     let sum = checksum(&bytes[start..]);
     bytes.extend(sum);
-    let kept = keep(&bytes[start..]);
+    let result = copy_out(&bytes[start..]);
     SCRATCH.set(bytes);
-    kept
+    result
 }
 
 /// Writes version and table into the space reserved before the bodies. Returns the snapshot's start offset.
 fn put_head(table: &[(u8, usize)], bytes: &mut [u8]) -> usize {
     let mut head = Vec::with_capacity(HEAD_BYTES_MAX);
-    let there = table.iter().filter(|(_, length)| *length > 0);
-    head.extend([VERSION, there.clone().count() as u8]);
-    for (number, length) in there {
+    let non_empty = table.iter().filter(|(_, length)| *length > 0);
+    head.extend([VERSION, non_empty.clone().count() as u8]);
+    for (number, length) in non_empty {
         head.push(*number);
         put_unsigned(&mut head, *length as u64);
     }
@@ -273,75 +272,75 @@ fn checksum(bytes: &[u8]) -> [u8; CHECKSUM_BYTES] {
 
 fn check_checksum(bytes: &[u8]) -> Result<(), Unreadable> {
     match bytes.split_last_chunk::<CHECKSUM_BYTES>() {
-        Some((sealed, sum)) if checksum(sealed) == *sum => Ok(()),
-        _ => Err(Unreadable::new(WHAT, "it is damaged: its checksum is wrong")),
+        Some((payload, sum)) if checksum(payload) == *sum => Ok(()),
+        _ => Err(Unreadable::new(FORMAT_NAME, "it is damaged: its checksum is wrong")),
     }
 }
 
-/// Where each section lies.
+/// The byte range of each section.
 #[derive(Default)]
-struct SectionPlaces {
+struct SectionRanges {
     snapshot: Option<Arc<[u8]>>,
-    places: [Range<usize>; NUMBERS.len()],
+    ranges: [Range<usize>; NUMBERS.len()],
 }
 
-impl SectionPlaces {
+impl SectionRanges {
     fn read(snapshot: &Arc<[u8]>) -> Result<Self, Unreadable> {
-        Ok(SectionPlaces { places: places_in(snapshot)?, snapshot: Some(Arc::clone(snapshot)) })
+        Ok(SectionRanges { ranges: read_section_table(snapshot)?, snapshot: Some(Arc::clone(snapshot)) })
     }
 
     fn section<T: super::section::SectionFormat>(&self, number: u8) -> Section<T> {
-        let place = NUMBERS.binary_search(&number).map(|ix| self.places[ix].clone());
-        match (&self.snapshot, place) {
-            (Some(snapshot), Ok(place)) => Section::stored(SectionBytes::new(snapshot, place)),
+        let range = NUMBERS.binary_search(&number).map(|ix| self.ranges[ix].clone());
+        match (&self.snapshot, range) {
+            (Some(snapshot), Ok(range)) => Section::from_stored(SectionBytes::new(snapshot, range)),
             _ => Section::default(),
         }
     }
 }
 
 /// Reads the table. Sections follow each other without a gap and end at the checksum.
-fn places_in(snapshot: &[u8]) -> Result<[Range<usize>; NUMBERS.len()], Unreadable> {
-    let end = snapshot.len().checked_sub(CHECKSUM_BYTES).ok_or_else(cut_off)?;
+fn read_section_table(snapshot: &[u8]) -> Result<[Range<usize>; NUMBERS.len()], Unreadable> {
+    let end = snapshot.len().checked_sub(CHECKSUM_BYTES).ok_or_else(truncated)?;
     let mut input = &snapshot[..end];
     let [_version, count] = take(&mut input)?;
     let mut table = [(0, 0); NUMBERS.len()];
     if usize::from(count) > table.len() {
-        return Err(Unreadable::new(WHAT, "it has sections of a newer version; upgrade this node"));
+        return Err(Unreadable::new(FORMAT_NAME, "it has sections of a newer version; upgrade this node"));
     }
     let table = &mut table[..usize::from(count)];
-    for place in table.iter_mut() {
+    for slot in table.iter_mut() {
         let [number] = take(&mut input)?;
-        *place = (number, take_length(&mut input)?);
+        *slot = (number, take_length(&mut input)?);
     }
     if !table.is_sorted_by_key(|(number, _)| *number) {
-        return Err(Unreadable::new(WHAT, "its sections are not in order"));
+        return Err(Unreadable::new(FORMAT_NAME, "its sections are not in order"));
     }
-    let mut places = <[Range<usize>; NUMBERS.len()]>::default();
+    let mut ranges = <[Range<usize>; NUMBERS.len()]>::default();
     let mut start = end - input.len();
     for (number, length) in table {
         let Ok(ix) = NUMBERS.binary_search(number) else {
             return Err(newer_section(*number));
         };
-        let stop = start.checked_add(*length).filter(|stop| *stop <= end).ok_or_else(cut_off)?;
-        if !places[ix].is_empty() || *length == 0 {
-            return Err(Unreadable::new(WHAT, format!("section {number} is there twice or empty")));
+        let stop = start.checked_add(*length).filter(|stop| *stop <= end).ok_or_else(truncated)?;
+        if !ranges[ix].is_empty() || *length == 0 {
+            return Err(Unreadable::new(FORMAT_NAME, format!("section {number} is there twice or empty")));
         }
-        places[ix] = start..stop;
+        ranges[ix] = start..stop;
         start = stop;
     }
     if start != end {
-        return Err(Unreadable::new(WHAT, "bytes are left over"));
+        return Err(Unreadable::new(FORMAT_NAME, "bytes are left over"));
     }
-    Ok(places)
+    Ok(ranges)
 }
 
 fn take<const N: usize>(input: &mut &[u8]) -> Result<[u8; N], Unreadable> {
-    let (taken, rest) = input.split_first_chunk::<N>().ok_or_else(cut_off)?;
+    let (taken, rest) = input.split_first_chunk::<N>().ok_or_else(truncated)?;
     *input = rest;
     Ok(*taken)
 }
 
-/// At most four bytes: far beyond the largest customer.
+/// Reads a varint of at most four bytes, far more than the largest customer needs.
 fn take_length(input: &mut &[u8]) -> Result<usize, Unreadable> {
     let mut length = 0;
     for shift in [0, 7, 14, 21] {
@@ -351,13 +350,13 @@ fn take_length(input: &mut &[u8]) -> Result<usize, Unreadable> {
             return Ok(length);
         }
     }
-    Err(Unreadable::new(WHAT, "a length does not end"))
+    Err(Unreadable::new(FORMAT_NAME, "a length does not end"))
 }
 
 fn newer_section(number: u8) -> Unreadable {
-    Unreadable::new(WHAT, format!("section {number} is of a newer version; upgrade this node"))
+    Unreadable::new(FORMAT_NAME, format!("section {number} is of a newer version; upgrade this node"))
 }
 
-fn cut_off() -> Unreadable {
-    Unreadable::new(WHAT, "it is cut off")
+fn truncated() -> Unreadable {
+    Unreadable::new(FORMAT_NAME, "it is cut off")
 }

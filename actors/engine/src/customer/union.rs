@@ -24,7 +24,7 @@ impl Customer {
     pub(crate) fn unite(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> MergeUndo {
         self.protect_like(other);
         let grants = self.consents.absorb(other.consents.history().iter());
-        self.unite_plans(other);
+        self.merge_plans(other);
         if !other.outbox.is_empty() {
             self.outbox.absorb(&other.outbox);
         }
@@ -121,7 +121,7 @@ impl Customer {
         self.protect_like(survivor);
         let denials = survivor.consents.history().iter().filter(|one| one.state != ConsentState::Granted);
         self.consents.absorb(denials.chain(grants));
-        self.take_back_plans(survivor);
+        self.restore_plans(survivor);
         if !self.outbox.is_empty() {
             // The survivor has it, and sends it.
             self.outbox.clear_pending();

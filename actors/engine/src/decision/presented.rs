@@ -25,9 +25,10 @@ use playbook::use_cases::RolloutStage;
 pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, ScoredOffer)> {
     let facts = &case.facts;
     let is_outbound = facts.request.direction == Direction::Outbound;
-    let asked = |told: &PresentedOffer| !is_outbound || !asks_for_others(facts.customer, &told.first.offer);
+    let asked =
+        |told: &PresentedOffer| !is_outbound || !asks_for_others(facts.customer, &told.original.offer);
     facts.customer.recommendations.presented(facts.now).filter(|told| asked(told)).find_map(|told| {
-        let ix = facts.playbook.offer_ix(&told.first.offer)?;
+        let ix = facts.playbook.offer_ix(&told.original.offer)?;
         let offer = &facts.playbook.offers[ix];
         let leads = may_still_have(case, offer)
             && case.pause_of(offer).is_none()

@@ -78,7 +78,7 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
 pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
     let mut told =
-        facts.customer.recommendations.presented(facts.now).filter_map(|told| told.first.plan.as_ref());
+        facts.customer.recommendations.presented(facts.now).filter_map(|told| told.original.plan.as_ref());
     if let Some(told) = told.find(|told| told.plan == plan.id && told.line == facts.request.line) {
         return Some(told.clone());
     }

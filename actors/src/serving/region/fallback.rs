@@ -111,7 +111,7 @@ impl Region {
         let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
         match self.shared.store.load_to_show(&key).await {
             Ok(Some(stored)) => turn::check_stored(&stored.snapshot).ok(),
-            Ok(None) => Some(Snapshot::none()),
+            Ok(None) => Some(Snapshot::empty()),
             Err(_) => None,
         }
     }

@@ -147,7 +147,7 @@ impl Shard {
             Some(loaded) => loaded.map_err(|error| to_turn_error(error, self.id.0))?,
         };
         let Some(stored) = stored else {
-            return Ok(ActiveCustomer { stored: None, snapshot: Ok(Snapshot::none()) });
+            return Ok(ActiveCustomer { stored: None, snapshot: Ok(Snapshot::empty()) });
         };
         let fence_order = stored.fence.cmp(&self.fence());
         if fence_order == Ordering::Greater {

@@ -242,7 +242,7 @@ impl Customer {
             self.consents.deactivate(&later_grants);
         }
         if !self.experiments.results.is_empty() {
-            self.experiments.results.leave_places();
+            self.experiments.results.clear_after_unmerge();
         }
         self.identity.aliases.retain(|alias_link| released.links.contains(&alias_link.link_number));
         Ok(())

@@ -246,7 +246,7 @@ const SUMMARY_MARKER: u8 = 2;
 const FORMAT_NAME: &str = "contacts";
 
 impl SectionFormat for ContactHistory {
-    fn write_form(&self, out: &mut Vec<u8>) {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         if let Some(summary) = &self.summary {
             out.push(SUMMARY_MARKER);
             return write_plain(out, summary);
@@ -260,9 +260,9 @@ impl SectionFormat for ContactHistory {
         packed.write(out);
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let unreadable = |error| Unreadable::new(FORMAT_NAME, error);
-        let rest = || section.part(1..section.len());
+        let rest = || section.slice(1..section.len());
         match section.first() {
             Some(&PACKED_MARKER) => {
                 let (older, newer) = PackedContacts::read(&rest(), FORMAT_NAME)?;

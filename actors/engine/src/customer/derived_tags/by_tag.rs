@@ -86,7 +86,7 @@ impl<T: SectionFormat> ByTag<T> {
             tag = next.ok_or_else(|| input.error("its tags are not in order"))?;
             table.push((TagNumber(tag), input.count(1)?));
         }
-        let read_entry = |(tag, length)| Ok((tag, Section::stored(input.take_slice(length)?)));
+        let read_entry = |(tag, length)| Ok((tag, Section::from_stored(input.take_slice(length)?)));
         Ok(ByTag { entries: table.into_iter().map(read_entry).collect::<Result<_, _>>()? })
     }
 

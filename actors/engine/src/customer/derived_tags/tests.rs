@@ -298,16 +298,16 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
     }
     derivations.tombstones.record_reset(TagNumber(99), at(0));
     let mut bytes = Vec::new();
-    derivations.write_form(&mut bytes);
+    derivations.encode_section(&mut bytes);
     let snapshot = std::sync::Arc::<[u8]>::from(bytes);
     for end in 0..snapshot.len() {
         let cut = SectionBytes::new(&snapshot, 0..end);
-        let read = Derivations::read_form(&cut).and_then(|read| read.check_form().map(|()| read));
+        let read = Derivations::decode_section(&cut).and_then(|read| read.validate_section().map(|()| read));
         assert_ne!(read, Ok(derivations.clone()), "cut at {end}");
     }
     let mut read =
-        Derivations::read_form(&SectionBytes::new(&snapshot, 0..snapshot.len())).expect("readable");
-    read.check_form().expect("whole");
+        Derivations::decode_section(&SectionBytes::new(&snapshot, 0..snapshot.len())).expect("readable");
+    read.validate_section().expect("whole");
     assert_eq!(read, derivations);
     read.states.remove(TagNumber(3));
     assert_ne!(read, derivations);

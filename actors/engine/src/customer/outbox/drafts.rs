@@ -79,8 +79,8 @@ impl DerefMut for OutboxWithDrafts {
 }
 
 impl SectionFormat for OutboxWithDrafts {
-    fn write_form(&self, out: &mut Vec<u8>) {
-        self.outbox.write_form(out);
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.outbox.encode_section(out);
         let drafts: Vec<&MessageDraft> =
             self.drafts.iter().filter(|draft| self.outbox.contains(&draft.contact_id)).collect();
         if !drafts.is_empty() {
@@ -88,7 +88,7 @@ impl SectionFormat for OutboxWithDrafts {
         }
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(section);
         let outbox = Outbox::deserialize(&mut input).map_err(|error| Unreadable::new("outbox", error))?;
         // If the drafts are missing or in an unknown format, the messages are sent as they are.
@@ -107,7 +107,7 @@ mod tests {
     fn read(bytes: Vec<u8>) -> OutboxWithDrafts {
         let snapshot: Arc<[u8]> = bytes.into();
         let end = snapshot.len();
-        OutboxWithDrafts::read_form(&SectionBytes::new(&snapshot, 0..end)).expect("readable")
+        OutboxWithDrafts::decode_section(&SectionBytes::new(&snapshot, 0..end)).expect("readable")
     }
 
     #[test]
@@ -136,7 +136,7 @@ mod tests {
         };
         outbox.insert_draft(draft("m-1"));
         let mut encoded = Vec::new();
-        outbox.write_form(&mut encoded);
+        outbox.encode_section(&mut encoded);
         assert_eq!(read(encoded.clone()), outbox);
         let legacy: Outbox = rmp_serde::from_slice(&encoded).expect("readable");
         assert_eq!(legacy, *outbox);
@@ -146,7 +146,7 @@ mod tests {
         outbox.insert_draft(draft("m-2"));
         outbox.take("m-1");
         let mut encoded = Vec::new();
-        outbox.write_form(&mut encoded);
+        outbox.encode_section(&mut encoded);
         assert_eq!(read(encoded).drafts, [], "a message that has left needs none");
     }
 }

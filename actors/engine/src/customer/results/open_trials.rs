@@ -17,29 +17,29 @@ pub struct OpenTrials(Vec<OpenTrial>);
 type OpenTrial = (Name, Timestamp, bool);
 
 impl OpenTrials {
-    /// When the latest trial of an offer was.
+    /// The time of the offer's latest trial.
     pub fn last_at(&self, offer: &Name) -> Option<Timestamp> {
-        self.0.iter().rfind(|(known, ..)| known == offer).map(|(_, at, _)| *at)
+        self.0.iter().rfind(|(existing, ..)| existing == offer).map(|(_, at, _)| *at)
     }
 
-    /// Records a trial; false: there is no room for it.
-    pub fn begin(&mut self, offer: &Name, now: Timestamp, window_ms: i64) -> bool {
+    /// Records a trial. Returns `false` if the list is full.
+    pub fn try_start(&mut self, offer: &Name, now: Timestamp, window_ms: i64) -> bool {
         self.0.retain(|(_, at, _)| now.since_ms(*at) <= window_ms + LATE_OUTCOME_MS);
         let has_room = self.0.len() < TRIALS_MAX;
         self.0.extend(has_room.then(|| (Name::clone(offer), now, false)));
         has_room
     }
 
-    /// Records an outcome, and returns the trials whose first one it is.
+    /// Records an outcome, and returns the trials for which it is the first.
     pub fn record_outcome(&mut self, happened_at: Timestamp, within_ms: i64) -> Vec<(Name, Timestamp)> {
-        let mut followed = Vec::new();
+        let mut matched = Vec::new();
         for (offer, at, has_outcome) in &mut self.0 {
             if !*has_outcome && (0..=within_ms).contains(&happened_at.since_ms(*at)) {
                 *has_outcome = true;
-                followed.push((Name::clone(offer), *at));
+                matched.push((Name::clone(offer), *at));
             }
         }
-        followed
+        matched
     }
 
     pub fn is_empty(&self) -> bool {

@@ -1,27 +1,27 @@
 //! The subset of a snapshot that the decision log needs for replay.
 //!
 //! Recent ids, queued messages and issued plans do not affect decisions and are omitted. A long contact history is replaced by
-//! the decision's findings, so busy customers do not have larger rows.
+//! a summary of what the decision read, so busy customers do not have larger rows.
 
-use super::{NUMBERS, SECTIONS, VERSION, newer_section, places_in, sealed};
+use super::{NUMBERS, SECTIONS, VERSION, assemble, newer_section, read_section_table};
 use crate::customer::contact_history::ContactHistory;
 use crate::customer::section::SectionFormat;
 use playbook::base::unreadable::Unreadable;
 
 /// The number of the section `tags`.
 pub const TAGS: u8 = NUMBERS[0];
-/// Stands for the whole of a snapshot that has no sections: an empty one, or one of version 1.
+/// The pseudo section number for a whole snapshot without sections: an empty one, or version 1.
 const UNDIVIDED: u8 = 0;
 
 /// Sections that a decision reads, directly or to refresh its inputs.
-const READ: [&str; 12] = [
+const DECISION_SECTIONS: [&str; 12] = [
     "tags",
     "derivations",
     "consents",
     "contacts",
     "refusals",
     "products",
-    "standing",
+    "recommendations",
     "swept_on",
     "journeys",
     "overrides",
@@ -29,34 +29,36 @@ const READ: [&str; 12] = [
     "targets",
 ];
 
-/// The part of a customer's bytes that a decision reads. `found` stands in the place of contacts that are too many.
-pub fn read_by_decision(before: &[u8], found: Option<&ContactHistory>) -> Vec<u8> {
+/// The sections of an encoded customer that a decision reads. `summary`, if given, replaces the contact history.
+pub fn decision_inputs(before: &[u8], summary: Option<&ContactHistory>) -> Vec<u8> {
     if before.first() != Some(&VERSION) {
         // A new customer, or an older snapshot version.
         return before.to_vec();
     }
-    let places = places_in(before).expect("a turn begins with a checked snapshot");
+    let ranges = read_section_table(before).expect("a turn begins with a checked snapshot");
     let write = |bytes: &mut Vec<u8>| {
         let mut table = [(0, 0); NUMBERS.len()];
-        for (ix, place) in places.into_iter().enumerate().filter(|(ix, _)| READ.contains(&SECTIONS[*ix])) {
+        for (ix, range) in
+            ranges.into_iter().enumerate().filter(|(ix, _)| DECISION_SECTIONS.contains(&SECTIONS[*ix]))
+        {
             let start = bytes.len();
-            match found {
-                Some(found) if SECTIONS[ix] == "contacts" => found.write_form(bytes),
-                _ => bytes.extend_from_slice(&before[place]),
+            match summary {
+                Some(summary) if SECTIONS[ix] == "contacts" => summary.encode_section(bytes),
+                _ => bytes.extend_from_slice(&before[range]),
             }
             table[ix] = (NUMBERS[ix], bytes.len() - start);
         }
         table
     };
-    sealed(write, <[u8]>::to_vec)
+    assemble(write, <[u8]>::to_vec)
 }
 
-/// The sections that hold something, with their numbers.
+/// The non-empty sections, with their numbers.
 pub fn split_sections(snapshot: &[u8]) -> Vec<(u8, &[u8])> {
-    match places_in(snapshot).ok().filter(|_| snapshot.first() == Some(&VERSION)) {
-        Some(places) => {
-            let sections = NUMBERS.iter().zip(places).filter(|(_, place)| !place.is_empty());
-            sections.map(|(number, place)| (*number, &snapshot[place])).collect()
+    match read_section_table(snapshot).ok().filter(|_| snapshot.first() == Some(&VERSION)) {
+        Some(ranges) => {
+            let sections = NUMBERS.iter().zip(ranges).filter(|(_, range)| !range.is_empty());
+            sections.map(|(number, range)| (*number, &snapshot[range])).collect()
         }
         None => vec![(UNDIVIDED, snapshot)],
     }
@@ -78,5 +80,5 @@ pub fn join_sections(sections: &[(u8, &[u8])]) -> Result<Vec<u8>, Unreadable> {
             (NUMBERS[ix], section.len())
         })
     };
-    Ok(sealed(write, <[u8]>::to_vec))
+    Ok(assemble(write, <[u8]>::to_vec))
 }

@@ -7,7 +7,7 @@ use crate::customer::consent::Consents;
 use crate::customer::contact_history::{Contact, ContactHistory, PlainContacts};
 use crate::customer::dedupe::{RecentIds, RecentIdsV1};
 use crate::customer::derived_tags::{Derivations, DerivationsV1};
-use crate::customer::recommendations::{StandingOffer, StandingOffers};
+use crate::customer::recommendations::{TopRecommendation, TopRecommendations};
 use crate::customer::suppression::Refusals;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
@@ -27,11 +27,12 @@ struct Version1 {
     refusals: Refusals,
     products: BTreeSet<Name>,
     recent: RecentIdsV1,
-    standing: Vec<StandingOffer>,
+    #[serde(rename = "standing")]
+    recommendations: Vec<TopRecommendation>,
     decision_count: u64,
 }
 
-/// Reads what follows the version byte.
+/// Decodes the body after the version byte.
 pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadable> {
     let body: Version1 =
         msgpack::from_slice(body).map_err(|error| Unreadable::new("customer snapshot", error))?;
@@ -49,7 +50,7 @@ pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadabl
         refusals: body.refusals.into(),
         products: body.products.into(),
         recent: RecentIds::from(body.recent).into(),
-        recommendations: StandingOffers::from(body.standing).into(),
+        recommendations: TopRecommendations::from(body.recommendations).into(),
         decision_count: body.decision_count.into(),
         ..Customer::new(id)
     })

@@ -74,7 +74,7 @@ impl DirtyTags {
                 None => delta.removed.push(number.0),
             }
         }
-        written.write_form(&mut delta.written);
+        written.encode_section(&mut delta.written);
         if self.any_stamp {
             tags.for_each(|entry| match delta.stamps.last_mut() {
                 Some((count, as_of, source)) if *as_of == entry.as_of && *source == *tags.source(entry) => {
@@ -112,7 +112,7 @@ pub(crate) fn apply_deltas(base: &[u8], deltas: &[Vec<u8>]) -> Result<Vec<u8>, U
         }
     }
     let mut bytes = Vec::with_capacity(base.len());
-    tags.write_form(&mut bytes);
+    tags.encode_section(&mut bytes);
     Ok(bytes)
 }
 
@@ -127,11 +127,11 @@ pub(super) fn is_identical(one: &TagValue, other: &TagValue) -> bool {
 fn open(bytes: &[u8]) -> Result<TagVector, Unreadable> {
     match bytes.is_empty() {
         true => Ok(TagVector::default()),
-        false => TagVector::read_form(&SectionBytes::new(&bytes.into(), 0..bytes.len())),
+        false => TagVector::decode_section(&SectionBytes::new(&bytes.into(), 0..bytes.len())),
     }
 }
 
 fn open_checked(bytes: &[u8]) -> Result<TagVector, Unreadable> {
     let tags = open(bytes)?;
-    tags.check_form().map(|()| tags)
+    tags.validate_section().map(|()| tags)
 }

@@ -24,7 +24,7 @@ thread_local! {
 }
 
 impl SectionFormat for TagVector {
-    fn write_form(&self, out: &mut Vec<u8>) {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         if self.blocks.is_empty() {
             return;
         }
@@ -41,7 +41,7 @@ impl SectionFormat for TagVector {
         }
     }
 
-    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = SectionReader::new(section, WHAT);
         let source_count = input.count(2)?;
         let mut sources = Vec::with_capacity(source_count);
@@ -55,7 +55,7 @@ impl SectionFormat for TagVector {
         Ok(TagVector { blocks, sources: Sources::of(sources), ..TagVector::default() })
     }
 
-    fn check_form(&self) -> Result<(), Unreadable> {
+    fn validate_section(&self) -> Result<(), Unreadable> {
         let mut recount = vec![0; self.sources.places().len()];
         let mut last: Option<TagNumber> = None;
         for block in &self.blocks {

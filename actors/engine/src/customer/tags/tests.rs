@@ -69,15 +69,15 @@ fn same(one: &TagValue, other: &TagValue) -> bool {
 
 fn bytes_of(tags: &TagVector) -> Vec<u8> {
     let mut bytes = Vec::new();
-    SectionFormat::write_form(tags, &mut bytes);
+    SectionFormat::encode_section(tags, &mut bytes);
     bytes
 }
 
 fn read(bytes: &[u8]) -> Result<TagVector, playbook::base::unreadable::Unreadable> {
     let bytes: Arc<[u8]> = bytes.into();
     let length = bytes.len();
-    let tags = TagVector::read_form(&SectionBytes::new(&bytes, 0..length))?;
-    tags.check_form()?;
+    let tags = TagVector::decode_section(&SectionBytes::new(&bytes, 0..length))?;
+    tags.validate_section()?;
     Ok(tags)
 }
 
@@ -87,7 +87,7 @@ fn saved(tags: &TagVector) -> TagVector {
     let length = bytes.len();
     match length {
         0 => TagVector::default(),
-        _ => TagVector::read_form(&SectionBytes::new(&bytes, 0..length)).expect("readable"),
+        _ => TagVector::decode_section(&SectionBytes::new(&bytes, 0..length)).expect("readable"),
     }
 }
 

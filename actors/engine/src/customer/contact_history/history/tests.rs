@@ -67,9 +67,9 @@ fn any_step() -> impl Strategy<Value = Step> {
 
 fn loaded(history: &ContactHistory) -> Result<ContactHistory, Unreadable> {
     let mut bytes = Vec::new();
-    history.write_form(&mut bytes);
+    history.encode_section(&mut bytes);
     let (length, snapshot) = (bytes.len(), Arc::from(bytes));
-    ContactHistory::read_form(&SectionBytes::new(&snapshot, 0..length))
+    ContactHistory::decode_section(&SectionBytes::new(&snapshot, 0..length))
 }
 
 /// All of a history, apart from how it is kept.
@@ -152,12 +152,12 @@ proptest! {
         (0..count).for_each(|number| history.add(contact(number, number % 3, Direction::Outbound)));
         history.pack(2);
         let mut bytes = Vec::new();
-        history.write_form(&mut bytes);
+        history.encode_section(&mut bytes);
         let place = place % bytes.len();
         bytes[place] = value;
         for length in [bytes.len(), place] {
             let snapshot: Arc<[u8]> = bytes[..length].into();
-            let Ok(mut read) = ContactHistory::read_form(&SectionBytes::new(&snapshot, 0..length)) else { continue };
+            let Ok(mut read) = ContactHistory::decode_section(&SectionBytes::new(&snapshot, 0..length)) else { continue };
             let again = loaded(&read).expect("what we write we read");
             prop_assert_eq!(format!("{again:?}"), format!("{read:?}"));
             let ids: Vec<String> = read.iter().map(|contact| contact.id.clone()).collect();
@@ -175,7 +175,7 @@ fn a_few_contacts_are_written_as_release_0_1_0_reads_them() {
         let mut history = ContactHistory::default();
         (0..count).for_each(|number| history.add(contact(number, 0, Direction::Outbound)));
         let mut bytes = Vec::new();
-        history.write_form(&mut bytes);
+        history.encode_section(&mut bytes);
         assert_eq!(bytes[0], first_byte, "{count}");
     };
     let list_of_one_field = 0x91;
@@ -189,6 +189,6 @@ fn a_packed_contact_takes_44_bytes() {
     let mut history = ContactHistory::default();
     (0..3_000).for_each(|number| history.add(contact(4 + number % 2 + number * 10, 0, Direction::Outbound)));
     let mut bytes = Vec::new();
-    history.write_form(&mut bytes);
+    history.encode_section(&mut bytes);
     assert!(bytes.len() < 3_000 * 44 + 3_000, "{}", bytes.len());
 }

@@ -9,7 +9,7 @@ use playbook::base::value::Name;
 use playbook::base::varint::unzigzag;
 use playbook::{TagNumber, TagValue};
 
-const WHAT: &str = "tag vector";
+const FORMAT_NAME: &str = "tag vector";
 
 /// Kind bytes. Never reuse one.
 mod kind {
@@ -26,7 +26,7 @@ mod kind {
 
 pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, Unreadable> {
     let section = SectionBytes::new(&bytes.into(), 0..bytes.len());
-    let mut input = SectionReader::new(&section, WHAT);
+    let mut input = SectionReader::new(&section, FORMAT_NAME);
     let source_count = input.count(1)?;
     let sources =
         (0..source_count).map(|_| input.text().map(Into::into)).collect::<Result<Vec<Name>, _>>()?;
@@ -34,44 +34,44 @@ pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, U
     let mut tags = TagVector::default();
     let (mut number, mut as_of) = (0u32, 0i64);
     for ix in 0..entry_count {
-        let step = u32::try_from(input.unsigned()?).map_err(|_| wrong("a tag number is too large"))?;
+        let step = u32::try_from(input.unsigned()?).map_err(|_| unreadable("a tag number is too large"))?;
         if ix > 0 && step == 0 {
-            return Err(wrong("a tag stands twice"));
+            return Err(unreadable("a tag stands twice"));
         }
-        number = number.checked_add(step).ok_or_else(|| wrong("a tag number is too large"))?;
+        number = number.checked_add(step).ok_or_else(|| unreadable("a tag number is too large"))?;
         as_of = as_of.wrapping_add(unzigzag(input.unsigned()?));
         let source = usize::try_from(input.unsigned()?).ok().and_then(|ix| sources.get(ix));
-        let source = source.ok_or_else(|| wrong("no such source"))?;
-        let value = value(&mut input)?;
+        let source = source.ok_or_else(|| unreadable("no such source"))?;
+        let value = read_value(&mut input)?;
         tags.put(TagNumber(number), value, Timestamp::from_ms(as_of), source);
     }
     input.end()?;
     Ok(tags)
 }
 
-fn wrong(detail: &str) -> Unreadable {
-    Unreadable::new(WHAT, detail)
+fn unreadable(detail: &str) -> Unreadable {
+    Unreadable::new(FORMAT_NAME, detail)
 }
 
-fn value(input: &mut SectionReader<'_>) -> Result<TagValue, Unreadable> {
-    let [kind] = array(input)?;
+fn read_value(input: &mut SectionReader<'_>) -> Result<TagValue, Unreadable> {
+    let [kind] = read_array(input)?;
     Ok(match kind {
         kind::INT => TagValue::Int(unzigzag(input.unsigned()?)),
         kind::NUMBER_INT => TagValue::Number(unzigzag(input.unsigned()?) as f64),
-        kind::NUMBER_32 => TagValue::Number(f64::from(f32::from_le_bytes(array(input)?))),
-        kind::NUMBER_64 => TagValue::Number(f64::from_le_bytes(array(input)?)),
+        kind::NUMBER_32 => TagValue::Number(f64::from(f32::from_le_bytes(read_array(input)?))),
+        kind::NUMBER_64 => TagValue::Number(f64::from_le_bytes(read_array(input)?)),
         kind::FALSE => TagValue::Bool(false),
         kind::TRUE => TagValue::Bool(true),
         kind::ENUM => {
-            TagValue::Enum(u16::try_from(input.unsigned()?).map_err(|_| wrong("no such enum value"))?)
+            TagValue::Enum(u16::try_from(input.unsigned()?).map_err(|_| unreadable("no such enum value"))?)
         }
         kind::TEXT => TagValue::Text(input.text()?.into()),
         kind::TIME => TagValue::Time(Timestamp::from_ms(unzigzag(input.unsigned()?))),
-        other => return Err(Unreadable::new(WHAT, format!("kind {other} is of a newer version"))),
+        other => return Err(Unreadable::new(FORMAT_NAME, format!("kind {other} is of a newer version"))),
     })
 }
 
-fn array<const N: usize>(input: &mut SectionReader<'_>) -> Result<[u8; N], Unreadable> {
+fn read_array<const N: usize>(input: &mut SectionReader<'_>) -> Result<[u8; N], Unreadable> {
     let mut array = [0; N];
     array.copy_from_slice(input.take(N)?);
     Ok(array)

@@ -7,12 +7,12 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// The version of the exposure rule. Places without one were made when every decision extended the outcome window.
-const RULE: u8 = 2;
+/// The version of the exposure rule. Memberships without one date from when every decision extended the outcome window.
+const RULE_VERSION: u8 = 2;
 
 /// A customer's membership in one report.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct CountedPlace {
+pub(crate) struct ReportMembership {
     #[serde(rename = "k")]
     pub kind: ReportKind,
     #[serde(rename = "i")]
@@ -27,12 +27,12 @@ pub(crate) struct CountedPlace {
     /// The tenant's date of the exposure: 20260131.
     #[serde(rename = "d")]
     pub(super) day: i32,
-    /// The exposure.
+    /// The time of the exposure.
     #[serde(rename = "s")]
     pub since: Timestamp,
-    /// Where the last stretch of decisions began, and its last one: milliseconds after the exposure.
+    /// The start of the latest streak of decisions, in milliseconds after the exposure. `last_ms` is its last decision.
     #[serde(rename = "f", default, skip_serializing_if = "is_default")]
-    stretch_ms: i64,
+    streak_start_ms: i64,
     #[serde(rename = "l", default, skip_serializing_if = "is_default")]
     last_ms: i64,
     #[serde(rename = "t", default, skip_serializing_if = "Vec::is_empty")]
@@ -40,13 +40,13 @@ pub(crate) struct CountedPlace {
     #[serde(rename = "v", default, skip_serializing_if = "is_default")]
     rule: u8,
     #[serde(rename = "p", default, skip_serializing_if = "is_default")]
-    chance: f64,
+    probability: f64,
     /// The segments at the exposure: the treatment may change later ones.
     #[serde(rename = "m", default, skip_serializing_if = "Vec::is_empty")]
     pub(super) segments: Vec<Name>,
     #[serde(rename = "r", default, skip_serializing_if = "is_default")]
     pub(super) round: u32,
-    /// In how many earlier rounds of the run the customer counted.
+    /// The number of earlier rounds of the run in which the customer counted.
     #[serde(rename = "x", default, skip_serializing_if = "is_default")]
     pub(super) repeats: u32,
     /// When the next round began.
@@ -61,7 +61,7 @@ pub(crate) struct CountedPlace {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct ResultTally {
     #[serde(rename = "k")]
-    what: Name,
+    metric: Name,
     #[serde(rename = "n")]
     count: u32,
     /// The sum of the amounts; for a survey the mean of the answers.
@@ -77,35 +77,35 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-impl CountedPlace {
-    pub(super) fn new(dealt: &AssignedGroup, coming: ExposureContext<'_>) -> Self {
-        CountedPlace {
-            kind: dealt.kind,
-            id: Name::clone(&dealt.id),
-            group: Name::clone(&dealt.group),
-            channel: Name::clone(coming.channel),
+impl ReportMembership {
+    pub(super) fn new(assignment: &AssignedGroup, exposure: ExposureContext<'_>) -> Self {
+        ReportMembership {
+            kind: assignment.kind,
+            id: Name::clone(&assignment.id),
+            group: Name::clone(&assignment.group),
+            channel: Name::clone(exposure.channel),
             offer: None,
-            day: Day::of(coming.at, coming.zone).number(),
-            since: coming.at,
-            stretch_ms: 0,
+            day: Day::of(exposure.at, exposure.zone).number(),
+            since: exposure.at,
+            streak_start_ms: 0,
             last_ms: 0,
             tallies: Vec::new(),
-            rule: RULE,
-            chance: dealt.chance,
-            segments: coming.segments.to_vec(),
-            round: dealt.round,
+            rule: RULE_VERSION,
+            probability: assignment.probability,
+            segments: exposure.segments.to_vec(),
+            round: assignment.round,
             repeats: 0,
             until: None,
             last_day: None,
         }
     }
 
-    /// An empty place in the same group and segments, for a calendar period.
+    /// An empty membership with the same group and segments, for a calendar period.
     pub(super) fn for_period(&self, id: Name, [day, last_day]: [i32; 2]) -> Self {
-        CountedPlace { id, day, last_day: Some(last_day), tallies: Vec::new(), ..self.clone() }
+        ReportMembership { id, day, last_day: Some(last_day), tallies: Vec::new(), ..self.clone() }
     }
 
-    pub(super) fn is(&self, kind: ReportKind, id: &str, round: u32) -> bool {
+    pub(super) fn matches(&self, kind: ReportKind, id: &str, round: u32) -> bool {
         self.kind == kind && *self.id == *id && self.round == round
     }
 
@@ -113,27 +113,30 @@ impl CountedPlace {
         self.kind == ReportKind::Experiment || !UNCOMPARED.contains(&&*self.group)
     }
 
-    /// Whether the customer moves to a group that is compared with a control group. If it stayed, exploration would take customers
-    /// out of one side of the comparison alone.
-    pub(super) fn gives_way_to(&self, dealt: &AssignedGroup) -> bool {
-        self.rule == RULE && !self.is_compared() && 0.0 < dealt.chance && dealt.chance < 1.0
+    /// Whether the customer should move to a compared group. Otherwise exploration would remove customers from only one side of the
+    /// comparison.
+    pub(super) fn is_superseded_by(&self, assignment: &AssignedGroup) -> bool {
+        self.rule == RULE_VERSION
+            && !self.is_compared()
+            && 0.0 < assignment.probability
+            && assignment.probability < 1.0
     }
 
-    /// Becomes the round after `last`.
-    pub(super) fn follow(&mut self, last: &mut CountedPlace) {
+    /// Makes this the round after `last`, and closes the outcome window of `last`.
+    pub(super) fn follow(&mut self, last: &mut ReportMembership) {
         last.until = Some(self.since);
         self.repeats = last.repeats + 1;
     }
 
-    /// Whether a moment lies in the outcome window. Later decisions don't extend it: the treatment changes how many there are.
-    pub fn observes(&self, at: Timestamp, within_ms: i64) -> bool {
+    /// Whether `at` lies in the outcome window. Later decisions don't extend it, because the treatment affects their number.
+    pub fn is_in_window(&self, at: Timestamp, within_ms: i64) -> bool {
         (0..=within_ms).contains(&at.since_ms(self.since)) && self.until.is_none_or(|until| at < until)
     }
 
-    pub(super) fn come_again(&mut self, coming: ExposureContext<'_>) {
-        let ms = coming.at.since_ms(self.since);
-        if ms - self.last_ms > coming.gap_ms {
-            self.stretch_ms = ms;
+    pub(super) fn record_repeat(&mut self, exposure: ExposureContext<'_>) {
+        let ms = exposure.at.since_ms(self.since);
+        if ms - self.last_ms > exposure.gap_ms {
+            self.streak_start_ms = ms;
         }
         self.last_ms = self.last_ms.max(ms);
     }
@@ -143,27 +146,32 @@ impl CountedPlace {
     }
 
     /// Whether there was a decision in the `within_ms` before `at`. Exact unless the event is late by more than a gap between
-    /// stretches.
-    pub(super) fn is_followed_by(&self, at: Timestamp, within_ms: i64) -> bool {
+    /// streaks.
+    pub(super) fn has_decision_within(&self, at: Timestamp, within_ms: i64) -> bool {
         let ms = at.since_ms(self.since);
-        let of_last = self.stretch_ms <= ms && ms <= self.last_ms.saturating_add(within_ms);
-        ms >= 0 && (of_last || ms <= within_ms)
+        let is_in_last_streak = self.streak_start_ms <= ms && ms <= self.last_ms.saturating_add(within_ms);
+        ms >= 0 && (is_in_last_streak || ms <= within_ms)
     }
 
-    pub fn count(&self, what: &str) -> u32 {
-        self.tallies.iter().find(|tally| *tally.what == *what).map_or(0, |tally| tally.count)
+    pub fn count(&self, metric: &str) -> u32 {
+        self.tallies.iter().find(|tally| *tally.metric == *metric).map_or(0, |tally| tally.count)
     }
 
-    /// Adds something that happened, and returns what that adds to the counts.
-    pub fn credit(&mut self, happening: ReportOutcome<'_>) -> FactFields {
-        let ReportOutcome { what, amount, worth, .. } = happening;
-        // Under the earlier rule answers were added up.
-        let is_score = happening.is_score && self.rule == RULE;
-        let added =
-            ResultTally { what: Name::clone(what), count: 1, sum: amount.unwrap_or(0.0), worth, is_score };
+    /// Credits an outcome, and returns the resulting count entry.
+    pub fn credit(&mut self, outcome: ReportOutcome<'_>) -> FactFields {
+        let ReportOutcome { metric, amount, worth, .. } = outcome;
+        // The earlier rule summed survey answers.
+        let is_score = outcome.is_score && self.rule == RULE_VERSION;
+        let added = ResultTally {
+            metric: Name::clone(metric),
+            count: 1,
+            sum: amount.unwrap_or(0.0),
+            worth,
+            is_score,
+        };
         let (before, after) = self.add(&added);
         let change = if is_score { after.sum - before.sum } else { added.sum };
-        let entry = self.entry(what).with("first", before.count == 0);
+        let entry = self.entry(metric).with("first", before.count == 0);
         let entry =
             entry.with_some("amount", amount.map(|_| change)).with_some("total", amount.map(|_| after.sum));
         with_worth(entry, worth, self.tallies.iter().map(|tally| tally.worth).sum())
@@ -171,8 +179,8 @@ impl CountedPlace {
 
     /// Returns the tally before and after.
     fn add(&mut self, added: &ResultTally) -> (ResultTally, ResultTally) {
-        let ix = self.tallies.iter().position(|tally| tally.what == added.what).unwrap_or_else(|| {
-            self.tallies.push(ResultTally { what: Name::clone(&added.what), ..ResultTally::default() });
+        let ix = self.tallies.iter().position(|tally| tally.metric == added.metric).unwrap_or_else(|| {
+            self.tallies.push(ResultTally { metric: Name::clone(&added.metric), ..ResultTally::default() });
             self.tallies.len() - 1
         });
         let tally = &mut self.tallies[ix];
@@ -187,51 +195,52 @@ impl CountedPlace {
         (before, tally.clone())
     }
 
-    pub(super) fn take_tallies(&mut self, other: &CountedPlace, is_taken: &dyn Fn(&str) -> bool) {
-        for tally in other.tallies.iter().filter(|tally| is_taken(&tally.what)) {
+    pub(super) fn add_tallies_from(&mut self, other: &ReportMembership, should_copy: &dyn Fn(&str) -> bool) {
+        for tally in other.tallies.iter().filter(|tally| should_copy(&tally.metric)) {
             self.add(tally);
         }
     }
 
-    /// Counts instead of another place of the same customer, with some of its tallies. Returns the corrections.
+    /// Supersedes another membership of the same customer, copying the selected tallies. Returns the count corrections.
     pub(super) fn replace(
         &mut self,
-        other: &CountedPlace,
-        is_taken: &dyn Fn(&str) -> bool,
+        other: &ReportMembership,
+        should_copy: &dyn Fn(&str) -> bool,
     ) -> Vec<FactFields> {
         let mut counts = other.retraction();
-        if other.tallies.iter().any(|tally| is_taken(&tally.what)) {
+        if other.tallies.iter().any(|tally| should_copy(&tally.metric)) {
             counts.extend(self.retraction());
-            self.take_tallies(other, is_taken);
+            self.add_tallies_from(other, should_copy);
             counts.extend(self.entries());
         }
         counts
     }
 
-    /// Everything that the place adds to the counts. A period counts no customers: those of the whole programme are its customers.
+    /// All count entries of this membership. A period has no customer entry, because it uses that of the all-time membership.
     pub(super) fn entries(&self) -> Vec<FactFields> {
         let customer = self.last_day.is_none().then(|| {
             let entry = self.entry("customers").with("first", true);
-            let entry = entry.with_some("chance", Some(self.chance).filter(|chance| *chance > 0.0));
+            let entry =
+                entry.with_some("chance", Some(self.probability).filter(|probability| *probability > 0.0));
             entry.with_some("repeats", (self.repeats > 0).then(|| f64::from(self.repeats)))
         });
         let mut net = 0.0;
         let tallies = self.tallies.iter().map(|tally| {
             net += tally.worth;
             let sum = Some(tally.sum).filter(|sum| *sum != 0.0);
-            let entry = self.entry(&tally.what).with("first", true).with("events", f64::from(tally.count));
+            let entry = self.entry(&tally.metric).with("first", true).with("events", f64::from(tally.count));
             with_worth(entry.with_some("amount", sum).with_some("total", sum), tally.worth, net)
         });
         customer.into_iter().chain(tallies).collect()
     }
 
-    /// The entries that take the place out of the counts.
+    /// The entries that remove this membership from the counts.
     pub(super) fn retraction(&self) -> Vec<FactFields> {
         self.entries().into_iter().map(|entry| entry.with("retracted", true)).collect()
     }
 
-    /// Names the count that something adds to.
-    fn entry(&self, what: &str) -> FactFields {
+    /// The fields that identify a metric's count.
+    fn entry(&self, metric: &str) -> FactFields {
         let day = format!("{:04}-{:02}-{:02}", self.day / 10_000, self.day / 100 % 100, self.day % 100);
         FactFields::new()
             .with("kind", self.kind.word())
@@ -239,7 +248,7 @@ impl CountedPlace {
             .with("group", &self.group)
             .with_some("channel", Some(&self.channel))
             .with("day", &day)
-            .with("what", what)
+            .with("what", metric)
             .with_some("rule", (self.rule > 0).then(|| f64::from(self.rule)))
             .with_some("segments", (!self.segments.is_empty()).then(|| self.segments.clone()))
     }
