@@ -215,7 +215,7 @@ impl Customer {
     /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
     fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
         self.recent.remove_expired(now);
-        self.refusals.forget_old(now);
+        self.refusals.remove_expired(now);
         self.contacts.remove_expired(contact_retention_ms(playbook), now);
         self.recommendations.remove_expired(now);
         let local_now = self.local_now(playbook, now);
@@ -227,8 +227,8 @@ impl Customer {
         if self.overrides.in_effect(now).count() < self.overrides.all().len() {
             self.overrides.remove_expired(now);
         }
-        if self.targets.has_old(now) {
-            self.targets.forget_old(now);
+        if self.targets.has_expired(now) {
+            self.targets.remove_expired(now);
         }
         if self.log_chain.frames > 0 && now.ms() > self.log_chain.first_ms + log_chain::CHAIN_SPAN_MS {
             self.end_log_chain();
@@ -343,7 +343,7 @@ impl Customer {
         };
         let before = match derived {
             Derived::Ledger => self.tags.get(tag.number),
-            _ => self.tags.moving_entry(tag.number),
+            _ => self.tags.transient_entry(tag.number),
         };
         let changed = before.is_none_or(|entry| entry.value != value);
         if changed || before.is_none_or(|entry| entry.as_of != as_of) {
@@ -351,9 +351,9 @@ impl Customer {
                 // A ledger's value does not depend on time.
                 Derived::Ledger => {
                     self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
-                    self.tags.set_apart(tag.number);
+                    self.tags.isolate(tag.number);
                 }
-                _ => Section::transient_mut(&mut self.tags).move_to(tag.number, value, as_of),
+                _ => Section::transient_mut(&mut self.tags).set_transient(tag.number, value, as_of),
             }
         }
         changed

@@ -227,7 +227,7 @@ fn what_came_of_an_arm_is_counted_with_its_customers() {
         let customer = subject.customer();
         match &decision.experiment {
             Some(treatment) => {
-                let trial = customer.experiments.of(&treatment.experiment, &treatment.arm).expect("counted");
+                let trial = customer.experiments.get(&treatment.experiment, &treatment.arm).expect("counted");
                 assert_eq!((trial.shown, trial.accepted), (1, 1), "the top recommendation alone is evidence");
                 assert!(trial.reached().accepted);
                 dealt += 1;

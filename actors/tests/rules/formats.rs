@@ -63,7 +63,7 @@ fn rows(subject: &Subject) -> Vec<(&'static str, Vec<u8>)> {
     let customer = subject.customer();
     let contact = customer.contacts.iter().next().unwrap();
     let mut trace = Trace::default();
-    trace.note(&contact.id, TraceEvent::Refused, subject.now, Some("busy"));
+    trace.record(&contact.id, TraceEvent::Refused, subject.now, Some("busy"));
     let mut history = ContactHistory::clone(&customer.contacts);
     history.pack(0);
     let mut packed = Vec::new();
@@ -105,7 +105,7 @@ fn values() -> Vec<(&'static str, Vec<u8>)> {
         vec![Value::Null, Value::Bool(true), Value::Int(-1), Value::Number(0.5), Value::Text("a".into())];
     let short = request("sms", Direction::Outbound);
     let full = DecisionRequest { made_by: Some(Box::new(Origin::Trigger)), ..short.clone() };
-    let events = Vec::from_iter((0..10).chain(32..39).map(|number| TraceEvent::from(number).word()));
+    let events = Vec::from_iter((0..10).chain(32..39).map(|number| TraceEvent::from(number).as_str()));
     vec![
         ("value", msgpack::to_vec(&map(&[("list", Value::List(scalars))]))),
         ("requests", msgpack::to_vec_named(&[short, full])),

@@ -100,7 +100,7 @@ pub fn with_a_past() -> Subject {
         by: ResponseBy::Customer,
     });
     customer.billing.enqueue(Instruction { holder: ann.id.clone(), entry }, ann.now);
-    customer.experiments.count(&"x".into(), &"as-is".into(), Outcomes::new(2, 1, 1), ann.now);
+    customer.experiments.record(&"x".into(), &"as-is".into(), Outcomes::new(2, 1, 1), ann.now);
     customer.addresses.0.push(UsedAddress {
         channel: "sms".into(),
         address: "+491701234567".into(),

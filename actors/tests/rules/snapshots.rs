@@ -103,7 +103,7 @@ fn check_what_is_new(snapshot: &[u8]) {
     let [instruction] = customer.billing.waiting() else { panic!("{:?}", customer.billing) };
     assert_eq!(instruction.instruction.entry.id(), "p-1/cancelled");
     assert_eq!(
-        customer.experiments.of("x", "as-is").map(|trial| (trial.shown, trial.accepted)),
+        customer.experiments.get("x", "as-is").map(|trial| (trial.shown, trial.accepted)),
         Some((2, 1))
     );
 }

@@ -2,7 +2,7 @@
 //! what is suppressed nor for how long.
 
 use crate::fixture::is_seen;
-use engine::customer::suppression::{Refusals, Subject, SuppressionInput};
+use engine::customer::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::Timestamp;
 use playbook::base::limits::RESPONSES_MAX;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -49,9 +49,14 @@ fn day(day: i64) -> Timestamp {
     Timestamp::from_ms(day * DAY_MS)
 }
 
-fn subject(offer: usize) -> Subject {
+fn subject(offer: usize) -> ResponseSubject {
     let (offer, family) = OFFERS[offer];
-    Subject { offer: offer.into(), family: family.into(), group: "growth".into(), owner: "own".into() }
+    ResponseSubject {
+        offer: offer.into(),
+        family: family.into(),
+        group: "growth".into(),
+        owner: "own".into(),
+    }
 }
 
 fn record(refusals: &mut Refusals, (at, kind, by, offer): Word, rule: &Suppress) -> Vec<String> {

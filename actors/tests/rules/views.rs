@@ -5,7 +5,7 @@ use crate::journeys::pass;
 use engine::command::respond::Response;
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
-use engine::customer::trace::{row_with_steps, view_of_row};
+use engine::customer::trace::{row_with_steps, view_from_row};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
@@ -45,7 +45,7 @@ fn a_journeys_message_is_kept_with_its_text_channel_and_time() {
     );
     assert_eq!(told.sent_at, Some(ann.now.plus_ms(-DAY_MS)));
     let row = row_with_steps(&outcome.contacts[0], &outcome.traces[0].steps);
-    assert_eq!(view_of_row(&row, ann.now).as_ref(), Ok(told), "its row tells the same for years");
+    assert_eq!(view_from_row(&row, ann.now).as_ref(), Ok(told), "its row tells the same for years");
     let journey = &view.journeys[0];
     assert_eq!((&*journey.step, &journey.offer), ("later", &None));
     assert_eq!(journey.next_at, Some(journey.since.plus_ms(3 * DAY_MS)));

@@ -126,7 +126,7 @@ impl TraceStepAnswer {
     }
 
     fn of(step: &TraceStep) -> Self {
-        let (event, at) = (step.event.word().into(), Some(Time(step.at)));
+        let (event, at) = (step.event.as_str().into(), Some(Time(step.at)));
         TraceStepAnswer { event, at, times: step.times, detail: step.note.clone() }
     }
 }

@@ -104,10 +104,10 @@ fn reason_in_row<'a>(
     steps: &'a [TraceStep],
 ) -> (&'a str, Option<&'a str>) {
     let note = |event| steps.iter().rfind(|step| step.event == event).and_then(|step| step.note.as_deref());
-    match note(TraceEvent::GivenUp).and_then(|note| note.split_once(": ")) {
+    match note(TraceEvent::Abandoned).and_then(|note| note.split_once(": ")) {
         Some((code, detail)) => (code, Some(detail)),
         None if contact.holds_slot() => (DOUBTFUL, Some("no result was reported")),
-        None => (state, note(TraceEvent::Refused).or_else(|| note(TraceEvent::NotTaken))),
+        None => (state, note(TraceEvent::Refused).or_else(|| note(TraceEvent::NotSent))),
     }
 }
 

@@ -65,7 +65,7 @@ pub async fn explain(
     let mut noted = found.as_ref().map_or_else(Vec::new, |found| found.steps.clone());
     if let Some((_, logged)) = &decided {
         // Answers to offers that were shown beside the message, or without one.
-        noted.extend(customer.feedback.trace.of(&logged.decision.decision_id).cloned());
+        noted.extend(customer.feedback.trace.steps_for(&logged.decision.decision_id).cloned());
     }
     let offer = query.into_inner().offer;
     let mask = TagMask::of_request(&request, &core);
@@ -119,7 +119,7 @@ async fn find_contact(
     let (written, mut steps) = in_row.map_or((None, Vec::new()), |(contact, steps)| (Some(contact), steps));
     let Some(contact) = known.cloned().or(written) else { return Ok(None) };
     // The customer may know of failures since, and the row of steps that the customer has forgotten.
-    let recent: Vec<TraceStep> = customer.feedback.trace.of(id).cloned().collect();
+    let recent: Vec<TraceStep> = customer.feedback.trace.steps_for(id).cloned().collect();
     steps.retain(|step| !recent.iter().any(|one| one.event == step.event && one.at >= step.at));
     steps.extend(recent);
     Ok(Some(FoundContact { contact, steps }))

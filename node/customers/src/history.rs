@@ -3,7 +3,7 @@
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
 use actors::serving::evidence::load_evidence_table;
-use engine::customer::trace::view_of_row;
+use engine::customer::trace::view_from_row;
 use engine::decision::log::LoggedDecision;
 use learning::PriorTable;
 use learning::priors::LearnedTiers;
@@ -134,7 +134,7 @@ async fn load_priors(
 
 /// A stored contact as the API shows it.
 pub fn contact_answer(core: &Core, row: &ContactRow) -> Result<ContactAnswer, Problem> {
-    let view = view_of_row(&row.body, (core.clock)())?;
+    let view = view_from_row(&row.body, (core.clock)())?;
     let active = core.node.playbook().filter(|_| view.journey.is_none());
     let offer = active.as_ref().and_then(|active| active.playbook.offer(&view.offer));
     Ok(ContactAnswer { title: offer.map(|offer| offer.title.clone()), ..ContactAnswer::of(&view) })

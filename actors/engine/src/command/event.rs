@@ -233,8 +233,8 @@ impl Customer {
     ) {
         let Some(tag) = event.playbook.tags.get(&number) else { return };
         let write = self.write_tag(tag, value, event.at, source, &event.local_now);
-        if write != TagWrite::Kept && tag.derived.is_none() {
-            self.tags.set_apart(number);
+        if write != TagWrite::Ignored && tag.derived.is_none() {
+            self.tags.isolate(number);
         }
         if write == TagWrite::Changed {
             self.record_tag_change(number, event.playbook);
@@ -275,7 +275,7 @@ impl Customer {
         };
         let changed = entry.map(|entry| &entry.value) != Some(&value);
         self.tags.put(number, value, as_of, source);
-        self.tags.set_apart(number);
+        self.tags.isolate(number);
         if changed {
             self.record_tag_change(number, event.playbook);
         }
@@ -384,7 +384,7 @@ impl Facts for EventInputs<'_> {
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        Some(self.customer.refusals.has(past, self.now()))
+        Some(self.customer.refusals.has_response(past, self.now()))
     }
 
     fn now(&self) -> Timestamp {

@@ -82,7 +82,7 @@ impl Customer {
         let (id, arm) =
             (turn.active.phases.report_id(&assignment.experiment.id), Name::clone(&assignment.arm.id));
         for change in &outcome.evidence {
-            self.experiments.count(&id, &arm, change.outcomes, turn.now);
+            self.experiments.record(&id, &arm, change.outcomes, turn.now);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::customer::addresses::UsedAddresses;
 use crate::customer::billing::Billing;
 use crate::customer::dedupe::RecentIds;
 use crate::customer::derived_tags::Derivations;
-use crate::customer::experiments::Trials;
+use crate::customer::experiments::ExperimentTallies;
 use crate::customer::exposure::InboundImpressions;
 use crate::customer::hours::EngagementHours;
 use crate::customer::identity::Identity;
@@ -88,7 +88,7 @@ pub struct ExportState {
     /// Orders to other systems.
     pub orders: Orders,
     /// Outcome counts per experiment.
-    pub trials: Trials,
+    pub trials: ExperimentTallies,
     /// The customer's exposures and groups in reports.
     #[serde(skip_serializing_if = "ReportMemberships::is_empty")]
     pub results: ReportMemberships,
@@ -182,7 +182,7 @@ impl Customer {
             outbox,
             billing: Billing::clone(billing),
             orders: billing.orders.clone(),
-            trials: Trials::clone(experiments),
+            trials: ExperimentTallies::clone(experiments),
             results: experiments.results.clone(),
             overrides: (**overrides).clone(),
             journeys: (**journeys).clone(),

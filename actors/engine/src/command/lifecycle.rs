@@ -59,7 +59,7 @@ impl Customer {
         let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
         let before = self.lifecycle.stage();
         if !self.lifecycle.set(&stage.name, applied_event.at) {
-            return Some(TagWrite::Kept);
+            return Some(TagWrite::Ignored);
         }
         self.write_stage_tag(lifecycle, applied_event.playbook);
         let is_same_stage = before.map(|stage| stage.name) == self.lifecycle.stage().map(|stage| stage.name);

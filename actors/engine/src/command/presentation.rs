@@ -7,7 +7,7 @@ use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
 use crate::customer::recommendations::{ChannelPresentation, PresentedOffer, TopRecommendation};
-use crate::customer::suppression::Subject;
+use crate::customer::suppression::ResponseSubject;
 use playbook::arms::Arm;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -74,7 +74,7 @@ impl Customer {
     /// Counts a message whose send result is unknown as presented, since the customer may have received it.
     pub(super) fn record_maybe_presented(&mut self, contact_id: &str, at: Timestamp, turn: Turn<'_>) {
         let Some(contact) = self.contacts.get(contact_id) else { return };
-        let subject = Subject::from(contact);
+        let subject = ResponseSubject::from(contact);
         let target = ResponseTarget { contact: Some(contact_id.to_owned()), subject };
         self.record_presentation(&Response::to_contact(contact_id, ResponseKind::Sent, at), &target, turn);
     }

@@ -17,7 +17,7 @@ use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
 use crate::customer::plans::{Acceptance, LedgerEntry};
 use crate::customer::recommendations::TopRecommendation;
-use crate::customer::suppression::{Subject, SuppressionInput};
+use crate::customer::suppression::{ResponseSubject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
 use crate::decision::totals::UnitMoves;
@@ -394,7 +394,7 @@ impl Customer {
                     format!("contact {} is of decision {}, not {other}", contact.id, contact.decision_id),
                 );
             }
-            let subject = Subject::from(contact);
+            let subject = ResponseSubject::from(contact);
             return Ok(ResponseTarget { contact: Some(contact.id.clone()), subject });
         }
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
@@ -431,7 +431,9 @@ impl Customer {
             },
         };
         // Accept responses to removed offers too: the offer may return, and a refusal must persist.
-        let subject = playbook.offer(offer).map_or_else(|| Subject::gone(offer), Subject::from);
+        let subject = playbook
+            .offer(offer)
+            .map_or_else(|| ResponseSubject::from_removed_offer(offer), ResponseSubject::from);
         Ok(ResponseTarget { contact: None, subject })
     }
 
@@ -478,7 +480,7 @@ fn not_applied_detail(code: Word) -> String {
 pub(super) struct ResponseTarget {
     /// The contact's id, if there is one.
     pub contact: Option<String>,
-    pub subject: Subject,
+    pub subject: ResponseSubject,
 }
 
 /// A delivery receipt for a contact, or a reaction to an offer.

@@ -438,7 +438,7 @@ impl Customer {
         let message = self.outbox.take(contact_id)?;
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
         let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
-        self.feedback.trace.note(contact_id, TraceEvent::GivenUp, turn.now, Some(&note));
+        self.feedback.trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
         let request = *message.request?;
         Some(DeferredRequest {
             request,

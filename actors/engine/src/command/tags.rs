@@ -138,12 +138,12 @@ impl Customer {
         local_now: &LocalNow,
     ) -> TagWrite {
         if self.derivations.tombstones.supersedes(tag.number, as_of) {
-            return TagWrite::Kept;
+            return TagWrite::Ignored;
         }
         let Some(derived) = &tag.derived else {
             let write = self.tags.write(tag.number, value, as_of, source);
             match (write, tag.is_accumulated) {
-                (TagWrite::Kept, _) => {}
+                (TagWrite::Ignored, _) => {}
                 (_, true) => {
                     self.derivations.tombstones.record_reset(tag.number, as_of);
                 }
@@ -157,7 +157,7 @@ impl Customer {
         let amount = match value {
             TagValue::Int(int) => int as f64,
             TagValue::Number(number) => number,
-            _ => return TagWrite::Kept,
+            _ => return TagWrite::Ignored,
         };
         if *derived == Derived::Ledger {
             let before = self.derivations.newest(tag.number);
@@ -169,11 +169,11 @@ impl Customer {
             ) {
                 true => TagWrite::Changed,
                 false if self.derivations.newest(tag.number) != before => TagWrite::Refreshed,
-                false => TagWrite::Kept,
+                false => TagWrite::Ignored,
             };
         }
         if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {
-            return TagWrite::Kept;
+            return TagWrite::Ignored;
         }
         self.derivations.restart(tag.number, derived, amount, as_of, local_now);
         self.refresh_derived(tag, local_now);
@@ -213,7 +213,7 @@ impl Customer {
                 is_recorded
             }
         };
-        if is_recorded { TagWrite::Refreshed } else { TagWrite::Kept }
+        if is_recorded { TagWrite::Refreshed } else { TagWrite::Ignored }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::command::waiting::DelayReason;
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::contact_history::MESSAGE;
-use crate::customer::trace::{TraceEvent, words_of};
+use crate::customer::trace::{TraceEvent, summarize_content};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::word::Word;
@@ -31,9 +31,9 @@ impl Customer {
         let abandoned = self.abandoned_steps(turn, outcome);
         for step in observed.into_iter().chain(presented).chain(abandoned) {
             outcome.changed = true;
-            self.feedback.trace.note(&step.id, step.event, step.at, step.note.as_deref());
+            self.feedback.trace.record(&step.id, step.event, step.at, step.note.as_deref());
         }
-        let steps = |id: &String| self.feedback.trace.of(id).cloned().collect();
+        let steps = |id: &String| self.feedback.trace.steps_for(id).cloned().collect();
         let traces = outcome
             .contacts
             .iter()
@@ -52,10 +52,10 @@ impl Customer {
                     DispatchResult::NotSent { reason, .. } => {
                         // The gateway's own last error is more informative.
                         let keeps_earlier_error = DelayReason::parse(reason).is_some()
-                            && self.feedback.trace.of(id).next().is_some();
-                        (TraceEvent::NotTaken, (!keeps_earlier_error).then(|| reason.clone()))
+                            && self.feedback.trace.steps_for(id).next().is_some();
+                        (TraceEvent::NotSent, (!keeps_earlier_error).then(|| reason.clone()))
                     }
-                    DispatchResult::Doubtful { reason } => (TraceEvent::PerhapsTaken, Some(reason.clone())),
+                    DispatchResult::Doubtful { reason } => (TraceEvent::MaybeSent, Some(reason.clone())),
                     DispatchResult::Refused { reason } => (TraceEvent::Refused, Some(reason.clone())),
                 };
                 Some(ObservedStep { id: id.clone(), event, at: report.at, note })
@@ -99,7 +99,7 @@ impl Customer {
                 && self.contacts.get(&message.contact_id).is_some_and(|contact| *contact.kind == *MESSAGE)
         });
         let steps = journey_messages.filter_map(|message| {
-            let text = words_of(&message.content);
+            let text = summarize_content(&message.content);
             let recorded = self.feedback.trace.presented_text(&message.contact_id);
             let is_new = !text.is_empty() && recorded.is_none_or(|recorded| !text.starts_with(&**recorded));
             let id = message.contact_id.clone();
@@ -123,7 +123,7 @@ impl Customer {
         let steps = unsent.filter_map(|message| {
             let id = message.contact_id.clone().filter(|id| is_new(id))?;
             let note = Some(format!("{}: {}", message.code, message.detail));
-            Some(ObservedStep { id, event: TraceEvent::GivenUp, at: turn.now, note })
+            Some(ObservedStep { id, event: TraceEvent::Abandoned, at: turn.now, note })
         });
         steps.collect()
     }

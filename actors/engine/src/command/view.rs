@@ -9,7 +9,7 @@ use crate::customer::orders::Order;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Override;
 use crate::customer::recommendations::{ChannelPresentation, TopRecommendation};
-use crate::customer::suppression::Suppressed;
+use crate::customer::suppression::OfferSuppression;
 use crate::customer::tags::TagEntry;
 use crate::customer::trace::{TraceEvent, TraceStep};
 use crate::decision::CapUse;
@@ -195,7 +195,7 @@ impl Customer {
         };
         let mut contacts: Vec<ContactView> = self.contacts.iter().map(contact).collect();
         contacts.shared_sort_by_key(|contact| contact.at);
-        let refusal = |suppression: &Suppressed| RefusalView {
+        let refusal = |suppression: &OfferSuppression| RefusalView {
             title: title(&suppression.id).filter(|_| suppression.scope == SuppressScope::Offer),
             cause: self.refusals.cause(suppression),
             scope: suppression.scope,
@@ -233,7 +233,7 @@ impl Customer {
             refusals: self
                 .refusals
                 .iter()
-                .filter(|suppression| suppression.lasts_at(now))
+                .filter(|suppression| suppression.is_active_at(now))
                 .map(refusal)
                 .collect(),
             overrides: self.overrides.in_effect(now).cloned().collect(),
@@ -284,11 +284,11 @@ impl Customer {
             title: contact.title.clone(),
             channel: Some(Name::clone(&contact.channel)),
             contact_id: Some(contact.contact_id.clone()),
-            response: step.event.word(),
+            response: step.event.as_str(),
             at: step.at,
         };
         let contact_responses = contacts.iter().flat_map(|contact| {
-            let steps = trace.of(&contact.contact_id).filter(|step| is_response(step.event));
+            let steps = trace.steps_for(&contact.contact_id).filter(|step| is_response(step.event));
             steps.map(move |step| to_contact(contact, step))
         });
         let to_decision = |step: &TraceStep| {
@@ -298,7 +298,7 @@ impl Customer {
                 title: title(offer),
                 channel: self.impressions.only_channel(offer).cloned(),
                 contact_id: None,
-                response: step.event.word(),
+                response: step.event.as_str(),
                 at: step.at,
             })
         };

@@ -10,19 +10,19 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Experiments remembered for one customer: the newest 16, some 60 bytes each.
-const TRIALS_MAX: usize = 16;
+/// Maximum experiments per customer, about 60 bytes each. The newest are kept.
+const EXPERIMENTS_MAX: usize = 16;
 
 /// Experiments that the customer took part in, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Trials(Vec<Trial>);
+pub struct ExperimentTallies(Vec<ExperimentTally>);
 
 /// The outcomes in one experiment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Trial {
+pub struct ExperimentTally {
     pub experiment: Name,
     pub arm: Name,
-    /// When the first top recommendation was shown there.
+    /// When the first top recommendation was shown in this arm.
     pub since: Timestamp,
     /// Impressions of top recommendations.
     pub shown: u32,
@@ -30,50 +30,55 @@ pub struct Trial {
     pub accepted: u32,
 }
 
-impl Trials {
-    pub fn of(&self, experiment: &str, arm: &str) -> Option<&Trial> {
-        self.0.iter().find(|trial| *trial.experiment == *experiment && *trial.arm == *arm)
+impl ExperimentTallies {
+    pub fn get(&self, experiment: &str, arm: &str) -> Option<&ExperimentTally> {
+        self.0.iter().find(|tally| *tally.experiment == *experiment && *tally.arm == *arm)
     }
 
-    /// All of them, oldest first.
-    pub fn all(&self) -> &[Trial] {
+    /// All tallies, oldest first.
+    pub fn all(&self) -> &[ExperimentTally] {
         &self.0
     }
 
     /// Adds outcomes to an arm.
-    pub fn count(&mut self, experiment: &Name, arm: &Name, outcomes: Outcomes, now: Timestamp) {
-        let known = self.0.iter().position(|one| one.experiment == *experiment && one.arm == *arm);
-        let place = known.unwrap_or_else(|| {
-            if self.0.len() >= TRIALS_MAX {
+    pub fn record(&mut self, experiment: &Name, arm: &Name, outcomes: Outcomes, now: Timestamp) {
+        let existing =
+            self.0.iter().position(|candidate| candidate.experiment == *experiment && candidate.arm == *arm);
+        let ix = existing.unwrap_or_else(|| {
+            if self.0.len() >= EXPERIMENTS_MAX {
                 self.0.remove(0);
             }
             let (experiment, arm) = (Name::clone(experiment), Name::clone(arm));
-            self.0.push(Trial { experiment, arm, since: now, shown: 0, clicked: 0, accepted: 0 });
+            self.0.push(ExperimentTally { experiment, arm, since: now, shown: 0, clicked: 0, accepted: 0 });
             self.0.len() - 1
         });
         let plus = |count: u32, change: i64| (i64::from(count) + change).clamp(0, i64::from(u32::MAX)) as u32;
         let [shown, clicked, accepted] = outcomes.signed();
-        let trial = &mut self.0[place];
-        trial.shown = plus(trial.shown, shown);
-        trial.clicked = plus(trial.clicked, clicked);
-        trial.accepted = plus(trial.accepted, accepted);
+        let tally = &mut self.0[ix];
+        tally.shown = plus(tally.shown, shown);
+        tally.clicked = plus(tally.clicked, clicked);
+        tally.accepted = plus(tally.accepted, accepted);
     }
 
-    /// Adds up what both remember.
-    pub fn absorb(&mut self, other: &Trials) {
-        for trial in &other.0 {
-            match self.0.iter_mut().find(|one| one.experiment == trial.experiment && one.arm == trial.arm) {
-                Some(known) => {
-                    known.since = known.since.min(trial.since);
-                    known.shown = known.shown.max(trial.shown);
-                    known.clicked = known.clicked.max(trial.clicked);
-                    known.accepted = known.accepted.max(trial.accepted);
+    /// Merges another customer's tallies. For the same arm, keeps the earlier start and the higher counts.
+    pub fn absorb(&mut self, other: &ExperimentTallies) {
+        for tally in &other.0 {
+            match self
+                .0
+                .iter_mut()
+                .find(|candidate| candidate.experiment == tally.experiment && candidate.arm == tally.arm)
+            {
+                Some(existing) => {
+                    existing.since = existing.since.min(tally.since);
+                    existing.shown = existing.shown.max(tally.shown);
+                    existing.clicked = existing.clicked.max(tally.clicked);
+                    existing.accepted = existing.accepted.max(tally.accepted);
                 }
-                None => self.0.push(trial.clone()),
+                None => self.0.push(tally.clone()),
             }
         }
         self.0.shared_sort_by(|a, b| (a.since, &a.experiment, &a.arm).cmp(&(b.since, &b.experiment, &b.arm)));
-        let surplus = self.0.len().saturating_sub(TRIALS_MAX);
+        let surplus = self.0.len().saturating_sub(EXPERIMENTS_MAX);
         self.0.drain(..surplus);
     }
 
@@ -82,8 +87,8 @@ impl Trials {
     }
 }
 
-impl Trial {
-    /// How far the experiment reached this customer.
+impl ExperimentTally {
+    /// Whether the customer was shown, clicked and accepted an offer in this experiment.
     pub fn reached(&self) -> TrialReach {
         TrialReach {
             shown: self.shown > 0,

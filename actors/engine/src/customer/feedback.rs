@@ -93,7 +93,7 @@ mod tests {
         let entry = AgentFeedback { offer, kind: ResponseKind::Rejected, reason: None, at };
         let mut feedback = Feedback::default();
         feedback.record(entry.clone());
-        feedback.trace.note("c-1", TraceEvent::GivenUp, at, Some("too late"));
+        feedback.trace.record("c-1", TraceEvent::Abandoned, at, Some("too late"));
         let mut encoded = Vec::new();
         feedback.encode_section(&mut encoded);
         assert_eq!(read(encoded.clone()), feedback);

@@ -12,7 +12,7 @@ pub(crate) use membership::ReportMembership;
 pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
 pub use programme::period_id;
 
-use crate::customer::experiments::Trials;
+use crate::customer::experiments::ExperimentTallies;
 use crate::customer::fact::FactFields;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_extension};
 use playbook::base::day::TimeZone;
@@ -345,20 +345,20 @@ fn is_outcome(metric: &str) -> bool {
 /// The section that holds experiment outcomes and report memberships.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExperimentsWithResults {
-    experiments: Trials,
+    experiments: ExperimentTallies,
     pub results: ReportMemberships,
 }
 
 impl Deref for ExperimentsWithResults {
-    type Target = Trials;
+    type Target = ExperimentTallies;
 
-    fn deref(&self) -> &Trials {
+    fn deref(&self) -> &ExperimentTallies {
         &self.experiments
     }
 }
 
 impl DerefMut for ExperimentsWithResults {
-    fn deref_mut(&mut self) -> &mut Trials {
+    fn deref_mut(&mut self) -> &mut ExperimentTallies {
         &mut self.experiments
     }
 }
@@ -428,7 +428,7 @@ mod tests {
             ExperimentsWithResults::decode_section(&SectionBytes::new(&snapshot, 0..bytes.len()))
         };
         let (mut legacy_bytes, mut encoded) = (Vec::new(), Vec::new());
-        Trials::default().encode_section(&mut legacy_bytes);
+        ExperimentTallies::default().encode_section(&mut legacy_bytes);
         let mut section = ExperimentsWithResults::default();
         section.encode_section(&mut encoded);
         assert_eq!(encoded, legacy_bytes, "a customer without results has the bytes that it had");
@@ -439,7 +439,10 @@ mod tests {
         encoded.clear();
         section.encode_section(&mut encoded);
         assert_eq!(read(&encoded), Ok(section));
-        assert_eq!(rmp_serde::from_slice::<Trials>(&encoded).ok(), Some(Trials::default()));
+        assert_eq!(
+            rmp_serde::from_slice::<ExperimentTallies>(&encoded).ok(),
+            Some(ExperimentTallies::default())
+        );
         assert!(encoded.len() < 160, "{}", encoded.len());
     }
 }

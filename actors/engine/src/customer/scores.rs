@@ -24,9 +24,9 @@ impl Customer {
         let score = model.answer(|tag| self.fresh_tag(tag, playbook, now));
         match score.filter(|_| self.may_write_tag(model.tag, playbook, now)) {
             Some(score) => {
-                Section::transient_mut(&mut self.tags).move_to(model.tag, TagValue::Number(score), now);
+                Section::transient_mut(&mut self.tags).set_transient(model.tag, TagValue::Number(score), now);
             }
-            None => Section::transient_mut(&mut self.tags).clear_moving(model.tag),
+            None => Section::transient_mut(&mut self.tags).clear_transient(model.tag),
         }
         value(self) != before
     }

@@ -1,6 +1,6 @@
 //! Temporary suppressions and permanent refusals of offers.
 //!
-//! I6: a refused offer never returns. Only erasing the customer removes a permanent refusal.
+//! A refused offer is never made again. Only erasing the customer removes a permanent refusal.
 
 use crate::customer::contact_history::Contact;
 use playbook::Playbook;
@@ -15,33 +15,33 @@ use playbook::offer::Offer;
 use playbook::rules::expr::{ANY_OFFER, PastResponse};
 use serde::{Deserialize, Serialize};
 
-/// The scope id of a suppression that reaches everything.
+/// The scope id of a suppression that covers all offers.
 const EVERYTHING: &str = "*";
 
-/// What is suppressed, and the responses that may yet add up to a suppression, oldest first.
+/// The suppressions, and the responses that may yet trigger one, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Refusals {
-    suppressed: Vec<Suppressed>,
+    suppressed: Vec<OfferSuppression>,
     responses: Vec<CountedResponse>,
 }
 
-/// Something that is not offered.
+/// A suppression of one or more offers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Suppressed {
+pub struct OfferSuppression {
     pub scope: SuppressScope,
     /// The offer, family, group or owner; `*` for everything.
     pub id: Name,
     /// Only in these channels; empty: all.
     pub channels: Vec<Name>,
-    /// Since when.
+    /// The start of the suppression.
     pub at: Timestamp,
-    /// Until when; `None`: for ever.
+    /// The end of the suppression, or `None` if it is permanent.
     pub until: Option<Timestamp>,
 }
 
-/// What a response was about.
+/// The offer that a response refers to, with the ids of its wider scopes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Subject {
+pub struct ResponseSubject {
     pub offer: Name,
     pub family: Name,
     pub group: Name,
@@ -51,13 +51,13 @@ pub struct Subject {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct CountedResponse {
     kind: ResponseKind,
-    subject: Subject,
+    subject: ResponseSubject,
     at: Timestamp,
     #[serde(default)]
     by: ResponseBy,
 }
 
-/// A response as suppression sees it.
+/// The fields of a response that suppression rules read.
 #[derive(Clone, Copy, Debug)]
 pub struct SuppressionInput {
     pub kind: ResponseKind,
@@ -65,11 +65,11 @@ pub struct SuppressionInput {
     pub at: Timestamp,
 }
 
-impl Subject {
+impl ResponseSubject {
     /// The subject for an offer of which only the id is still known. It shares no family, group or owner.
-    pub fn gone(offer: &Name) -> Self {
+    pub fn from_removed_offer(offer: &Name) -> Self {
         let id = || Name::clone(offer);
-        Subject { offer: id(), family: id(), group: id(), owner: id() }
+        ResponseSubject { offer: id(), family: id(), group: id(), owner: id() }
     }
 
     fn id(&self, scope: SuppressScope) -> Name {
@@ -83,9 +83,9 @@ impl Subject {
     }
 }
 
-impl From<&Offer> for Subject {
+impl From<&Offer> for ResponseSubject {
     fn from(offer: &Offer) -> Self {
-        Subject {
+        ResponseSubject {
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
@@ -94,9 +94,9 @@ impl From<&Offer> for Subject {
     }
 }
 
-impl From<&Contact> for Subject {
+impl From<&Contact> for ResponseSubject {
     fn from(contact: &Contact) -> Self {
-        Subject {
+        ResponseSubject {
             offer: Name::clone(&contact.offer),
             family: Name::clone(&contact.family),
             group: Name::clone(&contact.group),
@@ -105,14 +105,13 @@ impl From<&Contact> for Subject {
     }
 }
 
-impl Suppressed {
-    /// Whether it has not ended yet.
-    pub fn lasts_at(&self, now: Timestamp) -> bool {
+impl OfferSuppression {
+    pub fn is_active_at(&self, now: Timestamp) -> bool {
         self.until.is_none_or(|until| now < until)
     }
 
-    /// A refusal of an offer holds for every offer that makes the same plan.
-    fn reaches(&self, offer: &Offer, playbook: &Playbook) -> bool {
+    /// Whether the suppression covers this offer. Refusing an offer also covers every offer with the same price plan.
+    fn covers(&self, offer: &Offer, playbook: &Playbook) -> bool {
         let id: &str = match self.scope {
             SuppressScope::Offer => &offer.id,
             SuppressScope::Family => &offer.family,
@@ -128,75 +127,87 @@ impl Suppressed {
     }
 
     fn is_in_effect(&self, channel: &str, now: Timestamp) -> bool {
-        let is_here = || self.channels.iter().any(|one| is_same_word(one, channel));
-        self.lasts_at(now) && (self.channels.is_empty() || is_here())
+        let covers_channel = || self.channels.iter().any(|other| is_same_word(other, channel));
+        self.is_active_at(now) && (self.channels.is_empty() || covers_channel())
     }
 }
 
 /// Owners match in any spelling; offers, families and groups must match exactly.
-fn is_same_id(scope: SuppressScope, one: &str, other: &str) -> bool {
-    one == other || scope == SuppressScope::Partner && is_same_word(one, other)
+fn is_same_id(scope: SuppressScope, id: &str, other: &str) -> bool {
+    id == other || scope == SuppressScope::Partner && is_same_word(id, other)
 }
 
 impl Refusals {
-    /// Everything suppressed now or later.
-    pub fn iter(&self) -> impl Iterator<Item = &Suppressed> {
+    /// All stored suppressions.
+    pub fn iter(&self) -> impl Iterator<Item = &OfferSuppression> {
         self.suppressed.iter()
     }
 
     /// The suppressions active in this channel.
-    pub fn in_effect(&self, channel: &str, now: Timestamp) -> impl Iterator<Item = &Suppressed> {
-        self.suppressed.iter().filter(move |one| one.is_in_effect(channel, now))
+    pub fn in_effect(&self, channel: &str, now: Timestamp) -> impl Iterator<Item = &OfferSuppression> {
+        self.suppressed.iter().filter(move |suppression| suppression.is_in_effect(channel, now))
     }
 
     /// The suppression that blocks this offer in this channel, preferring a permanent one.
-    pub fn against(
+    pub fn find_for_offer(
         &self,
         offer: &Offer,
         playbook: &Playbook,
         channel: &str,
         now: Timestamp,
-    ) -> Option<&Suppressed> {
-        let reaching = self.in_effect(channel, now).filter(|one| one.reaches(offer, playbook));
-        reaching.max_by_key(|one| one.until.map_or(i64::MAX, Timestamp::ms))
+    ) -> Option<&OfferSuppression> {
+        let matching = self.in_effect(channel, now).filter(|suppression| suppression.covers(offer, playbook));
+        matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }
 
-    /// The response that caused it, preferring a rejection. `None` if it is past retention.
-    pub fn cause(&self, one: &Suppressed) -> Option<ResponseKind> {
-        let led = |heard: &&CountedResponse| {
-            heard.at >= one.at && is_same_id(one.scope, &heard.subject.id(one.scope), &one.id)
+    /// The kind of response that caused a suppression, preferring a rejection. `None` if it is past retention.
+    pub fn cause(&self, suppression: &OfferSuppression) -> Option<ResponseKind> {
+        let contributed = |response: &&CountedResponse| {
+            response.at >= suppression.at
+                && is_same_id(suppression.scope, &response.subject.id(suppression.scope), &suppression.id)
         };
-        let kinds = || self.responses.iter().filter(led).map(|heard| heard.kind);
+        let kinds = || self.responses.iter().filter(contributed).map(|response| response.kind);
         kinds().find(|kind| *kind == ResponseKind::Rejected).or_else(|| kinds().next())
     }
 
     /// The suppression that now blocks an existing contact.
-    pub fn against_subject(&self, subject: &Subject, channel: &str, now: Timestamp) -> Option<&Suppressed> {
-        let reaching =
-            self.in_effect(channel, now).filter(|one| is_same_id(one.scope, &one.id, &subject.id(one.scope)));
-        reaching.max_by_key(|one| one.until.map_or(i64::MAX, Timestamp::ms))
+    pub fn find_for_subject(
+        &self,
+        subject: &ResponseSubject,
+        channel: &str,
+        now: Timestamp,
+    ) -> Option<&OfferSuppression> {
+        let matching = self.in_effect(channel, now).filter(|suppression| {
+            is_same_id(suppression.scope, &suppression.id, &subject.id(suppression.scope))
+        });
+        matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }
 
     /// Records a response and applies the suppression rules. Returns what became suppressed, as `scope:id`.
-    pub fn record(&mut self, said: SuppressionInput, subject: &Subject, rules: &[Suppress]) -> Vec<String> {
-        let SuppressionInput { kind, by, at } = said;
+    pub fn record(
+        &mut self,
+        input: SuppressionInput,
+        subject: &ResponseSubject,
+        rules: &[Suppress],
+    ) -> Vec<String> {
+        let SuppressionInput { kind, by, at } = input;
         if !kind.may_suppress() {
             return Vec::new();
         }
         self.responses.push(CountedResponse { kind, subject: subject.clone(), at, by });
-        self.put_in_order();
-        let mut news = Vec::new();
+        self.normalize_responses();
+        let mut newly_suppressed = Vec::new();
         for rule in rules.iter().filter(|rule| rule.on == kind && rule.counts_responses_by(by)) {
-            let Some((first, last)) = self.reached(said, subject, rule) else { continue };
+            let Some((first, last)) = self.threshold_times(input, subject, rule) else { continue };
             let id = subject.id(rule.scope);
             let until = rule.for_ms.map(|for_ms| last.plus_ms(for_ms));
             let added =
-                Suppressed { scope: rule.scope, id, channels: rule.channels.clone(), at: first, until };
-            news.push(format!("{}:{}", rule.scope.word(), added.id));
+                OfferSuppression { scope: rule.scope, id, channels: rule.channels.clone(), at: first, until };
+            newly_suppressed.push(format!("{}:{}", rule.scope.word(), added.id));
             self.suppress(added);
         }
-        self.forget_surplus();
-        news
+        self.evict_surplus();
+        newly_suppressed
     }
 
     /// Whether the offer got this response from the same party later than `after`.
@@ -206,48 +217,51 @@ impl Refusals {
         (kind, by): (ResponseKind, ResponseBy),
         offer: &str,
     ) -> bool {
-        let same =
-            |heard: &&CountedResponse| heard.kind == kind && heard.by == by && *heard.subject.offer == *offer;
-        self.responses.iter().filter(same).any(|heard| heard.at > after)
+        let is_same = |response: &&CountedResponse| {
+            response.kind == kind && response.by == by && *response.subject.offer == *offer
+        };
+        self.responses.iter().filter(is_same).any(|response| response.at > after)
     }
 
     /// Whether there is a response that a rule's `responded()` looks for.
-    pub fn has(&self, past: &PastResponse, now: Timestamp) -> bool {
-        let recent = self.responses.iter().filter(|one| now.since_ms(one.at) < past.days * DAY_MS);
-        let mut of_kind = recent.filter(|one| one.kind == past.kind);
-        of_kind.any(|one| *past.offer == *ANY_OFFER || one.subject.offer == past.offer)
+    pub fn has_response(&self, past: &PastResponse, now: Timestamp) -> bool {
+        let recent = self.responses.iter().filter(|response| now.since_ms(response.at) < past.days * DAY_MS);
+        let mut same_kind = recent.filter(|response| response.kind == past.kind);
+        same_kind.any(|response| *past.offer == *ANY_OFFER || response.subject.offer == past.offer)
     }
 
     /// Merges another customer's state. Whatever either refused stays refused.
     pub fn absorb(&mut self, other: &Refusals) {
-        for one in &other.suppressed {
-            self.suppress(one.clone());
+        for suppression in &other.suppressed {
+            self.suppress(suppression.clone());
         }
-        for heard in &other.responses {
-            if !self.responses.contains(heard) {
-                self.responses.push(heard.clone());
+        for response in &other.responses {
+            if !self.responses.contains(response) {
+                self.responses.push(response.clone());
             }
         }
-        self.put_in_order();
-        self.forget_surplus();
+        self.normalize_responses();
+        self.evict_surplus();
     }
 
-    /// Drops suppressions that have ended and responses too old to count. Refusals for ever stay.
-    pub fn forget_old(&mut self, now: Timestamp) {
-        self.suppressed.retain(|one| one.lasts_at(now));
-        self.responses.retain(|heard| now.since_ms(heard.at) <= RESPONSE_KEPT_MS);
+    /// Drops ended suppressions and responses too old to count. Permanent refusals stay.
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.suppressed.retain(|suppression| suppression.is_active_at(now));
+        self.responses.retain(|response| now.since_ms(response.at) <= RESPONSE_KEPT_MS);
     }
 
     /// Adds a suppression or extends the existing one, keeping the earlier start.
-    fn suppress(&mut self, added: Suppressed) {
-        let same = |one: &&mut Suppressed| {
-            one.scope == added.scope && one.id == added.id && one.channels == added.channels
+    fn suppress(&mut self, added: OfferSuppression) {
+        let is_same = |suppression: &&mut OfferSuppression| {
+            suppression.scope == added.scope
+                && suppression.id == added.id
+                && suppression.channels == added.channels
         };
-        match self.suppressed.iter_mut().find(same) {
-            Some(there) => {
-                there.at = there.at.min(added.at);
-                there.until = match (there.until, added.until) {
-                    (Some(one), Some(other)) => Some(one.max(other)),
+        match self.suppressed.iter_mut().find(is_same) {
+            Some(existing) => {
+                existing.at = existing.at.min(added.at);
+                existing.until = match (existing.until, added.until) {
+                    (Some(ours), Some(theirs)) => Some(ours.max(theirs)),
                     _ => None,
                 };
             }
@@ -255,42 +269,43 @@ impl Refusals {
         }
     }
 
-    /// The first and the last moment at which this response completes the number that a rule asks for. A late response may
-    /// complete an earlier count.
-    fn reached(
+    /// The first and last time at which this response helps to reach the rule's required count. A late response may complete an earlier
+    /// count.
+    fn threshold_times(
         &self,
-        said: SuppressionInput,
-        subject: &Subject,
+        input: SuppressionInput,
+        subject: &ResponseSubject,
         rule: &Suppress,
     ) -> Option<(Timestamp, Timestamp)> {
         let id = subject.id(rule.scope);
-        let counts = |heard: &&CountedResponse| {
-            let is_it = || is_same_id(rule.scope, &heard.subject.id(rule.scope), &id);
-            heard.kind == said.kind && rule.counts_responses_by(heard.by) && is_it()
+        let counts = |response: &&CountedResponse| {
+            let is_match = || is_same_id(rule.scope, &response.subject.id(rule.scope), &id);
+            response.kind == input.kind && rule.counts_responses_by(response.by) && is_match()
         };
-        let times: Vec<Timestamp> = self.responses.iter().filter(counts).map(|heard| heard.at).collect();
-        let reaching = times.windows(rule.count as usize).filter_map(|run| {
+        let times: Vec<Timestamp> =
+            self.responses.iter().filter(counts).map(|response| response.at).collect();
+        let matching = times.windows(rule.count as usize).filter_map(|run| {
             let (first, last) = (*run.first()?, *run.last()?);
-            let counted = first <= said.at && said.at <= last;
-            let near = rule.within_ms.is_none_or(|within_ms| last.since_ms(first) <= within_ms);
-            (counted && near).then_some(last)
+            let includes_input = first <= input.at && input.at <= last;
+            let is_within_window = rule.within_ms.is_none_or(|within_ms| last.since_ms(first) <= within_ms);
+            (includes_input && is_within_window).then_some(last)
         });
-        reaching.fold(None, |span, at| Some((span.map_or(at, |(first, _)| first), at)))
+        matching.fold(None, |span, at| Some((span.map_or(at, |(first, _)| first), at)))
     }
 
     /// Earlier builds also stored receipts, and stored everything in arrival order.
-    fn put_in_order(&mut self) {
-        self.responses.retain(|heard| heard.kind.may_suppress());
-        self.responses.shared_sort_by_key(|heard| heard.at);
+    fn normalize_responses(&mut self) {
+        self.responses.retain(|response| response.kind.may_suppress());
+        self.responses.shared_sort_by_key(|response| response.at);
     }
 
     /// The limit is per kind, so that clicks cannot evict a rejection.
-    fn forget_surplus(&mut self) {
+    fn evict_surplus(&mut self) {
         for kind in ResponseKind::MAY_SUPPRESS {
-            let is_it = |heard: &CountedResponse| heard.kind == kind;
-            let of_kind = self.responses.iter().filter(|heard| is_it(heard)).count();
-            for _ in RESPONSES_MAX..of_kind {
-                if let Some(oldest) = self.responses.iter().position(is_it) {
+            let is_match = |response: &CountedResponse| response.kind == kind;
+            let count = self.responses.iter().filter(|response| is_match(response)).count();
+            for _ in RESPONSES_MAX..count {
+                if let Some(oldest) = self.responses.iter().position(is_match) {
                     self.responses.remove(oldest);
                 }
             }

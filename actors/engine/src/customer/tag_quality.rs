@@ -10,22 +10,22 @@ pub struct TagQuality {
     pub number: TagNumber,
     /// Older than its `max_age`: counts as missing.
     pub is_stale: bool,
-    /// Outside its range: it came by an event or a journey, or before there was this range.
+    /// Outside the declared range: the value was set by an event or journey, or before the range was declared.
     pub is_out_of_range: bool,
 }
 
 impl Customer {
     /// One entry per declared tag that the customer has. Call [`Customer::refresh`] first.
     pub fn tag_quality(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagQuality> {
-        let mut all = Vec::with_capacity(self.tags.len());
+        let mut qualities = Vec::with_capacity(self.tags.len());
         self.tags.for_each(|entry| {
             let Some(tag) = playbook.tags.get(&entry.number) else { return };
-            all.push(TagQuality {
+            qualities.push(TagQuality {
                 number: entry.number,
                 is_stale: is_stale(tag.age_max_ms, entry.as_of, now),
                 is_out_of_range: tag.range().is_some_and(|range| !range.holds(&entry.value)),
             });
         });
-        all
+        qualities
     }
 }

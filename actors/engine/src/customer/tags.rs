@@ -1,7 +1,7 @@
 //! The tag vector: a customer's attributes, sparse and sorted by tag number.
 //!
 //! Tags are stored in blocks of a few dozen. Blocks are decoded lazily and written back verbatim if unmodified, so a turn pays
-//! only for those it touches. For the encoding, read `block`, `values`, `stamps`, `bits`, `sources` and `form`, in that order.
+//! only for those it touches. For the encoding, read `block`, `values`, `stamps`, `bits`, `sources` and `encoding`, in that order.
 //! The playbook defines a tag's meaning and staleness.
 
 mod bits;
@@ -9,7 +9,7 @@ mod block;
 mod values;
 mod stamps;
 mod sources;
-mod form;
+mod encoding;
 pub(crate) mod delta;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -27,22 +27,22 @@ const BLOCK_TAGS_MAX: usize = 64;
 /// Target block size when repartitioning: leaves room to grow, and decodes in about a microsecond.
 const BLOCK_TAGS: usize = 48;
 /// Maximum size of a block that events write to. Each extra block costs about 14 bytes.
-const BUSY_BLOCK_TAGS_MAX: usize = 8;
+const HOT_BLOCK_TAGS_MAX: usize = 8;
 
-/// The source of values that follow from others.
+/// The source recorded for derived values.
 pub static DERIVED_SOURCE: LazyLock<Name> = LazyLock::new(|| "derived".into());
 
 /// A customer's tags. Sorted by number, each number at most once.
 ///
-/// Times are kept to the millisecond and values bit for bit, whatever form they take as bytes.
+/// The encoding is lossless: times keep their milliseconds, and values every bit.
 #[derive(Clone, Default)]
 pub struct TagVector {
     blocks: Vec<Block>,
     sources: Sources,
     /// Time-dependent derived values for this turn. They are not stored, and shadow the blocks.
-    moving: Vec<TagEntry>,
+    transient: Vec<TagEntry>,
     /// Whether blocks were split in this turn to isolate a hot tag; the split is then preserved.
-    has_set_apart: bool,
+    has_isolated_tag: bool,
     /// The tags written or removed since the vector was read, and whether the value stayed the same.
     writes: Vec<(TagNumber, bool)>,
 }
@@ -52,7 +52,7 @@ pub struct TagVector {
 pub struct TagEntry {
     pub number: TagNumber,
     pub value: TagValue,
-    /// When it was true.
+    /// The time at which the value was valid.
     pub as_of: Timestamp,
     source: SourceNumber,
 }
@@ -61,18 +61,18 @@ pub struct TagEntry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TagWrite {
     Changed,
-    /// The value is the same; it is known to be true at a later time.
+    /// The value is unchanged, but its timestamp advanced.
     Refreshed,
-    /// Nothing changed: what was there is as new or newer.
-    Kept,
+    /// Nothing changed, because the stored value is at least as new.
+    Ignored,
 }
 
 impl TagWrite {
-    fn over(there: Option<&TagEntry>, value: &TagValue, as_of: Timestamp) -> TagWrite {
-        match there {
-            Some(there) if there.as_of > as_of => TagWrite::Kept,
-            Some(there) if there.value == *value && there.as_of == as_of => TagWrite::Kept,
-            Some(there) if there.value == *value => TagWrite::Refreshed,
+    fn classify(existing: Option<&TagEntry>, value: &TagValue, as_of: Timestamp) -> TagWrite {
+        match existing {
+            Some(existing) if existing.as_of > as_of => TagWrite::Ignored,
+            Some(existing) if existing.value == *value && existing.as_of == as_of => TagWrite::Ignored,
+            Some(existing) if existing.value == *value => TagWrite::Refreshed,
             _ => TagWrite::Changed,
         }
     }
@@ -80,48 +80,49 @@ impl TagWrite {
 
 impl TagVector {
     pub fn get(&self, number: TagNumber) -> Option<&TagEntry> {
-        self.moving_entry(number).or_else(|| self.kept(number))
+        self.transient_entry(number).or_else(|| self.stored_entry(number))
     }
 
     /// The time-dependent value of this turn. Decodes no block.
-    pub(crate) fn moving_entry(&self, number: TagNumber) -> Option<&TagEntry> {
-        self.moving_place(number).ok().map(|ix| &self.moving[ix])
+    pub(crate) fn transient_entry(&self, number: TagNumber) -> Option<&TagEntry> {
+        self.search_transient(number).ok().map(|ix| &self.transient[ix])
     }
 
     /// All tags, by number.
     pub fn iter(&self) -> impl Iterator<Item = &TagEntry> {
-        let mut moving = self.moving.iter().peekable();
-        let mut kept = self.blocks.iter().flat_map(Block::entries).peekable();
-        std::iter::from_fn(move || match (moving.peek(), kept.peek()) {
+        let mut transient = self.transient.iter().peekable();
+        let mut stored = self.blocks.iter().flat_map(Block::entries).peekable();
+        std::iter::from_fn(move || match (transient.peek(), stored.peek()) {
             (Some(first), Some(second)) => {
                 if second.number <= first.number {
-                    let hidden = second.number == first.number;
-                    let second = kept.next();
-                    return if hidden { moving.next() } else { second };
+                    let is_shadowed = second.number == first.number;
+                    let second = stored.next();
+                    return if is_shadowed { transient.next() } else { second };
                 }
-                moving.next()
+                transient.next()
             }
-            (Some(_), None) => moving.next(),
-            (None, _) => kept.next(),
+            (Some(_), None) => transient.next(),
+            (None, _) => stored.next(),
         })
     }
 
-    /// Calls `look` with all tags, by number.
-    pub fn for_each(&self, look: impl FnMut(&TagEntry)) {
-        match self.moving.is_empty() {
+    /// Calls `visit` for each tag, in order of number.
+    pub fn for_each(&self, visit: impl FnMut(&TagEntry)) {
+        match self.transient.is_empty() {
             // Fast path: no time-dependent values to merge in.
-            true => self.blocks.iter().flat_map(Block::entries).for_each(look),
-            false => self.iter().for_each(look),
+            true => self.blocks.iter().flat_map(Block::entries).for_each(visit),
+            false => self.iter().for_each(visit),
         }
     }
 
     pub fn len(&self) -> usize {
-        let hidden = self.moving.iter().filter(|entry| self.kept(entry.number).is_some()).count();
-        self.kept_count() + self.moving.len() - hidden
+        let shadowed =
+            self.transient.iter().filter(|entry| self.stored_entry(entry.number).is_some()).count();
+        self.stored_count() + self.transient.len() - shadowed
     }
 
     pub fn is_empty(&self) -> bool {
-        self.blocks.is_empty() && self.moving.is_empty()
+        self.blocks.is_empty() && self.transient.is_empty()
     }
 
     pub fn source(&self, entry: &TagEntry) -> &Name {
@@ -133,11 +134,11 @@ impl TagVector {
 
     /// Writes the value unless the stored one is newer. On a tie the new value wins.
     pub fn write(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp, source: &Name) -> TagWrite {
-        let written = TagWrite::over(self.kept(number), &value, as_of);
-        if written != TagWrite::Kept {
+        let result = TagWrite::classify(self.stored_entry(number), &value, as_of);
+        if result != TagWrite::Ignored {
             self.put(number, value, as_of, source);
         }
-        written
+        result
     }
 
     /// Like [`TagVector::write`] for each value, in one pass over the vector.
@@ -157,10 +158,10 @@ impl TagVector {
             while entries.get(ix).is_some_and(|entry| entry.number < number) {
                 ix += 1;
             }
-            let there = entries.get(ix).filter(|entry| entry.number == number);
-            let written = TagWrite::over(there, &value, as_of);
-            match there.map(|there| delta::is_identical(&there.value, &value)) {
-                _ if written == TagWrite::Kept => {}
+            let existing = entries.get(ix).filter(|entry| entry.number == number);
+            let result = TagWrite::classify(existing, &value, as_of);
+            match existing.map(|existing| delta::is_identical(&existing.value, &value)) {
+                _ if result == TagWrite::Ignored => {}
                 None => self.put(number, value, as_of, source),
                 Some(is_same) => {
                     self.writes.push((number, is_same));
@@ -168,18 +169,19 @@ impl TagVector {
                     self.sources.release(self.blocks[block].replace(ix, entry).source);
                 }
             }
-            results.push((number, written));
+            results.push((number, result));
         }
         results
     }
 
     /// Writes the value regardless of its timestamp.
     pub fn put(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp, source: &Name) {
-        let is_same = self.kept(number).is_some_and(|there| delta::is_identical(&there.value, &value));
+        let is_same =
+            self.stored_entry(number).is_some_and(|existing| delta::is_identical(&existing.value, &value));
         self.writes.push((number, is_same));
         let source = self.sources.acquire(source);
         let entry = TagEntry { number, value, as_of, source };
-        let ix = self.block_of(number);
+        let ix = self.block_index(number);
         let Some(block) = self.blocks.get_mut(ix) else {
             self.blocks.push(Block::new(vec![entry]));
             return;
@@ -189,37 +191,37 @@ impl TagVector {
         }
         if block.len() > BLOCK_TAGS_MAX {
             let is_last = ix + 1 == self.blocks.len();
-            let stays = if is_last { BLOCK_TAGS } else { BLOCK_TAGS_MAX / 2 };
-            let rest = self.blocks[ix].split_off(stays);
+            let split_at = if is_last { BLOCK_TAGS } else { BLOCK_TAGS_MAX / 2 };
+            let rest = self.blocks[ix].split_off(split_at);
             self.blocks.insert(ix + 1, rest);
         }
     }
 
     /// Isolates a hot tag by halving its block until few others are re-encoded with it.
-    pub fn set_apart(&mut self, number: TagNumber) {
+    pub fn isolate(&mut self, number: TagNumber) {
         loop {
-            let ix = self.block_of(number);
+            let ix = self.block_index(number);
             let count = self.blocks.get(ix).map_or(0, Block::len);
-            if count <= BUSY_BLOCK_TAGS_MAX || self.blocks.len() >= self.blocks_max() {
+            if count <= HOT_BLOCK_TAGS_MAX || self.blocks.len() >= self.blocks_max() {
                 return;
             }
             let rest = self.blocks[ix].split_off(count / 2);
             self.blocks.insert(ix + 1, rest);
-            self.has_set_apart = true;
+            self.has_isolated_tag = true;
         }
     }
 
     /// Removes a stored or time-dependent tag unless it is newer than `as_of`. Returns whether it did.
     pub fn remove(&mut self, number: TagNumber, as_of: Timestamp) -> bool {
-        if self.get(number).is_none_or(|there| there.as_of > as_of) {
+        if self.get(number).is_none_or(|existing| existing.as_of > as_of) {
             return false;
         }
-        self.clear_moving(number);
-        if self.kept(number).is_none() {
+        self.clear_transient(number);
+        if self.stored_entry(number).is_none() {
             return true;
         }
         self.writes.push((number, false));
-        let ix = self.block_of(number);
+        let ix = self.block_index(number);
         let removed = self.blocks[ix].remove(number);
         if self.blocks[ix].len() == 0 {
             self.blocks.remove(ix);
@@ -231,42 +233,42 @@ impl TagVector {
     }
 
     /// Sets a time-dependent value for this turn, without storing it.
-    pub fn move_to(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp) {
+    pub fn set_transient(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp) {
         let entry = TagEntry { number, value, as_of, source: SourceNumber::DERIVED };
-        match self.moving_place(number) {
-            Ok(ix) => self.moving[ix] = entry,
-            Err(ix) => self.moving.insert(ix, entry),
+        match self.search_transient(number) {
+            Ok(ix) => self.transient[ix] = entry,
+            Err(ix) => self.transient.insert(ix, entry),
         }
     }
 
     /// Clears a time-dependent value.
-    pub fn clear_moving(&mut self, number: TagNumber) {
-        if let Ok(ix) = self.moving_place(number) {
-            self.moving.remove(ix);
+    pub fn clear_transient(&mut self, number: TagNumber) {
+        if let Ok(ix) = self.search_transient(number) {
+            self.transient.remove(ix);
         }
     }
 
     /// The stored entry, ignoring time-dependent values.
-    fn kept(&self, number: TagNumber) -> Option<&TagEntry> {
-        self.blocks.get(self.block_of(number))?.get(number)
+    fn stored_entry(&self, number: TagNumber) -> Option<&TagEntry> {
+        self.blocks.get(self.block_index(number))?.get(number)
     }
 
-    fn kept_count(&self) -> usize {
+    fn stored_count(&self) -> usize {
         self.blocks.iter().map(Block::len).sum()
     }
 
-    /// More blocks take more room than they save time.
+    /// Beyond this many blocks, the space overhead outweighs the time saved.
     fn blocks_max(&self) -> usize {
-        2 + 2 * self.kept_count() / BLOCK_TAGS
+        2 + 2 * self.stored_count() / BLOCK_TAGS
     }
 
-    /// The block in which the tag is, or would be.
-    fn block_of(&self, number: TagNumber) -> usize {
+    /// The index of the block that holds, or would hold, the tag.
+    fn block_index(&self, number: TagNumber) -> usize {
         self.blocks.partition_point(|block| block.first() <= number).saturating_sub(1)
     }
 
-    fn moving_place(&self, number: TagNumber) -> Result<usize, usize> {
-        self.moving.binary_search_by_key(&number, |entry| entry.number)
+    fn search_transient(&self, number: TagNumber) -> Result<usize, usize> {
+        self.transient.binary_search_by_key(&number, |entry| entry.number)
     }
 }
 
@@ -276,20 +278,20 @@ impl PartialEq for TagVector {
         if self.is_empty() || other.is_empty() {
             return self.is_empty() == other.is_empty();
         }
-        let told = |tags: &TagVector| -> Vec<_> {
+        let metadata = |tags: &TagVector| -> Vec<_> {
             tags.iter().map(|entry| (entry.number, entry.as_of, Name::clone(tags.source(entry)))).collect()
         };
-        told(self) == told(other)
-            && self.iter().zip(other.iter()).all(|(one, another)| one.value == another.value)
+        metadata(self) == metadata(other)
+            && self.iter().zip(other.iter()).all(|(ours, theirs)| ours.value == theirs.value)
     }
 }
 
 impl fmt::Debug for TagVector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let told = |entry| {
+        let fields = |entry| {
             let TagEntry { number, value, as_of, .. }: &TagEntry = entry;
             (number, value, as_of, self.source(entry))
         };
-        f.debug_list().entries(self.iter().map(told)).finish()
+        f.debug_list().entries(self.iter().map(fields)).finish()
     }
 }

@@ -16,16 +16,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u8", into = "u8")]
 pub enum TraceEvent {
-    /// A receipt or an answer came.
+    /// A receipt or response arrived.
     Response(ResponseKind),
-    /// The gateway did not take it, or was not asked.
-    NotTaken,
-    /// Nobody knows whether the gateway took it.
-    PerhapsTaken,
-    /// The gateway refused it for good.
+    /// The gateway did not accept the message, or was not called.
+    NotSent,
+    /// It is unknown whether the gateway accepted the message.
+    MaybeSent,
+    /// The gateway rejected the message permanently.
     Refused,
-    /// It was given up.
-    GivenUp,
+    /// The message was abandoned.
+    Abandoned,
     /// The customer replied with an opt-out.
     Stopped,
     /// Accepted after the response window.
@@ -37,7 +37,7 @@ pub enum TraceEvent {
     Other(u8),
 }
 
-/// Kinds of responses in the order of their numbers, which are stored.
+/// Response kinds, indexed by their stored number.
 const RESPONSES: [ResponseKind; 10] = [
     ResponseKind::Sent,
     ResponseKind::Delivered,
@@ -54,10 +54,10 @@ const RESPONSES: [ResponseKind; 10] = [
 impl From<u8> for TraceEvent {
     fn from(number: u8) -> Self {
         match number {
-            32 => TraceEvent::NotTaken,
-            33 => TraceEvent::PerhapsTaken,
+            32 => TraceEvent::NotSent,
+            33 => TraceEvent::MaybeSent,
             34 => TraceEvent::Refused,
-            35 => TraceEvent::GivenUp,
+            35 => TraceEvent::Abandoned,
             36 => TraceEvent::Stopped,
             37 => TraceEvent::AcceptedLate,
             38 => TraceEvent::Presented,
@@ -72,12 +72,12 @@ impl From<TraceEvent> for u8 {
     fn from(event: TraceEvent) -> Self {
         match event {
             TraceEvent::Response(kind) => {
-                RESPONSES.iter().position(|one| *one == kind).map_or(u8::MAX, |place| place as u8)
+                RESPONSES.iter().position(|other| *other == kind).map_or(u8::MAX, |ix| ix as u8)
             }
-            TraceEvent::NotTaken => 32,
-            TraceEvent::PerhapsTaken => 33,
+            TraceEvent::NotSent => 32,
+            TraceEvent::MaybeSent => 33,
             TraceEvent::Refused => 34,
-            TraceEvent::GivenUp => 35,
+            TraceEvent::Abandoned => 35,
             TraceEvent::Stopped => 36,
             TraceEvent::AcceptedLate => 37,
             TraceEvent::Presented => 38,
@@ -93,13 +93,13 @@ impl TraceEvent {
     }
 
     /// The name in the API.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             TraceEvent::Response(kind) => kind.word(),
-            TraceEvent::NotTaken => "not_taken",
-            TraceEvent::PerhapsTaken => "perhaps_taken",
+            TraceEvent::NotSent => "not_taken",
+            TraceEvent::MaybeSent => "perhaps_taken",
             TraceEvent::Refused => "refused",
-            TraceEvent::GivenUp => "given_up",
+            TraceEvent::Abandoned => "given_up",
             TraceEvent::Stopped => "stopped",
             TraceEvent::AcceptedLate => "accepted_late",
             TraceEvent::Presented => "told",
@@ -110,14 +110,15 @@ impl TraceEvent {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TraceStep {
-    /// Of which contact, or decision: a hash of its id.
-    about: u32,
+    /// A hash of the contact id or decision id.
+    #[serde(rename = "about")]
+    id_hash: u32,
     pub event: TraceEvent,
     /// For consecutive attempts, the time of the last.
     pub at: Timestamp,
-    /// How many attempts in a row ended so.
+    /// The number of consecutive attempts with this result.
     pub times: u32,
-    /// Why an attempt failed; which offer of a decision was answered; what a journey's message said.
+    /// An attempt's error, the offer responded to, or a journey message's text.
     pub note: Option<Name>,
 }
 
@@ -127,13 +128,13 @@ pub struct TraceStep {
 pub struct Trace(Vec<TraceStep>);
 
 impl Trace {
-    /// Notes a step of a contact or a decision. Attempts that fail one after the other are one step, with the last reason given.
-    pub fn note(&mut self, id: &str, event: TraceEvent, at: Timestamp, note: Option<&str>) {
-        let about = hash(id);
+    /// Records a step of a contact or decision. Consecutive failed attempts collapse into one step with the latest reason.
+    pub fn record(&mut self, id: &str, event: TraceEvent, at: Timestamp, note: Option<&str>) {
+        let id_hash = hash(id);
         let bytes_max =
             if event == TraceEvent::Presented { PRESENTED_BYTES_MAX } else { SEND_ERROR_BYTES_MAX };
         let note = note.map(|text| Name::from(&text[..text.floor_char_boundary(bytes_max)]));
-        let last = self.0.iter_mut().rev().find(|step| step.about == about);
+        let last = self.0.iter_mut().rev().find(|step| step.id_hash == id_hash);
         if let Some(last) = last.filter(|last| last.event == event && is_attempt(event)) {
             (last.at, last.note) = (last.at.max(at), note.or(last.note.take()));
             last.times = last.times.saturating_add(1);
@@ -143,18 +144,18 @@ impl Trace {
         if self.0.len() >= TRACE_STEPS_MAX {
             self.0.remove(0);
         }
-        self.0.push(TraceStep { about, event, at, times: 1, note });
+        self.0.push(TraceStep { id_hash, event, at, times: 1, note });
     }
 
-    /// The steps of one contact or decision, as they were noted.
-    pub fn of<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a TraceStep> + use<'a> {
-        let about = hash(id);
-        self.0.iter().filter(move |step| step.about == about)
+    /// The steps of one contact or decision, in recording order.
+    pub fn steps_for<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a TraceStep> + use<'a> {
+        let id_hash = hash(id);
+        self.0.iter().filter(move |step| step.id_hash == id_hash)
     }
 
-    /// What a journey's message said last.
+    /// The latest text dispatched for a journey message.
     pub fn presented_text(&self, contact_id: &str) -> Option<&Name> {
-        presented_text(self.of(contact_id))
+        presented_text(self.steps_for(contact_id))
     }
 
     /// Merges another customer's trace.
@@ -189,7 +190,7 @@ pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
 /// Reads what [`row_with_steps`] wrote. A row of an earlier release has no steps.
 ///
 /// # Errors
-/// [`Unreadable`] when the contact in it is damaged or of a newer version.
+/// [`Unreadable`] if the contact is corrupt or from a newer version.
 pub fn read_row_with_steps(row: &[u8]) -> Result<(Contact, Vec<TraceStep>), Unreadable> {
     let mut input = msgpack::Reader::new(row);
     let contact = Contact::deserialize(&mut input).map_err(|error| Unreadable::new("contact", error))?;
@@ -198,11 +199,11 @@ pub fn read_row_with_steps(row: &[u8]) -> Result<(Contact, Vec<TraceStep>), Unre
     Ok((contact, steps))
 }
 
-/// Reads a row for a person, as the contact stands at `now`.
+/// Decodes a row into the contact's view as of `now`.
 ///
 /// # Errors
-/// [`Unreadable`] when the row is damaged or of a newer version.
-pub fn view_of_row(row: &[u8], now: Timestamp) -> Result<ContactView, Unreadable> {
+/// [`Unreadable`] if the row is corrupt or from a newer version.
+pub fn view_from_row(row: &[u8], now: Timestamp) -> Result<ContactView, Unreadable> {
     let (contact, steps) = read_row_with_steps(row)?;
     Ok(ContactView { text: presented_text(steps.iter()).cloned(), ..contact.view(now) })
 }
@@ -212,22 +213,22 @@ fn presented_text<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a 
 }
 
 /// The content's text on one line, title first, without links or styling.
-pub fn words_of(content: &Value) -> String {
+pub fn summarize_content(content: &Value) -> String {
     let parts = ["title", "subject", "text", "body", "script"];
-    let mut told = String::new();
-    for words in parts.iter().filter_map(|part| content.at(part)?.as_text()).map(str::trim) {
+    let mut summary = String::new();
+    for text in parts.iter().filter_map(|part| content.at(part)?.as_text()).map(str::trim) {
         // A text may begin with its title.
-        match words.starts_with(&told) {
-            true => words.clone_into(&mut told),
-            false if words.is_empty() => {}
-            false => told.extend([": ", words]),
+        match text.starts_with(&summary) {
+            true => text.clone_into(&mut summary),
+            false if text.is_empty() => {}
+            false => summary.extend([": ", text]),
         }
     }
-    told
+    summary
 }
 
 fn is_attempt(event: TraceEvent) -> bool {
-    matches!(event, TraceEvent::NotTaken | TraceEvent::PerhapsTaken)
+    matches!(event, TraceEvent::NotSent | TraceEvent::MaybeSent)
 }
 
 fn hash(id: &str) -> u32 {
@@ -261,7 +262,7 @@ mod tests {
             response_window_ms: None,
         };
         let none = || Name::from("");
-        let about = ContactSubject {
+        let subject = ContactSubject {
             offer: "welcome".into(),
             family: none(),
             group: none(),
@@ -269,28 +270,28 @@ mod tests {
             kind: MESSAGE.into(),
             purpose: "service".into(),
         };
-        Contact::reserve(reservation, about)
+        Contact::reserve(reservation, subject)
     }
 
     #[test]
     fn consecutive_failed_attempts_are_one_step_per_contact() {
         let mut trace = Trace::default();
-        trace.note("c-1", TraceEvent::NotTaken, at(1), Some("nobody listens"));
-        trace.note("c-2", TraceEvent::NotTaken, at(2), None);
-        trace.note("c-1", TraceEvent::NotTaken, at(3), Some("busy"));
-        trace.note("c-1", TraceEvent::Response(ResponseKind::Sent), at(4), None);
-        let told: Vec<_> = trace
-            .of("c-1")
-            .map(|step| (step.event.word(), step.at.ms(), step.times, step.note.as_deref()))
+        trace.record("c-1", TraceEvent::NotSent, at(1), Some("nobody listens"));
+        trace.record("c-2", TraceEvent::NotSent, at(2), None);
+        trace.record("c-1", TraceEvent::NotSent, at(3), Some("busy"));
+        trace.record("c-1", TraceEvent::Response(ResponseKind::Sent), at(4), None);
+        let steps: Vec<_> = trace
+            .steps_for("c-1")
+            .map(|step| (step.event.as_str(), step.at.ms(), step.times, step.note.as_deref()))
             .collect();
-        assert_eq!(told, [("not_taken", 3, 2, Some("busy")), ("sent", 4, 1, None)]);
+        assert_eq!(steps, [("not_taken", 3, 2, Some("busy")), ("sent", 4, 1, None)]);
     }
 
     #[test]
     fn a_trace_is_bounded_in_steps_and_in_time() {
         let mut trace = Trace::default();
         for n in 0..1_000 {
-            trace.note(
+            trace.record(
                 &format!("c-{n}"),
                 TraceEvent::Response(ResponseKind::Sent),
                 at(n),
@@ -302,34 +303,34 @@ mod tests {
             trace
                 .steps()
                 .iter()
-                .all(|step| step.note.as_ref().is_some_and(|it| it.len() <= SEND_ERROR_BYTES_MAX))
+                .all(|step| step.note.as_ref().is_some_and(|note| note.len() <= SEND_ERROR_BYTES_MAX))
         );
-        trace.note("c", TraceEvent::GivenUp, at(TRACE_KEPT_MS + DAY_MS), None);
+        trace.record("c", TraceEvent::Abandoned, at(TRACE_KEPT_MS + DAY_MS), None);
         assert_eq!(trace.steps().len(), 1);
     }
 
     #[test]
-    fn the_words_of_a_message_go_with_its_row_and_stay_whole() {
+    fn message_text_is_stored_in_full_with_its_row() {
         let text = "é".repeat(150);
         let mut trace = Trace::default();
-        trace.note("k", TraceEvent::Presented, at(1), Some("before it was mended"));
-        trace.note("k", TraceEvent::Presented, at(2), Some(&text));
-        trace.note("k", TraceEvent::Response(ResponseKind::Sent), at(3), None);
-        assert_eq!(trace.presented_text("k").map(|told| &**told), Some(&*text));
+        trace.record("k", TraceEvent::Presented, at(1), Some("before it was mended"));
+        trace.record("k", TraceEvent::Presented, at(2), Some(&text));
+        trace.record("k", TraceEvent::Response(ResponseKind::Sent), at(3), None);
+        assert_eq!(trace.presented_text("k").map(|stored| &**stored), Some(&*text));
         assert_eq!(trace.presented_text("another"), None);
         let contact = contact("k");
         let row = row_with_steps(&contact, trace.steps());
         let expected = ContactView { text: Some(text.into()), ..contact.view(at(5)) };
-        assert_eq!(view_of_row(&row, at(5)), Ok(expected));
-        assert_eq!(view_of_row(&contact.to_row(), at(5)), Ok(contact.view(at(5))), "of an earlier release");
-        assert!(view_of_row(b"rubbish", at(5)).is_err());
+        assert_eq!(view_from_row(&row, at(5)), Ok(expected));
+        assert_eq!(view_from_row(&contact.to_row(), at(5)), Ok(contact.view(at(5))), "of an earlier release");
+        assert!(view_from_row(b"rubbish", at(5)).is_err());
     }
 
     #[test]
     fn content_is_summarised_on_one_line() {
         let check = |parts: &[(&str, &str)], expected: &str| {
             let value = |(name, text): &(&str, &str)| ((*name).to_owned(), Value::Text((*text).to_owned()));
-            assert_eq!(words_of(&Value::Map(parts.iter().map(value).collect())), expected);
+            assert_eq!(summarize_content(&Value::Map(parts.iter().map(value).collect())), expected);
         };
         check(&[("text", "Paid. Thank you!")], "Paid. Thank you!");
         check(&[("body", "18 GB"), ("title", "Data M"), ("image", "m.png")], "Data M: 18 GB");
@@ -338,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn every_event_has_a_number_that_it_is_read_from() {
+    fn events_round_trip_through_their_numbers() {
         for number in 0..=u8::MAX {
             assert_eq!(u8::from(TraceEvent::from(number)), number);
         }

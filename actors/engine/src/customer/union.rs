@@ -1,6 +1,6 @@
 //! Merging and unmerging customer state.
 //!
-//! Protective state (refusals, denials of consent, contacts, recent ids, agents' feedback) is united, and both keep it after an
+//! Protective state (refusals, denials of consent, contacts, recent ids, agents' feedback) is combined, and both keep it after an
 //! unmerge. Grants return to the customer who gave them, so nobody is contacted on another's consent. Event aggregates are added
 //! up; for other attributes the newest value wins. The survivor's values before and after are recorded, so that an unmerge can
 //! revert those unchanged since.
@@ -21,8 +21,8 @@ use std::collections::BTreeSet;
 
 impl Customer {
     /// Merges another customer into this one.
-    pub(crate) fn unite(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> MergeUndo {
-        self.protect_like(other);
+    pub(crate) fn merge_from(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> MergeUndo {
+        self.absorb_protective_state(other);
         let grants = self.consents.absorb(other.consents.history().iter());
         self.merge_plans(other);
         if !other.outbox.is_empty() {
@@ -54,32 +54,32 @@ impl Customer {
         if other.recommendations.presented(now).next().is_some() {
             self.recommendations.absorb_presented(&other.recommendations, now);
         }
-        let (mut taken, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));
-        let present = self.local_now(playbook, now);
-        for tag in other.tags_known() {
-            let as_of = other.known_at(tag);
+        let (mut merged, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));
+        let local_now = self.local_now(playbook, now);
+        for tag in other.stored_tag_numbers() {
+            let as_of = other.tag_updated_at(tag);
             if as_of.is_none_or(|as_of| self.derivations.tombstones.supersedes(tag, as_of)) {
                 continue;
             }
-            replaced.take_tag(self, tag);
-            if self.add_tag(other, tag, playbook, &present) {
-                taken.take_tag(self, tag);
-            } else if as_of > self.known_at(tag) {
-                self.take_tag(other, tag);
-                taken.take_tag(self, tag);
+            replaced.copy_tag_from(self, tag);
+            if self.combine_tag(other, tag, playbook, &local_now) {
+                merged.copy_tag_from(self, tag);
+            } else if as_of > self.tag_updated_at(tag) {
+                self.copy_tag_from(other, tag);
+                merged.copy_tag_from(self, tag);
             } else {
-                replaced.take_tag(&taken, tag);
+                replaced.copy_tag_from(&merged, tag);
             }
         }
         self.purge_tags_without_basis(playbook, now);
-        self.unite_life(other, playbook, [&mut taken, &mut replaced]);
+        self.merge_lifecycle(other, playbook, [&mut merged, &mut replaced]);
         self.derivations.tombstones.absorb(&other.derivations.tombstones);
         let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
         if !products.is_empty() {
             self.products.extend(products.iter().cloned());
         }
         MergeUndo {
-            taken: ByteBuf::from(taken.encode()),
+            merged: ByteBuf::from(merged.encode()),
             replaced: ByteBuf::from(replaced.encode()),
             products,
             owned: (*other.products).clone(),
@@ -88,42 +88,49 @@ impl Customer {
     }
 
     /// Reverts the merged values that are unchanged since. Returns the other customer's products that were dropped while merged.
-    pub(crate) fn give_up(&mut self, over: &MergeUndo, stacked: &mut [&mut MergeUndo]) -> Vec<Name> {
+    pub(crate) fn revert_merge(&mut self, undo: &MergeUndo, other_undos: &mut [&mut MergeUndo]) -> Vec<Name> {
         self.invalidate_recommendations();
-        self.consents.deactivate(&over.grants);
-        let (Some(taken), Some(replaced)) = (over.taken(&self.id), over.replaced(&self.id)) else {
+        self.consents.deactivate(&undo.grants);
+        let (Some(merged), Some(replaced)) = (undo.merged(&self.id), undo.replaced(&self.id)) else {
             return Vec::new();
         };
-        if self.lifecycle == taken.lifecycle {
+        if self.lifecycle == merged.lifecycle {
             *self.lifecycle = (*replaced.lifecycle).clone();
         }
-        for later in stacked.iter_mut() {
-            later.forget_replaced_life(&self.id, &taken, &replaced);
+        for later in other_undos.iter_mut() {
+            later.rebase_lifecycle(&self.id, &merged, &replaced);
         }
-        for tag in taken.tags_known() {
-            if self.has_like(&taken, tag) {
-                self.take_tag(&replaced, tag);
+        for tag in merged.stored_tag_numbers() {
+            if self.has_same_tag(&merged, tag) {
+                self.copy_tag_from(&replaced, tag);
             }
-            // A later merge may have replaced what this one took: it must not come back from there.
-            for later in stacked.iter_mut() {
-                later.forget_replaced(&self.id, &taken, &replaced, tag);
+            // A later merge may have replaced this merge's value. Undoing that merge must not restore it.
+            for later in other_undos.iter_mut() {
+                later.rebase_tag(&self.id, &merged, &replaced, tag);
             }
         }
-        let lost = over.owned.iter().filter(|product| !self.products.contains(*product)).cloned().collect();
-        for product in &over.products {
+        let removed_products =
+            undo.owned.iter().filter(|product| !self.products.contains(*product)).cloned().collect();
+        for product in &undo.products {
             self.products.remove(product);
         }
-        lost
+        removed_products
     }
 
     /// On unmerge, copies the survivor's protective state. `grants` were given under this customer's ids.
-    pub(crate) fn leave(&mut self, survivor: &Customer, grants: &[ConsentRecord], lost: &[Name]) {
-        self.protect_like(survivor);
-        let denials = survivor.consents.history().iter().filter(|one| one.state != ConsentState::Granted);
+    pub(crate) fn split_from(
+        &mut self,
+        survivor: &Customer,
+        grants: &[ConsentRecord],
+        removed_products: &[Name],
+    ) {
+        self.absorb_protective_state(survivor);
+        let denials =
+            survivor.consents.history().iter().filter(|record| record.state != ConsentState::Granted);
         self.consents.absorb(denials.chain(grants));
         self.restore_plans(survivor);
         if !self.outbox.is_empty() {
-            // The survivor has it, and sends it.
+            // The survivor sends these messages.
             self.outbox.clear_pending();
         }
         if !self.billing.is_empty() {
@@ -133,17 +140,17 @@ impl Customer {
             self.billing.orders.clear_after_unmerge();
         }
         if !self.targets.is_empty() {
-            // The survivor may have been paid for them.
+            // The survivor may already have been rewarded for these targets.
             self.targets.0.clear();
         }
         self.journeys.split_from(&survivor.journeys);
         self.invalidate_recommendations();
-        for product in lost {
+        for product in removed_products {
             self.products.remove(product);
         }
     }
 
-    fn protect_like(&mut self, other: &Customer) {
+    fn absorb_protective_state(&mut self, other: &Customer) {
         self.refusals.absorb(&other.refusals);
         self.contacts.absorb(&other.contacts);
         if !other.overrides.all().is_empty() {
@@ -157,36 +164,42 @@ impl Customer {
     }
 
     /// Combines a tag that is computed only from events. Returns whether it did.
-    fn add_tag(&mut self, other: &Customer, tag: TagNumber, playbook: &Playbook, present: &LocalNow) -> bool {
+    fn combine_tag(
+        &mut self,
+        other: &Customer,
+        tag: TagNumber,
+        playbook: &Playbook,
+        local_now: &LocalNow,
+    ) -> bool {
         let Some(declared) = playbook.tags.get(&tag) else { return false };
-        let Some(derived) = &declared.derived else { return self.add_number(other, declared, playbook) };
-        let adds_up = self.derivations.can_merge_tag(&other.derivations, tag, derived);
-        if adds_up {
-            self.derivations.merge_tag(&other.derivations, tag, derived, present);
-            self.refresh_derived(declared, present);
+        let Some(derived) = &declared.derived else { return self.combine_number(other, declared, playbook) };
+        let is_mergeable = self.derivations.can_merge_tag(&other.derivations, tag, derived);
+        if is_mergeable {
+            self.derivations.merge_tag(&other.derivations, tag, derived, local_now);
+            self.refresh_derived(declared, local_now);
         }
-        adds_up
+        is_mergeable
     }
 
     /// Combines numbers that events only ever accumulate, with a single operation.
-    fn add_number(&mut self, other: &Customer, tag: &Tag, playbook: &Playbook) -> bool {
+    fn combine_number(&mut self, other: &Customer, tag: &Tag, playbook: &Playbook) -> bool {
         let (Some(ours), Some(theirs)) = (self.tags.get(tag.number), other.tags.get(tag.number)) else {
             return false;
         };
         let newer = if theirs.as_of > ours.as_of { (other, theirs) } else { (&*self, ours) };
         let source = Name::clone(newer.0.tags.source(newer.1));
-        let fold = |one: f64, another: f64| match playbook.only_folding(tag.number) {
-            Some(Folding::Add) => Some(one + another),
-            Some(Folding::Max) => Some(one.max(another)),
-            Some(Folding::Min) => Some(one.min(another)),
+        let fold = |left: f64, right: f64| match playbook.only_folding(tag.number) {
+            Some(Folding::Add) => Some(left + right),
+            Some(Folding::Max) => Some(left.max(right)),
+            Some(Folding::Min) => Some(left.min(right)),
             Some(Folding::Take) | None => None,
         };
         let value = match (&ours.value, &theirs.value) {
-            (TagValue::Int(one), TagValue::Int(another)) => {
-                fold(*one as f64, *another as f64).map(|sum| TagValue::Int(sum.round() as i64))
+            (TagValue::Int(left), TagValue::Int(right)) => {
+                fold(*left as f64, *right as f64).map(|sum| TagValue::Int(sum.round() as i64))
             }
-            (TagValue::Number(one), TagValue::Number(another)) => {
-                fold(*one, *another).filter(|sum| sum.is_finite()).map(TagValue::Number)
+            (TagValue::Number(left), TagValue::Number(right)) => {
+                fold(*left, *right).filter(|sum| sum.is_finite()).map(TagValue::Number)
             }
             _ => None,
         };
@@ -196,44 +209,44 @@ impl Customer {
     }
 
     /// Merges the life-cycle histories and updates the stage.
-    fn unite_life(&mut self, other: &Customer, playbook: &Playbook, noted: [&mut Customer; 2]) {
-        let [taken, replaced] = noted;
+    fn merge_lifecycle(&mut self, other: &Customer, playbook: &Playbook, undo_states: [&mut Customer; 2]) {
+        let [merged, replaced] = undo_states;
         *replaced.lifecycle = (*self.lifecycle).clone();
-        let united = self.lifecycle.merged(&other.lifecycle);
-        if united != *self.lifecycle {
-            *self.lifecycle = united;
+        let combined = self.lifecycle.merged(&other.lifecycle);
+        if combined != *self.lifecycle {
+            *self.lifecycle = combined;
         }
-        *taken.lifecycle = (*self.lifecycle).clone();
-        let Some(cycle) = &playbook.life_cycle else { return };
-        if !taken.tags_known().contains(&cycle.tag) {
-            replaced.take_tag(self, cycle.tag);
+        *merged.lifecycle = (*self.lifecycle).clone();
+        let Some(lifecycle) = &playbook.life_cycle else { return };
+        if !merged.stored_tag_numbers().contains(&lifecycle.tag) {
+            replaced.copy_tag_from(self, lifecycle.tag);
         }
-        self.write_stage_tag(cycle, playbook);
-        taken.take_tag(self, cycle.tag);
+        self.write_stage_tag(lifecycle, playbook);
+        merged.copy_tag_from(self, lifecycle.tag);
     }
 
-    fn tags_known(&self) -> BTreeSet<TagNumber> {
+    fn stored_tag_numbers(&self) -> BTreeSet<TagNumber> {
         self.tags.iter().map(|entry| entry.number).chain(self.derivations.tags()).collect()
     }
 
     /// The tag's latest update time.
-    fn known_at(&self, tag: TagNumber) -> Option<Timestamp> {
+    fn tag_updated_at(&self, tag: TagNumber) -> Option<Timestamp> {
         let as_of = self.tags.get(tag).map(|entry| entry.as_of);
         as_of.max(self.derivations.newest(tag))
     }
 
     /// Whether both have the same state for a tag. Time-dependent tags are compared by their aggregation state.
-    fn has_like(&self, other: &Customer, tag: TagNumber) -> bool {
-        let derived = other.derivations.tags().any(|kept| kept == tag);
+    fn has_same_tag(&self, other: &Customer, tag: TagNumber) -> bool {
+        let is_derived = other.derivations.tags().any(|stored| stored == tag);
         let value = |tags: &TagVector| {
             tags.get(tag).map(|entry| (entry.value.clone(), entry.as_of, Name::clone(tags.source(entry))))
         };
         self.derivations.has_same_state(&other.derivations, tag)
-            && (derived || value(&self.tags) == value(&other.tags))
+            && (is_derived || value(&self.tags) == value(&other.tags))
     }
 
     /// Copies the tag, or its absence, from `other`.
-    fn take_tag(&mut self, other: &Customer, tag: TagNumber) {
+    fn copy_tag_from(&mut self, other: &Customer, tag: TagNumber) {
         match other.tags.get(tag) {
             Some(entry) => {
                 self.tags.put(tag, entry.value.clone(), entry.as_of, &Name::clone(other.tags.source(entry)));
@@ -250,14 +263,15 @@ impl Customer {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct MergeUndo {
     /// The merged tags, aggregation state and life cycle, encoded as an otherwise empty customer.
-    taken: ByteBuf,
+    #[serde(rename = "taken")]
+    merged: ByteBuf,
     /// The survivor's previous values of the same.
     replaced: ByteBuf,
-    /// Products that only the other had.
+    /// Products that only the merged customer owned.
     products: BTreeSet<Name>,
-    /// All products of the other.
+    /// All products of the merged customer.
     owned: BTreeSet<Name>,
-    /// Consents that only the other gave: before, or under its own ids since.
+    /// Consents that only the merged customer gave, before the merge or under its own ids since.
     #[serde(default)]
     grants: Vec<ConsentRecord>,
 }
@@ -273,26 +287,26 @@ impl MergeUndo {
         self.grants.extend(grants);
     }
 
-    fn taken(&self, id: &CustomerId) -> Option<Customer> {
-        Customer::decode(id, &self.taken).ok()
+    fn merged(&self, id: &CustomerId) -> Option<Customer> {
+        Customer::decode(id, &self.merged).ok()
     }
 
     fn replaced(&self, id: &CustomerId) -> Option<Customer> {
         Customer::decode(id, &self.replaced).ok()
     }
 
-    fn forget_replaced_life(&mut self, id: &CustomerId, taken: &Customer, instead: &Customer) {
+    fn rebase_lifecycle(&mut self, id: &CustomerId, merged: &Customer, original: &Customer) {
         let Some(mut replaced) = self.replaced(id) else { return };
-        if replaced.lifecycle == taken.lifecycle {
-            *replaced.lifecycle = (*instead.lifecycle).clone();
+        if replaced.lifecycle == merged.lifecycle {
+            *replaced.lifecycle = (*original.lifecycle).clone();
             self.replaced = ByteBuf::from(replaced.encode());
         }
     }
 
-    fn forget_replaced(&mut self, id: &CustomerId, taken: &Customer, instead: &Customer, tag: TagNumber) {
+    fn rebase_tag(&mut self, id: &CustomerId, merged: &Customer, original: &Customer, tag: TagNumber) {
         let Some(mut replaced) = self.replaced(id) else { return };
-        if replaced.known_at(tag).is_some() && replaced.has_like(taken, tag) {
-            replaced.take_tag(instead, tag);
+        if replaced.tag_updated_at(tag).is_some() && replaced.has_same_tag(merged, tag) {
+            replaced.copy_tag_from(original, tag);
             self.replaced = ByteBuf::from(replaced.encode());
         }
     }

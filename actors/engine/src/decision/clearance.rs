@@ -6,7 +6,7 @@
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::customer::overrides::OverrideAction;
-use crate::customer::suppression::Subject;
+use crate::customer::suppression::ResponseSubject;
 use crate::decision::contact_policy::{
     RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
@@ -226,13 +226,13 @@ fn paused(facts: &SendingFacts<'_>) -> Option<Objection> {
 
 fn refusal(facts: &SendingFacts<'_>) -> Option<Objection> {
     let contact = facts.contact;
-    let subject = Subject::from(contact);
+    let subject = ResponseSubject::from(contact);
     let (refusals, channel) = (&facts.customer.refusals, &contact.channel);
     let of_plan = || {
         let offer = facts.playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some())?;
-        refusals.against(offer, facts.playbook, channel, facts.now)
+        refusals.find_for_offer(offer, facts.playbook, channel, facts.now)
     };
-    let found = refusals.against_subject(&subject, channel, facts.now).or_else(of_plan)?;
+    let found = refusals.find_for_subject(&subject, channel, facts.now).or_else(of_plan)?;
     let code = if found.until.is_some() { "suppressed" } else { "refused" };
     let detail = format!("the customer refused {} {}", found.scope.word(), found.id);
     Some(Objection { code, detail, until: found.until, on_hit: None })
@@ -292,7 +292,7 @@ impl Facts for SendingFacts<'_> {
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.tags_may_be_used.then(|| self.customer.refusals.has(past, self.now))
+        self.tags_may_be_used.then(|| self.customer.refusals.has_response(past, self.now))
     }
 
     fn now(&self) -> Timestamp {

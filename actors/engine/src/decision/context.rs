@@ -71,7 +71,7 @@ impl Facts for CaseFacts<'_> {
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        (self.basis == Basis::Full).then(|| self.customer.refusals.has(past, self.now))
+        (self.basis == Basis::Full).then(|| self.customer.refusals.has_response(past, self.now))
     }
 
     fn now(&self) -> Timestamp {

@@ -393,7 +393,7 @@ impl<'a> Case<'a> {
     pub fn refused(&self, offer: &Offer) -> Option<ExclusionReason> {
         let request = self.facts.request;
         let CaseFacts { customer, playbook, now, .. } = self.facts;
-        let suppressed = customer.refusals.against(offer, playbook, &request.channel, now);
+        let suppressed = customer.refusals.find_for_offer(offer, playbook, &request.channel, now);
         let suppressed =
             suppressed.map(|one| one.until.map_or(ExclusionReason::Refused, ExclusionReason::Suppressed));
         let blocked = || self.block_of(offer).map(|block| ExclusionReason::Blocked(block.expires_at));

@@ -6,7 +6,7 @@
 use actix_web::web;
 use engine::command::results::OFFERED;
 use engine::customer::Customer;
-use engine::customer::experiments::Trial;
+use engine::customer::experiments::ExperimentTally;
 use engine::customer::results::ReportKind;
 use learning::active::Active;
 use learning::lift::TrialReach;
@@ -75,7 +75,7 @@ fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress
 /// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
 /// alone, and without learning there is none.
 fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> Option<TrialReach> {
-    let trial = customer.experiments.of(report_id, arm).map(Trial::reached);
+    let trial = customer.experiments.get(report_id, arm).map(ExperimentTally::reached);
     let results = &customer.experiments.results;
     if results.group(ReportKind::Experiment, report_id).is_none_or(|group| **group != *arm) {
         return trial.filter(|_| !of.is_content_test());

@@ -3,7 +3,7 @@
 use crate::formatting::{channel, plain, sentence};
 use crate::layout::refusal;
 use crate::visit::Visit;
-use engine::customer::trace::words_of;
+use engine::customer::trace::summarize_content;
 use maud::{Markup, html};
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::DecisionAnswer;
@@ -86,7 +86,7 @@ fn words(visit: &Visit, one: &ContactAnswer, decisions: &[DecisionAnswer]) -> Ma
         .flat_map(|decision| &decision.items)
         .find(|item| item.contact_id.as_ref() == Some(&one.contact_id));
     let content = item.and_then(|item| node_api::strict::value(item.content.clone()).ok());
-    let content = content.map(|content| words_of(&content)).filter(|words| !words.is_empty());
+    let content = content.map(|content| summarize_content(&content)).filter(|words| !words.is_empty());
     let said = one.text.as_deref().map(str::to_owned).or(content);
     let title = match one.journey.as_deref() {
         Some(journey) => sentence(&plain(journey)),

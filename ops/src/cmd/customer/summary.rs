@@ -4,7 +4,7 @@
 
 use super::words;
 use crate::output::Show;
-use engine::customer::trace::words_of;
+use engine::customer::trace::summarize_content;
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
 use node_api::explanation::ExplanationAnswer;
@@ -58,7 +58,8 @@ fn offer(first: &ItemAnswer) -> Vec<String> {
     let mut lines = vec![format!("{}{price}", words::title(&first.offer, &first.title))];
     lines.extend((!first.script.is_empty()).then(|| line("say", &first.script.show())));
     if *first.action != *"say" {
-        let shown = value(first.content.clone()).map_or_else(|_| String::new(), |content| words_of(&content));
+        let shown = value(first.content.clone())
+            .map_or_else(|_| String::new(), |content| summarize_content(&content));
         lines.extend((!shown.is_empty()).then(|| line("text", &shown.show())));
     }
     lines

@@ -103,7 +103,7 @@ impl Customer {
             return Outcome::refused("too_many_aliases", detail);
         }
         let assignment_fact = self.count_merge(&other, turn);
-        let undo = self.unite(&other, &turn.active.playbook, turn.now);
+        let undo = self.merge_from(&other, &turn.active.playbook, turn.now);
         let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
         let inherited: Vec<AliasLink> = inherited.collect();
         self.identity.aliases.extend(inherited);
@@ -165,7 +165,7 @@ impl Customer {
                     .filter(|other| other.link_number != link_number)
                     .map(|other| &mut other.undo)
                     .collect();
-                let removed_products = self.give_up(&merge.undo, &mut other_undos);
+                let removed_products = self.revert_merge(&merge.undo, &mut other_undos);
                 self.identity.merges = merges;
                 if let Some(merge) = self.identity.merge_mut(link_number) {
                     (merge.stage, merge.removed_products) = (MergeStage::Released, removed_products);
@@ -233,10 +233,10 @@ impl Customer {
         let grants =
             survivor.identity.merge(link_number).map(|merge| merge.undo.grants()).unwrap_or_default();
         if self.identity.merges.is_empty() {
-            self.leave(&survivor, grants, &released.lost);
+            self.split_from(&survivor, grants, &released.lost);
         } else {
             // This customer contains merges itself, so a consent granted since can't be attributed and must be obtained again.
-            self.leave(&survivor, &[], &released.lost);
+            self.split_from(&survivor, &[], &released.lost);
             let later_grants: Vec<ConsentRecord> =
                 grants.iter().filter(|grant| self.consents.is_new(grant)).cloned().collect();
             self.consents.deactivate(&later_grants);

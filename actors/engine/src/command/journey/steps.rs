@@ -86,7 +86,7 @@ impl Facts for JourneyInputs<'_> {
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.may_read_tags.then(|| self.customer.refusals.has(past, self.now))
+        self.may_read_tags.then(|| self.customer.refusals.has_response(past, self.now))
     }
 
     fn now(&self) -> Timestamp {
@@ -411,7 +411,7 @@ impl Customer {
 
     fn has_refused(&self, offer: &Offer, playbook: &Playbook, now: Timestamp) -> bool {
         let is_refused_in = |channel: &str| {
-            let suppressed = self.refusals.against(offer, playbook, channel, now);
+            let suppressed = self.refusals.find_for_offer(offer, playbook, channel, now);
             suppressed.is_some_and(|suppressed| suppressed.until.is_none())
         };
         match offer_channels(offer, playbook) {

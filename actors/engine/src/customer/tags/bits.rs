@@ -2,12 +2,12 @@
 //!
 //! Reads past the end return zeros, so the caller must check the position afterwards.
 
-/// The widest number that is read or written at once, bits.
+/// The maximum number of bits read or written at once.
 pub const WIDTH_MAX: u32 = 56;
 /// The unary length at which a Rice code escapes to a raw value.
 const RUN_MAX: u32 = 24;
 
-/// Writes bits at the end of bytes.
+/// Appends bits to a byte buffer.
 pub(super) struct BitWriter<'a> {
     out: &'a mut Vec<u8>,
     pending: u64,
@@ -19,22 +19,21 @@ impl<'a> BitWriter<'a> {
         BitWriter { out, pending: 0, pending_width: 0 }
     }
 
-    /// The low `width` bits of `value`; there must be no others.
+    /// Writes the low `width` bits of `value`. Its higher bits must be zero.
     pub fn put(&mut self, value: u64, width: u32) {
         debug_assert!(width <= WIDTH_MAX && value >> width == 0);
         self.pending |= value << self.pending_width;
         self.pending_width += width;
-        let whole = self.pending_width / 8;
-        // A copy of fixed length is one store; any other is a call.
-        let length = self.out.len() + whole as usize;
+        let full_bytes = self.pending_width / 8;
+        // A fixed-length copy compiles to one store; a variable-length one calls memcpy.
+        let length = self.out.len() + full_bytes as usize;
         self.out.extend_from_slice(&self.pending.to_le_bytes());
         self.out.truncate(length);
-        self.pending >>= whole * 8;
+        self.pending >>= full_bytes * 8;
         self.pending_width %= 8;
     }
 
-    /// All 64 bits.
-    pub fn put_word(&mut self, value: u64) {
+    pub fn put_u64(&mut self, value: u64) {
         self.put(value & 0xffff_ffff, 32);
         self.put(value >> 32, 32);
     }
@@ -68,22 +67,22 @@ pub(super) fn rice_width(value: u32, low_width: u32) -> u32 {
 /// Reads what [`BitWriter`] wrote.
 pub(super) struct BitReader<'a> {
     bytes: &'a [u8],
-    at: usize,
+    bit_offset: usize,
 }
 
 impl<'a> BitReader<'a> {
     pub fn new(bytes: &'a [u8]) -> Self {
-        BitReader { bytes, at: 0 }
+        BitReader { bytes, bit_offset: 0 }
     }
 
     /// A number of `width` bits, at most [`WIDTH_MAX`].
     pub fn take(&mut self, width: u32) -> u64 {
         let value = self.peek() & ((1 << width) - 1);
-        self.at += width as usize;
+        self.bit_offset += width as usize;
         value
     }
 
-    pub fn take_word(&mut self) -> u64 {
+    pub fn take_u64(&mut self) -> u64 {
         let low = self.take(32);
         low | self.take(32) << 32
     }
@@ -93,27 +92,27 @@ impl<'a> BitReader<'a> {
         let run = ahead.trailing_ones();
         if run < RUN_MAX {
             let low = (ahead >> (run + 1)) & ((1 << low_width) - 1);
-            self.at += (run + 1 + low_width) as usize;
+            self.bit_offset += (run + 1 + low_width) as usize;
             (run << low_width) | low as u32
         } else {
-            self.at += RUN_MAX as usize;
+            self.bit_offset += RUN_MAX as usize;
             self.take(32) as u32
         }
     }
 
-    /// How many bytes were read, the last perhaps in part.
+    /// The number of bytes read, counting a partial last byte.
     pub fn bytes_read(&self) -> usize {
-        self.at.div_ceil(8)
+        self.bit_offset.div_ceil(8)
     }
 
-    /// At least [`WIDTH_MAX`] bits from here on.
+    /// The next bits, at least [`WIDTH_MAX`] of them, without advancing.
     fn peek(&self) -> u64 {
-        let from = self.at / 8;
+        let from = self.bit_offset / 8;
         let word = match self.bytes.get(from..from + 8).and_then(|bytes| bytes.first_chunk()) {
             Some(word) => u64::from_le_bytes(*word),
             None => self.last_word(from),
         };
-        word >> (self.at % 8)
+        word >> (self.bit_offset % 8)
     }
 
     #[cold]

@@ -5,9 +5,9 @@
 //! and the stamps that differ from the base. Texts follow the bit stream.
 
 use super::bits::{BitReader, BitWriter, rice_width};
-use super::form::wrong;
+use super::encoding::unreadable;
 use super::stamps::{base, put_base, put_changes, take_base, take_changes};
-use super::values::{TakenValue, put_value, take_value};
+use super::values::{DecodedValue, put_value, take_value};
 use super::{BLOCK_TAGS_MAX, TagEntry};
 use crate::customer::section::SectionBytes;
 use playbook::base::unreadable::Unreadable;
@@ -19,7 +19,7 @@ use std::sync::OnceLock;
 pub struct Block {
     first: TagNumber,
     count: usize,
-    /// As it was read; `None` when it was changed.
+    /// The encoded bytes, or `None` if the block was modified.
     stored: Option<SectionBytes>,
     entries: OnceLock<Vec<TagEntry>>,
 }
@@ -35,8 +35,8 @@ impl Block {
         }
     }
 
-    /// A block as it was read, to be checked before it is used.
-    pub(super) fn stored(first: TagNumber, count: usize, bytes: SectionBytes) -> Self {
+    /// Wraps encoded bytes, which must be checked before use.
+    pub(super) fn from_stored(first: TagNumber, count: usize, bytes: SectionBytes) -> Self {
         Block { first, count, stored: Some(bytes), entries: OnceLock::new() }
     }
 
@@ -63,12 +63,12 @@ impl Block {
 
     pub(super) fn get(&self, number: TagNumber) -> Option<&TagEntry> {
         let entries = self.entries();
-        place(entries, number).ok().map(|ix| &entries[ix])
+        search(entries, number).ok().map(|ix| &entries[ix])
     }
 
     /// Inserts an entry and returns the one it replaces.
     pub(super) fn put(&mut self, entry: TagEntry) -> Option<TagEntry> {
-        self.change(|entries| match place(entries, entry.number) {
+        self.change(|entries| match search(entries, entry.number) {
             Ok(ix) => Some(std::mem::replace(&mut entries[ix], entry)),
             Err(ix) => {
                 entries.insert(ix, entry);
@@ -83,10 +83,10 @@ impl Block {
     }
 
     pub(super) fn remove(&mut self, number: TagNumber) -> Option<TagEntry> {
-        self.change(|entries| place(entries, number).ok().map(|ix| entries.remove(ix)))
+        self.change(|entries| search(entries, number).ok().map(|ix| entries.remove(ix)))
     }
 
-    /// Keeps the first `count` tags and gives back a block of the others.
+    /// Keeps the first `count` tags and returns the rest as a new block.
     pub(super) fn split_off(&mut self, count: usize) -> Block {
         Block::new(self.change(|entries| entries.split_off(count)))
     }
@@ -120,11 +120,11 @@ impl Block {
     }
 }
 
-fn place(entries: &[TagEntry], number: TagNumber) -> Result<usize, usize> {
+fn search(entries: &[TagEntry], number: TagNumber) -> Result<usize, usize> {
     entries.binary_search_by_key(&number, |entry| entry.number)
 }
 
-/// Writes tags, at least one, as a block.
+/// Encodes a non-empty list of tags as a block.
 pub(super) fn encode(entries: &[TagEntry], out: &mut Vec<u8>) {
     let mut bits = BitWriter::new(out);
     let low_width = low_width(entries);
@@ -133,7 +133,7 @@ pub(super) fn encode(entries: &[TagEntry], out: &mut Vec<u8>) {
     put_base(&mut bits, base);
     for (ix, entry) in entries.iter().enumerate() {
         if ix > 0 {
-            bits.put_rice(step(entries, ix), low_width);
+            bits.put_rice(number_gap(entries, ix), low_width);
         }
         put_value(&mut bits, &entry.value);
     }
@@ -146,7 +146,7 @@ pub(super) fn encode(entries: &[TagEntry], out: &mut Vec<u8>) {
     }
 }
 
-/// Reads what [`encode`] wrote. All of `bytes` is the block's; `count` is at least one, at most [`BLOCK_TAGS_MAX`].
+/// Decodes the output of [`encode`]. `bytes` must be exactly one block, and `count` from 1 to [`BLOCK_TAGS_MAX`].
 fn decode(first: TagNumber, count: usize, bytes: &[u8]) -> Result<Vec<TagEntry>, Unreadable> {
     debug_assert!((1..=BLOCK_TAGS_MAX).contains(&count));
     let mut bits = BitReader::new(bytes);
@@ -160,11 +160,11 @@ fn decode(first: TagNumber, count: usize, bytes: &[u8]) -> Result<Vec<TagEntry>,
             let step = bits.take_rice(low_width).checked_add(1);
             number = step
                 .and_then(|step| number.checked_add(step))
-                .ok_or_else(|| wrong("a tag number is too large"))?;
+                .ok_or_else(|| unreadable("a tag number is too large"))?;
         }
         let value = match take_value(&mut bits)? {
-            TakenValue::Value(value) => value,
-            TakenValue::TextOf(length) => {
+            DecodedValue::Value(value) => value,
+            DecodedValue::TextLength(length) => {
                 texts.push((ix, length));
                 TagValue::Bool(false)
             }
@@ -176,24 +176,24 @@ fn decode(first: TagNumber, count: usize, bytes: &[u8]) -> Result<Vec<TagEntry>,
     Ok(entries)
 }
 
-/// Puts each text, so many bytes, into its entry.
+/// Fills in the text values, given as (entry index, length in bytes).
 fn take_texts(
     bytes: Option<&[u8]>,
     texts: &[(usize, usize)],
     entries: &mut [TagEntry],
 ) -> Result<(), Unreadable> {
-    let cut_off = || wrong("it is cut off");
-    let mut rest = bytes.ok_or_else(cut_off)?;
+    let truncated = || unreadable("it is cut off");
+    let mut rest = bytes.ok_or_else(truncated)?;
     for (ix, length) in texts {
-        let (text, after) = rest.split_at_checked(*length).ok_or_else(cut_off)?;
-        let text = std::str::from_utf8(text).map_err(|_| wrong("text is not UTF-8"))?;
+        let (text, after) = rest.split_at_checked(*length).ok_or_else(truncated)?;
+        let text = std::str::from_utf8(text).map_err(|_| unreadable("text is not UTF-8"))?;
         entries[*ix].value = TagValue::Text(text.into());
         rest = after;
     }
-    if rest.is_empty() { Ok(()) } else { Err(wrong("bytes are left over in a block")) }
+    if rest.is_empty() { Ok(()) } else { Err(unreadable("bytes are left over in a block")) }
 }
 
-fn step(entries: &[TagEntry], ix: usize) -> u32 {
+fn number_gap(entries: &[TagEntry], ix: usize) -> u32 {
     entries[ix].number.0 - entries[ix - 1].number.0 - 1
 }
 
@@ -203,7 +203,7 @@ fn low_width(entries: &[TagEntry]) -> u32 {
     let mean = (last.number.0 - first.number.0) / entries.len() as u32;
     let middle = mean.checked_ilog2().unwrap_or(0);
     let bits = |low_width: &u32| -> u32 {
-        (1..entries.len()).map(|ix| rice_width(step(entries, ix), *low_width)).sum()
+        (1..entries.len()).map(|ix| rice_width(number_gap(entries, ix), *low_width)).sum()
     };
     (middle.saturating_sub(1)..=(middle + 1).min(31)).min_by_key(bits).unwrap_or(middle)
 }

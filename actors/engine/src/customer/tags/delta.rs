@@ -12,12 +12,12 @@ use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
-/// More changed tags are not listed, which bounds the list to some 400 bytes of a customer.
+/// Above this many changed tags, all count as dirty. This bounds the list to about 400 bytes per customer.
 const LISTED_MAX: usize = 128;
-/// A turn that confirms more values than this is an import, whose tags share a few times and sources.
-const CONFIRMED_LISTED_MAX: usize = 16;
+/// A turn that rewrites more unchanged values than this is treated as an import, whose tags share a few times and sources.
+const UNCHANGED_LISTED_MAX: usize = 16;
 
-/// The tags that may differ from an earlier vector. Naming one too many does no harm.
+/// The tags that may differ from an earlier vector. False positives are harmless.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct DirtyTags {
     /// Sorted.
@@ -42,14 +42,14 @@ impl DirtyTags {
         DirtyTags { all: true, ..DirtyTags::default() }
     }
 
-    /// Whether what was written to `tags` since it was read is included already.
+    /// Whether all writes to `tags` since it was read are already included.
     pub(crate) fn covers(&self, tags: &TagVector) -> bool {
         self.all || tags.writes.iter().all(|(number, _)| self.numbers.binary_search(&number.0).is_ok())
     }
 
-    /// Includes what was written to `tags` since it was read.
+    /// Adds the writes to `tags` since it was read.
     pub(crate) fn add_writes(&mut self, tags: &TagVector) {
-        self.any_stamp |= tags.writes.iter().filter(|(_, is_same)| *is_same).count() > CONFIRMED_LISTED_MAX;
+        self.any_stamp |= tags.writes.iter().filter(|(_, is_same)| *is_same).count() > UNCHANGED_LISTED_MAX;
         let listed = tags.writes.iter().filter(|(_, is_same)| !(*is_same && self.any_stamp));
         self.numbers.extend(listed.map(|(number, _)| number.0));
         self.numbers.sort_unstable();
@@ -59,17 +59,17 @@ impl DirtyTags {
         }
     }
 
-    /// What turns the earlier vector into the encoded vector `now`: nothing if they are the same. `None`: `now` itself is shorter.
-    pub(crate) fn delta(&self, now: &[u8]) -> Option<Vec<u8>> {
+    /// The delta from the earlier vector to the encoded vector `current`; empty if they are equal. `None` if `current` itself is shorter.
+    pub(crate) fn delta(&self, current: &[u8]) -> Option<Vec<u8>> {
         if self.all {
             return None;
         }
         if self.numbers.is_empty() && !self.any_stamp {
             return Some(Vec::new());
         }
-        let (tags, mut written, mut delta) = (open(now).ok()?, TagVector::default(), Delta::default());
+        let (tags, mut written, mut delta) = (open(current).ok()?, TagVector::default(), Delta::default());
         for number in self.numbers.iter().copied().map(TagNumber) {
-            match tags.kept(number) {
+            match tags.stored_entry(number) {
                 Some(entry) => written.put(number, entry.value.clone(), entry.as_of, tags.source(entry)),
                 None => delta.removed.push(number.0),
             }
@@ -83,7 +83,7 @@ impl DirtyTags {
                 _ => delta.stamps.push((1, entry.as_of, Name::clone(tags.source(entry)))),
             });
         }
-        Some(msgpack::to_vec(&delta)).filter(|delta| delta.len() < now.len())
+        Some(msgpack::to_vec(&delta)).filter(|delta| delta.len() < current.len())
     }
 }
 
@@ -116,11 +116,11 @@ pub(crate) fn apply_deltas(base: &[u8], deltas: &[Vec<u8>]) -> Result<Vec<u8>, U
     Ok(bytes)
 }
 
-/// Whether two values are encoded alike, which 0 and -0 are not.
-pub(super) fn is_identical(one: &TagValue, other: &TagValue) -> bool {
-    match (one, other) {
-        (TagValue::Number(one), TagValue::Number(other)) => one.to_bits() == other.to_bits(),
-        _ => one == other,
+/// Whether two values have the same encoding. Unlike `==`, this distinguishes 0 from -0.
+pub(super) fn is_identical(left: &TagValue, right: &TagValue) -> bool {
+    match (left, right) {
+        (TagValue::Number(left), TagValue::Number(right)) => left.to_bits() == right.to_bits(),
+        _ => left == right,
     }
 }
 

@@ -5,7 +5,7 @@
 
 use super::TagEntry;
 use super::bits::{BitReader, BitWriter};
-use super::form::wrong;
+use super::encoding::unreadable;
 use super::sources::SourceNumber;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -14,17 +14,17 @@ use playbook::base::varint::{unzigzag, zigzag};
 /// 2020-01-01: times after it, to the year 2053, take few bits.
 pub(super) const EPOCH_MS: i64 = 1_577_836_800_000;
 
-/// Bits of the count of tags that differ: at least one tag of the 64 a block can have does not.
+/// The bit width of the exception count. At least one of a block's 64 tags has the base stamp.
 const COUNT_WIDTH: u32 = 6;
 
-/// Forms of a time, two bits: a distance from the block's time in a unit, and how many bits it has (45 days either way), or
+/// Relative time encodings as (unit in ms, bit width), each covering 45 days either side of the base. A two-bit code selects one of them or
 /// [`ABSOLUTE`].
-const NEAR: [(i64, u32); 3] = [(60_000, 17), (1_000, 23), (1, 33)];
+const RELATIVE_FORMS: [(i64, u32); 3] = [(60_000, 17), (1_000, 23), (1, 33)];
 const ABSOLUTE: u64 = 3;
-/// Forms of a time that is far from the block's, two bits: since 2020 in a unit, or [`WORD`].
-const FAR: [(i64, u32); 3] = [(60_000, 24), (1_000, 31), (1, 40)];
-/// Any other: 64 bits.
-const WORD: u64 = 3;
+/// Absolute time encodings since 2020, as (unit in ms, bit width). A two-bit code selects one of them or [`RAW`].
+const ABSOLUTE_FORMS: [(i64, u32); 3] = [(60_000, 24), (1_000, 31), (1, 40)];
+/// The code for a raw 64-bit time.
+const RAW: u64 = 3;
 
 /// A tag's timestamp and source.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,52 +34,52 @@ pub(super) struct Stamp {
 }
 
 impl Stamp {
-    fn of(entry: &TagEntry) -> Self {
+    fn from_entry(entry: &TagEntry) -> Self {
         Stamp { as_of: entry.as_of, source: entry.source }
     }
 }
 
-/// The stamp that a block begins with: the first that two neighbours share, or the first there is.
+/// A block's base stamp: the first that two neighbours share, or else that of the first tag.
 pub(super) fn base(entries: &[TagEntry]) -> Stamp {
-    let shared = entries.windows(2).find(|pair| Stamp::of(&pair[0]) == Stamp::of(&pair[1]));
-    Stamp::of(shared.map_or(&entries[0], |pair| &pair[0]))
+    let shared = entries.windows(2).find(|pair| Stamp::from_entry(&pair[0]) == Stamp::from_entry(&pair[1]));
+    Stamp::from_entry(shared.map_or(&entries[0], |pair| &pair[0]))
 }
 
-/// Writes the stamp that a block begins with.
+/// Writes a block's base stamp.
 pub(super) fn put_base(bits: &mut BitWriter<'_>, base: Stamp) {
-    put_far(bits, base.as_of);
+    put_absolute(bits, base.as_of);
     put_source(bits, base.source);
 }
 
 /// Reads what [`put_base`] wrote.
 pub(super) fn take_base(bits: &mut BitReader<'_>) -> Stamp {
-    let as_of = take_far(bits);
+    let as_of = take_absolute(bits);
     Stamp { as_of, source: take_source(bits) }
 }
 
 /// A tag whose stamp differs from the current one.
 struct StampChange {
-    /// Tags between it and the one before that changes.
+    /// The number of tags since the previous exception.
     gap: u32,
     stamp: Stamp,
-    /// Whether the tags that follow have it too.
-    stays: bool,
+    /// Whether the stamp also applies to the following tags.
+    is_sticky: bool,
 }
 
-/// Writes which tags have another stamp than the block.
+/// Writes the exceptions to the base stamp.
 pub(super) fn put_changes(bits: &mut BitWriter<'_>, entries: &[TagEntry], base: Stamp) {
     let changes = changes(entries, base);
     bits.put(changes.len() as u64, COUNT_WIDTH);
     let low_width = gap_width(entries.len(), changes.len());
     for change in changes {
         bits.put_rice(change.gap, low_width);
-        bits.put(u64::from(change.stays), 1);
-        put_near(bits, change.stamp.as_of, base.as_of);
+        bits.put(u64::from(change.is_sticky), 1);
+        put_relative(bits, change.stamp.as_of, base.as_of);
         put_source(bits, change.stamp.source);
     }
 }
 
-/// Reads what [`put_changes`] wrote, into entries that all have the stamp that the block begins with.
+/// Applies the exceptions that [`put_changes`] wrote to entries initialised with the base stamp.
 pub(super) fn take_changes(
     bits: &mut BitReader<'_>,
     entries: &mut [TagEntry],
@@ -90,13 +90,13 @@ pub(super) fn take_changes(
     let mut rest = entries;
     for _ in 0..count {
         let gap = bits.take_rice(low_width) as usize;
-        let stays = bits.take(1) == 1;
-        let as_of = take_near(bits, base.as_of)?;
+        let is_sticky = bits.take(1) == 1;
+        let as_of = take_relative(bits, base.as_of)?;
         let source = take_source(bits);
         rest = rest.get_mut(gap..).unwrap_or_default();
-        let (entry, after) = rest.split_first_mut().ok_or_else(|| wrong("a stamp belongs to no tag"))?;
+        let (entry, after) = rest.split_first_mut().ok_or_else(|| unreadable("a stamp belongs to no tag"))?;
         (entry.as_of, entry.source) = (as_of, source);
-        if stays {
+        if is_sticky {
             after.iter_mut().for_each(|later| (later.as_of, later.source) = (as_of, source));
         }
         rest = after;
@@ -106,18 +106,18 @@ pub(super) fn take_changes(
 
 fn changes(entries: &[TagEntry], base: Stamp) -> Vec<StampChange> {
     let mut changes = Vec::new();
-    let (mut held, mut gap) = (base, 0);
+    let (mut current, mut gap) = (base, 0);
     for (ix, entry) in entries.iter().enumerate() {
-        let stamp = Stamp::of(entry);
-        if stamp == held {
+        let stamp = Stamp::from_entry(entry);
+        if stamp == current {
             gap += 1;
             continue;
         }
-        let stays = entries.get(ix + 1).is_some_and(|next| Stamp::of(next) == stamp);
-        if stays {
-            held = stamp;
+        let is_sticky = entries.get(ix + 1).is_some_and(|next| Stamp::from_entry(next) == stamp);
+        if is_sticky {
+            current = stamp;
         }
-        changes.push(StampChange { gap, stamp, stays });
+        changes.push(StampChange { gap, stamp, is_sticky });
         gap = 0;
     }
     changes
@@ -128,54 +128,55 @@ fn gap_width(tag_count: usize, change_count: usize) -> u32 {
     (tag_count * 2 / 3).checked_div(change_count).and_then(usize::checked_ilog2).unwrap_or(0)
 }
 
-/// The form that takes the fewest bits: near in minutes, near in seconds, far in minutes, near to the millisecond, far.
-fn put_near(bits: &mut BitWriter<'_>, at: Timestamp, base: Timestamp) {
+/// Uses the shortest exact encoding: relative minutes, relative seconds, absolute minutes, relative milliseconds, or absolute.
+fn put_relative(bits: &mut BitWriter<'_>, at: Timestamp, base: Timestamp) {
     let since = at.ms().checked_sub(base.ms());
-    let near = |form: usize| {
-        let (unit_ms, width) = NEAR[form];
+    let relative = |form: usize| {
+        let (unit_ms, width) = RELATIVE_FORMS[form];
         let since = since.filter(|since| since % unit_ms == 0)?;
         Some(zigzag(since / unit_ms)).filter(|units| units >> width == 0).map(|units| (form, units, width))
     };
-    let in_minutes = || whole_units(at, FAR[0].0, FAR[0].1).is_none().then(|| near(2)).flatten();
-    match near(0).or_else(|| near(1)).or_else(in_minutes) {
+    let relative_ms =
+        || whole_units(at, ABSOLUTE_FORMS[0].0, ABSOLUTE_FORMS[0].1).is_none().then(|| relative(2)).flatten();
+    match relative(0).or_else(|| relative(1)).or_else(relative_ms) {
         Some((form, units, width)) => bits.put(units << 2 | form as u64, width + 2),
         None => {
             bits.put(ABSOLUTE, 2);
-            put_far(bits, at);
+            put_absolute(bits, at);
         }
     }
 }
 
-fn take_near(bits: &mut BitReader<'_>, base: Timestamp) -> Result<Timestamp, Unreadable> {
+fn take_relative(bits: &mut BitReader<'_>, base: Timestamp) -> Result<Timestamp, Unreadable> {
     let form = bits.take(2);
     if form == ABSOLUTE {
-        return Ok(take_far(bits));
+        return Ok(take_absolute(bits));
     }
-    let (unit_ms, width) = NEAR[form as usize];
+    let (unit_ms, width) = RELATIVE_FORMS[form as usize];
     let since = unzigzag(bits.take(width)) * unit_ms;
-    let ms = base.ms().checked_add(since).ok_or_else(|| wrong("a time is beyond all times"))?;
+    let ms = base.ms().checked_add(since).ok_or_else(|| unreadable("a time is beyond all times"))?;
     Ok(Timestamp::from_ms(ms))
 }
 
-/// In the widest unit that holds it exactly.
-fn put_far(bits: &mut BitWriter<'_>, at: Timestamp) {
-    let form = FAR.iter().enumerate().find_map(|(form, (unit_ms, width))| {
+/// Uses the coarsest unit that represents the time exactly.
+fn put_absolute(bits: &mut BitWriter<'_>, at: Timestamp) {
+    let form = ABSOLUTE_FORMS.iter().enumerate().find_map(|(form, (unit_ms, width))| {
         whole_units(at, *unit_ms, *width).map(|units| (form, units, *width))
     });
     match form {
         Some((form, units, width)) => bits.put(units << 2 | form as u64, width + 2),
         None => {
-            bits.put(WORD, 2);
-            bits.put_word(at.ms() as u64);
+            bits.put(RAW, 2);
+            bits.put_u64(at.ms() as u64);
         }
     }
 }
 
-fn take_far(bits: &mut BitReader<'_>) -> Timestamp {
+fn take_absolute(bits: &mut BitReader<'_>) -> Timestamp {
     let form = bits.take(2);
-    Timestamp::from_ms(match FAR.get(form as usize) {
+    Timestamp::from_ms(match ABSOLUTE_FORMS.get(form as usize) {
         Some((unit_ms, width)) => EPOCH_MS + bits.take(*width) as i64 * unit_ms,
-        None => bits.take_word() as i64,
+        None => bits.take_u64() as i64,
     })
 }
 

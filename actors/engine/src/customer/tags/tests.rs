@@ -102,9 +102,9 @@ fn check_same(tags: &TagVector, model: &Model) {
     let named: std::collections::BTreeSet<&str> =
         model.values().map(|(_, _, source)| source.as_str()).collect();
     let kept: Vec<&str> =
-        tags.sources.places().iter().map(|(name, _)| &**name).filter(|name| !name.is_empty()).collect();
+        tags.sources.slots().iter().map(|(name, _)| &**name).filter(|name| !name.is_empty()).collect();
     assert_eq!(kept.len(), named.len(), "a source that no tag names is gone: {kept:?}");
-    assert!(tags.sources.places().len() <= 10, "free places are used again");
+    assert!(tags.sources.slots().len() <= 10, "free places are used again");
 }
 
 proptest! {
@@ -118,14 +118,14 @@ proptest! {
                     let source = format!("s{by}");
                     let there = model.get(&number);
                     let expected = match there {
-                        Some((_, as_of, _)) if *as_of > at(ms) => TagWrite::Kept,
-                        Some((known, as_of, _)) if *known == value && *as_of == at(ms) => TagWrite::Kept,
+                        Some((_, as_of, _)) if *as_of > at(ms) => TagWrite::Ignored,
+                        Some((known, as_of, _)) if *known == value && *as_of == at(ms) => TagWrite::Ignored,
                         Some((known, _, _)) if *known == value => TagWrite::Refreshed,
                         _ => TagWrite::Changed,
                     };
                     let written = tags.write(TagNumber(number), value.clone(), at(ms), &source.as_str().into());
                     prop_assert_eq!(written, expected);
-                    if expected != TagWrite::Kept {
+                    if expected != TagWrite::Ignored {
                         model.insert(number, (value, at(ms), source));
                     }
                 }
@@ -141,7 +141,7 @@ proptest! {
                         model.remove(&number);
                     }
                 }
-                Step::SetApart(number) => tags.set_apart(TagNumber(number)),
+                Step::SetApart(number) => tags.isolate(TagNumber(number)),
                 Step::Save => tags = saved(&tags),
             }
         }
@@ -197,8 +197,8 @@ fn an_older_value_never_overwrites_a_newer_one() {
         assert_eq!(tags.get(TagNumber(7)).map(|entry| entry.value.clone()), Some(TagValue::Int(left)));
     };
     check(1, 100, TagWrite::Changed, 1);
-    check(2, 99, TagWrite::Kept, 1);
-    check(1, 100, TagWrite::Kept, 1);
+    check(2, 99, TagWrite::Ignored, 1);
+    check(1, 100, TagWrite::Ignored, 1);
     check(3, 100, TagWrite::Changed, 3);
     check(3, 200, TagWrite::Refreshed, 3);
 }
@@ -232,11 +232,11 @@ fn stored_vector(count: u32) -> TagVector {
 fn a_tag_that_was_set_apart_is_written_with_few_others() {
     for count in [48, 60, 600] {
         let mut tags = stored_vector(count);
-        tags.set_apart(TagNumber(20));
+        tags.isolate(TagNumber(20));
         let mut tags = saved(&tags);
         tags.put(TagNumber(20), TagValue::Int(-5), at(7), &"app".into());
         let encoded: usize = tags.blocks.iter().filter(|block| block.is_changed()).map(Block::len).sum();
-        assert!(encoded <= BUSY_BLOCK_TAGS_MAX, "{encoded} of {count}");
+        assert!(encoded <= HOT_BLOCK_TAGS_MAX, "{encoded} of {count}");
     }
 }
 
@@ -245,7 +245,7 @@ fn six_hundred_tags_that_are_all_set_apart_take_200_bytes_more_at_most() {
     let mut tags = stored_vector(600);
     let before = bytes_of(&tags).len();
     for number in 0..600 {
-        tags.set_apart(TagNumber(number));
+        tags.isolate(TagNumber(number));
         tags = saved(&tags);
     }
     assert!(bytes_of(&tags).len() <= before + 200, "{before} became {}", bytes_of(&tags).len());
@@ -261,7 +261,7 @@ fn times_are_kept_to_the_millisecond() {
         assert_eq!(tags.get(TagNumber(1)).map(|entry| entry.as_of), Some(at(ms)));
         if ms > i64::MIN {
             let older = tags.write(TagNumber(1), TagValue::Bool(false), at(ms - 1), &"crm".into());
-            assert_eq!(older, TagWrite::Kept);
+            assert_eq!(older, TagWrite::Ignored);
         }
     }
 }
@@ -273,7 +273,7 @@ fn time_dependent_values_shadow_stored_ones_and_are_not_written() {
         tags.put(TagNumber(number), TagValue::Int(0), at(1), &"crm".into());
     }
     for number in [1, 5, 10] {
-        tags.move_to(TagNumber(number), TagValue::Int(7), at(2));
+        tags.set_transient(TagNumber(number), TagValue::Int(7), at(2));
     }
     let told = |tags: &TagVector| -> Vec<(u32, String)> {
         tags.iter().map(|entry| (entry.number.0, tags.source(entry).to_string())).collect()
@@ -311,6 +311,6 @@ fn a_merge_equals_one_write_after_the_other() {
             "round {round}"
         );
         assert_eq!((&merged, &merged.writes), (&written, &written.writes), "round {round}");
-        assert_eq!(merged.sources.places(), written.sources.places(), "round {round}");
+        assert_eq!(merged.sources.slots(), written.sources.slots(), "round {round}");
     }
 }

@@ -4,7 +4,7 @@
 //! and [`super::block`] writes the bytes.
 
 use super::bits::{BitReader, BitWriter};
-use super::form::wrong;
+use super::encoding::unreadable;
 use super::stamps::{EPOCH_MS, whole_units};
 use playbook::TagValue;
 use playbook::base::timestamp::Timestamp;
@@ -21,9 +21,9 @@ mod kind {
     pub const ENUM_SMALL: u64 = 3;
     /// 0.00 to 1.27.
     pub const HUNDREDTHS_SMALL: u64 = 4;
-    /// Up to 5,242.87 either way.
+    /// Up to ±5,242.87.
     pub const HUNDREDTHS: u64 = 5;
-    /// Up to 3,276.7 either way.
+    /// Up to ±3,276.7.
     pub const TENTHS: u64 = 6;
     pub const MORE: u64 = 7;
 
@@ -33,32 +33,32 @@ mod kind {
     pub const ENUM: u64 = 11;
     /// A whole number, 0 to 1,023.
     pub const WHOLE_SMALL: u64 = 12;
-    /// A whole number, up to half a million either way.
+    /// A whole number, up to about ±500,000.
     pub const WHOLE: u64 = 13;
     pub const TEN_THOUSANDTHS: u64 = 14;
-    /// A whole number, tenths … ten thousandths: two bits say which, and 32 for the number.
+    /// Two bits for the number of decimal places (0 to 3), and 32 for the digits.
     pub const DECIMAL: u64 = 15;
     pub const NUMBER_32: u64 = 16;
     pub const NUMBER_64: u64 = 17;
     /// Text of less than 64 bytes.
     pub const TEXT_SHORT: u64 = 18;
     pub const TEXT: u64 = 19;
-    /// A moment, to the second.
+    /// A timestamp in whole seconds.
     pub const TIME_SECONDS: u64 = 20;
     pub const TIME: u64 = 21;
 }
 
-/// Decimal places a number is tried with, and the power of ten of each.
+/// Powers of ten, indexed by the number of decimal places.
 const POWERS: [f64; 5] = [1.0, 10.0, 100.0, 1_000.0, 10_000.0];
 
-/// What was read of a value.
-pub(super) enum TakenValue {
+/// A value read from the bit stream.
+pub(super) enum DecodedValue {
     Value(TagValue),
-    /// Text of so many bytes, which follows later.
-    TextOf(usize),
+    /// The length of a text whose bytes follow the bit stream.
+    TextLength(usize),
 }
 
-/// Writes a value; of a text only its length.
+/// Writes a value. For a text, writes only its length.
 pub(super) fn put_value(bits: &mut BitWriter<'_>, value: &TagValue) {
     match value {
         TagValue::Bool(false) => put_kind(bits, kind::FALSE),
@@ -73,7 +73,7 @@ pub(super) fn put_value(bits: &mut BitWriter<'_>, value: &TagValue) {
             Some(seconds) => put(bits, kind::TIME_SECONDS, seconds, 31),
             None => {
                 put_kind(bits, kind::TIME);
-                bits.put_word(at.ms() as u64);
+                bits.put_u64(at.ms() as u64);
             }
         },
     }
@@ -92,36 +92,36 @@ fn put_kind(bits: &mut BitWriter<'_>, code: u64) {
 }
 
 fn put_int(bits: &mut BitWriter<'_>, int: i64) {
-    let folded = zigzag(int);
+    let encoded = zigzag(int);
     if (0..128).contains(&int) {
         put(bits, kind::INT_SMALL, int as u64, 7);
-    } else if folded >> 16 == 0 {
-        put(bits, kind::INT_16, folded, 16);
-    } else if folded >> 32 == 0 {
-        put(bits, kind::INT_32, folded, 32);
+    } else if encoded >> 16 == 0 {
+        put(bits, kind::INT_16, encoded, 16);
+    } else if encoded >> 32 == 0 {
+        put(bits, kind::INT_32, encoded, 32);
     } else {
         put_kind(bits, kind::INT_64);
-        bits.put_word(folded);
+        bits.put_u64(encoded);
     }
 }
 
-/// The shortest form that gives the same number back, bit for bit.
+/// Writes the shortest lossless encoding.
 fn put_number(bits: &mut BitWriter<'_>, number: f64) {
     let narrow = number as f32;
     match decimal(number) {
-        Some((0, folded @ 0..2_048)) if folded % 2 == 0 => put(bits, kind::WHOLE_SMALL, folded / 2, 10),
-        Some((0, folded @ 0..0x10_0000)) => put(bits, kind::WHOLE, folded, 20),
-        Some((1, folded @ 0..0x1_0000)) => put(bits, kind::TENTHS, folded, 16),
-        Some((2, folded @ 0..256)) if folded % 2 == 0 => put(bits, kind::HUNDREDTHS_SMALL, folded / 2, 7),
-        Some((2, folded @ 0..0x10_0000)) => put(bits, kind::HUNDREDTHS, folded, 20),
-        Some((4, folded @ 0..0x1_0000)) => put(bits, kind::TEN_THOUSANDTHS, folded, 16),
-        Some((places, folded)) if places < 4 => put(bits, kind::DECIMAL, folded << 2 | places as u64, 34),
+        Some((0, encoded @ 0..2_048)) if encoded % 2 == 0 => put(bits, kind::WHOLE_SMALL, encoded / 2, 10),
+        Some((0, encoded @ 0..0x10_0000)) => put(bits, kind::WHOLE, encoded, 20),
+        Some((1, encoded @ 0..0x1_0000)) => put(bits, kind::TENTHS, encoded, 16),
+        Some((2, encoded @ 0..256)) if encoded % 2 == 0 => put(bits, kind::HUNDREDTHS_SMALL, encoded / 2, 7),
+        Some((2, encoded @ 0..0x10_0000)) => put(bits, kind::HUNDREDTHS, encoded, 20),
+        Some((4, encoded @ 0..0x1_0000)) => put(bits, kind::TEN_THOUSANDTHS, encoded, 16),
+        Some((places, encoded)) if places < 4 => put(bits, kind::DECIMAL, encoded << 2 | places as u64, 34),
         _ if f64::from(narrow).to_bits() == number.to_bits() => {
             put(bits, kind::NUMBER_32, u64::from(narrow.to_bits()), 32);
         }
         _ => {
             put_kind(bits, kind::NUMBER_64);
-            bits.put_word(number.to_bits());
+            bits.put_u64(number.to_bits());
         }
     }
 }
@@ -138,13 +138,13 @@ fn decimal(number: f64) -> Option<(usize, u64)> {
 }
 
 /// Reads what [`put_value`] wrote.
-pub(super) fn take_value(bits: &mut BitReader<'_>) -> Result<TakenValue, Unreadable> {
+pub(super) fn take_value(bits: &mut BitReader<'_>) -> Result<DecodedValue, Unreadable> {
     let code = match bits.take(3) {
         kind::MORE => kind::INT_16 + bits.take(4),
         direct => direct,
     };
     let number = |places: usize, digits: i64| TagValue::Number(digits as f64 / POWERS[places]);
-    Ok(TakenValue::Value(match code {
+    Ok(DecodedValue::Value(match code {
         kind::FALSE => TagValue::Bool(false),
         kind::TRUE => TagValue::Bool(true),
         kind::INT_SMALL => TagValue::Int(bits.take(7) as i64),
@@ -153,7 +153,7 @@ pub(super) fn take_value(bits: &mut BitReader<'_>) -> Result<TakenValue, Unreada
         kind::HUNDREDTHS => number(2, unzigzag(bits.take(20))),
         kind::INT_16 => TagValue::Int(unzigzag(bits.take(16))),
         kind::INT_32 => TagValue::Int(unzigzag(bits.take(32))),
-        kind::INT_64 => TagValue::Int(unzigzag(bits.take_word())),
+        kind::INT_64 => TagValue::Int(unzigzag(bits.take_u64())),
         kind::ENUM => TagValue::Enum(bits.take(16) as u16),
         kind::WHOLE_SMALL => number(0, bits.take(10) as i64),
         kind::WHOLE => number(0, unzigzag(bits.take(20))),
@@ -164,11 +164,11 @@ pub(super) fn take_value(bits: &mut BitReader<'_>) -> Result<TakenValue, Unreada
             number(places, unzigzag(bits.take(32)))
         }
         kind::NUMBER_32 => TagValue::Number(f64::from(f32::from_bits(bits.take(32) as u32))),
-        kind::NUMBER_64 => TagValue::Number(f64::from_bits(bits.take_word())),
-        kind::TEXT_SHORT => return Ok(TakenValue::TextOf(bits.take(6) as usize)),
-        kind::TEXT => return Ok(TakenValue::TextOf(bits.take(32) as usize)),
+        kind::NUMBER_64 => TagValue::Number(f64::from_bits(bits.take_u64())),
+        kind::TEXT_SHORT => return Ok(DecodedValue::TextLength(bits.take(6) as usize)),
+        kind::TEXT => return Ok(DecodedValue::TextLength(bits.take(32) as usize)),
         kind::TIME_SECONDS => TagValue::Time(Timestamp::from_ms(EPOCH_MS + bits.take(31) as i64 * 1_000)),
-        kind::TIME => TagValue::Time(Timestamp::from_ms(bits.take_word() as i64)),
-        _ => return Err(wrong("a kind of value is of a newer version")),
+        kind::TIME => TagValue::Time(Timestamp::from_ms(bits.take_u64() as i64)),
+        _ => return Err(unreadable("a kind of value is of a newer version")),
     }))
 }
