@@ -8,7 +8,7 @@ use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::Kernel;
 use engine::decision::offer_checks::Case;
-use engine::decision::{Moment, Ranker, Revision, decide_by};
+use engine::decision::{DecisionEnv, Ranker, Revision, decide_with};
 use learning::active::Active;
 use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
@@ -56,7 +56,7 @@ fn alone() -> MutexGuard<'static, ()> {
 }
 
 /// A customer with all tags and consent to use them, and a moment.
-fn known(active: &Active) -> (Customer, Moment) {
+fn known(active: &Active) -> (Customer, DecisionEnv) {
     let now = Timestamp::from_ms(1);
     let mut customer = Customer::new(&CustomerId::new("ann").expect("an id"));
     let set = (0..TAGS).map(|n| (format!("t{n}"), Value::Number((n % 10) as f64))).collect();
@@ -80,8 +80,8 @@ fn known(active: &Active) -> (Customer, Moment) {
                 .changed
         );
     }
-    let moment = Moment {
-        left: Vec::new(),
+    let moment = DecisionEnv {
+        units_left: Vec::new(),
         now,
         decision_id: "d-1".into(),
         learning_since: now,
@@ -100,10 +100,10 @@ fn taken<W: Ranker>(offers: usize, way: impl Fn() -> W) -> usize {
     let newcomer = Customer::new(&CustomerId::new(customer.id()).expect("an id"));
     let request = DecisionRequest::plain("app", Direction::Inbound);
     let decided = |customer: &Customer| {
-        decide_by(&mut way(), customer, &active.playbook, &request, &moment).decision.items.len()
+        decide_with(&mut way(), customer, &active.playbook, &request, &moment).decision.items.len()
     };
     // Makes what is made once: words, and what is decoded of the customer.
-    drop(decide_by(&mut FullScan, &customer, &active.playbook, &request, &moment));
+    drop(decide_with(&mut FullScan, &customer, &active.playbook, &request, &moment));
     // Makes the thread's memory as large as the catalogue needs, though nothing is known of this one.
     assert_eq!(decided(&newcomer), 0);
     let before = HEAP.current_usage();

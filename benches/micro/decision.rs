@@ -28,7 +28,7 @@ use criterion::{BenchmarkId, Criterion};
 use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
-use engine::decision::{Moment, decide, decide_by};
+use engine::decision::{DecisionEnv, decide, decide_with};
 use learning::tiers::Scorer;
 use playbook::base::decision_request::Direction;
 use playbook::{Learning, ModelChoice, STRENGTH_DEFAULT};
@@ -110,7 +110,7 @@ fn decided(catalogue: &Catalogue, mut customer: Customer) {
 
 fn formed(catalogue: &Catalogue, customer: &Customer, form: SumForm) {
     let Catalogue { playbook, request, moment, .. } = catalogue;
-    black_box(decide_by(&mut Kernel::of_form(form), customer, playbook, request, moment));
+    black_box(decide_with(&mut Kernel::of_form(form), customer, playbook, request, moment));
 }
 
 fn workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick: bool) {
@@ -137,9 +137,9 @@ fn workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick:
         });
     }
     group.finish();
-    let moment: &Moment = &catalogue.moment;
+    let moment: &DecisionEnv = &catalogue.moment;
     let passing = customers.iter().map(|customer| {
-        let walked = decide_by(&mut FullScan, customer, &catalogue.playbook, &catalogue.request, moment);
+        let walked = decide_with(&mut FullScan, customer, &catalogue.playbook, &catalogue.request, moment);
         catalogue.playbook.offers.len() - walked.decision.withheld.iter().map(|it| it.offers).sum::<usize>()
     });
     let passing = passing.sum::<usize>() as f64 / customers.len() as f64;

@@ -4,7 +4,7 @@
 //! Expanding a reference needs no customer data, so a retry and the log give the text that was first rendered.
 
 use crate::decision::renderer::Rendered;
-use crate::decision::wording::{GapPolicy, Input, RenderError, Resolve, fill_content};
+use crate::decision::template::{GapPolicy, Input, RenderError, Resolve, fill_content};
 use playbook::contents::{Content, REFERENCE};
 use playbook::{Contents, Playbook, Value};
 use std::borrow::Cow;

@@ -1,7 +1,7 @@
 //! Address lookups for shards. The node implements them over the store.
 
 use async_trait::async_trait;
-use engine::decision::blocklists::Listing;
+use engine::decision::blocklists::BlocklistStatus;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use std::fmt::Debug;
@@ -10,7 +10,7 @@ use storage::StoreError;
 /// The blocklist status and latest recipient of an address.
 #[derive(Clone, Debug, Default)]
 pub struct AddressRecord {
-    pub blocklist_status: Listing,
+    pub blocklist_status: BlocklistStatus,
     /// The customer who was last sent a message at this address.
     pub recipient: Option<CustomerId>,
     /// The highest version among its entries. The next write uses a higher one, whatever the node's clock says.

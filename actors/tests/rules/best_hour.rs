@@ -5,7 +5,7 @@ use crate::fixture::{Subject, at, response};
 use engine::command::outcome::Outcome;
 use engine::command::respond::Response;
 use engine::command::{Command, Reply};
-use engine::decision::{Decision, Moment, Revision, decide};
+use engine::decision::{Decision, DecisionEnv, Revision, decide};
 use learning::PriorTable;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{Delivery, Direction};
@@ -184,11 +184,11 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
     let logged = ann.logged.last().expect("logged").clone();
     let customer = engine::customer::Customer::decode(&ann.id, &logged.snapshot).expect("readable");
     let playbook = &ann.active.playbook;
-    let moment = Moment {
+    let moment = DecisionEnv {
         now: logged.decision.at,
         decision_id: logged.decision.decision_id.clone(),
         learning_since: logged.learning_since,
-        left: logged.left.clone(),
+        units_left: logged.left.clone(),
         priors: Arc::new(PriorTable::written(playbook)),
         holds: Arc::default(),
         address: None,

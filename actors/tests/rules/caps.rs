@@ -342,7 +342,7 @@ fn a_contact_that_expired_gives_its_slot_back_and_the_group_without_contacts_tak
     let mut bob = Subject::consenting(playbook_with(&[holdout]));
     for _ in 0..9 {
         assert_eq!(outbound(&mut bob), None);
-        let ghost = &bob.logged.last().expect("logged").decision.ghost;
+        let ghost = &bob.logged.last().expect("logged").decision.counterfactual;
         assert_eq!(ghost.as_deref(), Some("coupon"), "logged, whatever the count");
     }
     assert_eq!(bob.customer().contacts.iter().count(), 0, "ghosts never count");

@@ -50,7 +50,7 @@ fn play(active: &Active, customers: usize, chances: [f64; 2]) -> Vec<Vec<Occasio
                 );
             }
             subject.logged[step]
-                .occasion(&subject.id, active, &accepted, 0.0)
+                .policy_example(&subject.id, active, &accepted, 0.0)
                 .expect("readable")
                 .expect("an occasion")
         };

@@ -4,7 +4,7 @@ use crate::delivery::to_deliver;
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use engine::command::{Command, Reply};
-use engine::decision::obstacle::main_reason;
+use engine::decision::main_reason::main_reason;
 use engine::decision::reach::{Reach, has_control_group};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferChoice};

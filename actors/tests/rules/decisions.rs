@@ -171,7 +171,7 @@ fn every_channel_gets_the_same_number_one_until_something_that_matters_changes()
         assert_eq!(&*decision.items[0].offer, "data-xl", "{channel}");
         let lineage = decision.lineage.expect("it says where it comes from");
         assert_eq!(lineage.decision_id, told.decision_id);
-        assert_eq!(lineage.told, Some(("sms".into(), told.at)));
+        assert_eq!(lineage.last_presented, Some(("sms".into(), told.at)));
     }
     ann.event("usage", &[("mb", Value::Int(1))]);
     let decision = ann.decide("app", Direction::Inbound);
@@ -229,7 +229,7 @@ fn a_control_group_gets_service_only_and_its_ghost_is_logged() {
     let decision = ann.decide("app", Direction::Inbound);
     assert_eq!(decision.arm, Arm::Control);
     assert_eq!(order(&decision), ["bill-help"]);
-    assert_eq!(decision.ghost.as_deref(), Some("coupon"));
+    assert_eq!(decision.counterfactual.as_deref(), Some("coupon"));
     assert!(ann.customer().contacts.iter().next().is_none(), "a ghost takes no slot");
 }
 

@@ -121,7 +121,7 @@ fn a_control_group_takes_part_in_nothing() {
         assert_eq!(decision.arm == Arm::Control, decision.experiment.is_none());
         if decision.arm == Arm::Control {
             controls += 1;
-            assert!(decision.ghost.is_some(), "what they would have got is logged");
+            assert!(decision.counterfactual.is_some(), "what they would have got is logged");
             assert_eq!(&*decision.items[0].offer, "bill-help");
         }
     }
@@ -191,10 +191,14 @@ fn a_use_case_is_held_out_of_its_own_group_and_the_rest_goes_on() {
         if no_growth {
             growth += 1;
             // Data XL would have been the top recommendation: what it was held back for is a control group's decision.
-            assert_eq!((decision.arm, decision.ghost.as_deref()), (Arm::Control, Some("data-xl")), "{name}");
+            assert_eq!(
+                (decision.arm, decision.counterfactual.as_deref()),
+                (Arm::Control, Some("data-xl")),
+                "{name}"
+            );
         } else if no_coupons {
             // The coupon would not have led: nothing was changed that a control could show.
-            assert_eq!(decision.ghost, None, "{name}");
+            assert_eq!(decision.counterfactual, None, "{name}");
             assert_ne!(decision.arm, Arm::Control, "{name}");
         } else {
             free += 1;

@@ -4,7 +4,7 @@ use crate::fixture::{Subject, at, id, playbook_with, request};
 use crate::turns::{Bench, bench, usage};
 use engine::command::{Command, Reply};
 use engine::decision::fallback::decide_without_turn;
-use engine::decision::{Decision, Moment, Revision};
+use engine::decision::{Decision, DecisionEnv, Revision};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
@@ -25,11 +25,11 @@ enum Reading {
 }
 
 fn fall_back(subject: &Subject, reading: Reading, direction: Direction) -> Decision {
-    let moment = Moment {
+    let moment = DecisionEnv {
         now: subject.now,
         decision_id: "f-1".into(),
         learning_since: subject.active.learning_since,
-        left: Vec::new(),
+        units_left: Vec::new(),
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
         address: None,

@@ -133,7 +133,7 @@ fn outbound_decisions_report_holds_and_inbound_ones_are_unaffected() {
         let first = decision.items.first().map(|item| &*item.offer);
         assert_eq!(first, expected_first, "{holds:?} {channel}");
         assert_eq!(codes(&decision).contains(&"held"), held, "{holds:?} {channel}: {:?}", codes(&decision));
-        assert_eq!(decision.held.iter().any(|hold| &*hold.reason == "wrong price"), held);
+        assert_eq!(decision.holds.iter().any(|hold| &*hold.reason == "wrong price"), held);
         let explained =
             ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("read");
         assert!(explained.replay_matches, "replayed when it is released long since");
@@ -165,7 +165,7 @@ fn offers_of_a_campaign_are_held_and_no_others() {
     ann.tag("age", Value::Int(34));
     hold(&mut ann, &[(HoldScope::Campaign, "fair")]);
     let decision = ann.ask(to_deliver("sms"));
-    assert_eq!((&*decision.items[0].offer, decision.held.len()), ("data-s", 1));
+    assert_eq!((&*decision.items[0].offer, decision.holds.len()), ("data-s", 1));
 }
 
 #[test]

@@ -237,7 +237,7 @@ fn the_central_policy_is_rewarded_with_the_net_worth() {
         let active = world(&format!("learning: {{model: central, objective: {objective}}}"), 0.0);
         let mut subject = somebody(0, &active, false);
         subject.decide("sms", Direction::Outbound);
-        let occasion = subject.logged[0].occasion(&subject.id, &active, &["discount".into()], -300.0);
+        let occasion = subject.logged[0].policy_example(&subject.id, &active, &["discount".into()], -300.0);
         occasion.expect("readable").expect("an occasion").reward
     };
     assert_eq!([reward("acceptance"), reward("incremental")], [80.0, -300.5]);

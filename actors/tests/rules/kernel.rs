@@ -4,7 +4,7 @@ use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, questio
 use crate::fixture::{Subject, playbook_of, request};
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
-use engine::decision::{DecisionEffects, Moment, Ranker, Revision, Withheld, decide_by};
+use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
 use learning::active::Active;
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
@@ -29,8 +29,8 @@ fn decided(
 ) -> (Vec<u8>, String, DecisionEffects) {
     let mut customer = subject.customer();
     customer.refresh(&subject.active.playbook, subject.now);
-    let moment = Moment {
-        left: subject.left.clone(),
+    let moment = DecisionEnv {
+        units_left: subject.left.clone(),
         now: subject.now,
         decision_id: format!("d-{}", subject.now.ms()),
         learning_since: subject.active.learning_since,
@@ -39,9 +39,13 @@ fn decided(
         address: None,
         revision: Revision::active(),
     };
-    let decided = decide_by(way, &customer, &subject.active.playbook, request, &moment);
+    let decided = decide_with(way, &customer, &subject.active.playbook, request, &moment);
     let bytes = rmp_serde::to_vec(&decided.decision).expect("plain data");
-    (bytes, format!("{:?} {:?} {:?}", decided.contacts, decided.taken, decided.standing), decided)
+    (
+        bytes,
+        format!("{:?} {:?} {:?}", decided.contacts, decided.taken_units, decided.top_recommendation),
+        decided,
+    )
 }
 
 /// The first difference between the reference scan and any form of the kernel.
@@ -208,7 +212,7 @@ fn random_cases_meet_every_reason() {
             let decision = seen.map_err(TestCaseError::fail)?.decision;
             met.extend(decision.withheld.iter().map(|withheld| withheld.code.to_string()));
             items += decision.items.len();
-            ghosts += usize::from(decision.ghost.is_some());
+            ghosts += usize::from(decision.counterfactual.is_some());
             lineages += usize::from(decision.lineage.is_some());
             pins += usize::from(decision.pinned.is_some());
             plans += decision.items.iter().filter(|item| item.plan.is_some()).count();
@@ -324,10 +328,10 @@ fn both_ways_know_which_offers_have_a_text_to_send() {
             DecisionRequest { delivery: Delivery::Outbox, ..request(channel, Direction::Outbound) };
         let (customer, moment) =
             (subject.customer(), crate::tiers::moment(&subject.active, subject.now, "d".into()));
-        let walked = decide_by(&mut FullScan, &customer, &playbook, &question, &moment).decision;
+        let walked = decide_with(&mut FullScan, &customer, &playbook, &question, &moment).decision;
         assert_eq!(&*walked.withheld[0].code, "no_text");
         assert_eq!(
-            decide_by(&mut Kernel::in_this_thread(), &customer, &playbook, &question, &moment).decision,
+            decide_with(&mut Kernel::in_this_thread(), &customer, &playbook, &question, &moment).decision,
             walked
         );
     }

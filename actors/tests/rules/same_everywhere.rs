@@ -40,7 +40,11 @@ fn receipts_end_nothing_and_an_answer_does() {
                 (&lineage.decision_id, &again.items[0].offer),
                 (&first.decision_id, &first.items[0].offer)
             );
-            assert_eq!(lineage.told.map(|(channel, _)| channel).as_deref(), Some("sms"), "{receipt:?}");
+            assert_eq!(
+                lineage.last_presented.map(|(channel, _)| channel).as_deref(),
+                Some("sms"),
+                "{receipt:?}"
+            );
         }
         ann.receipt(&contact_id, answer);
         assert_eq!(ann.decide("app", Direction::Inbound).lineage, None, "{answer:?}");
@@ -129,7 +133,7 @@ proptest! {
             let lineage = decision.lineage.expect("it says where it comes from");
             prop_assert_eq!(&lineage.decision_id, &first.decision_id);
             prop_assert_eq!((lineage.at, &*lineage.channel), (first.at, order[0]));
-            prop_assert_eq!(&lineage.told, &told);
+            prop_assert_eq!(&lineage.last_presented, &told);
             prop_assert_eq!(decision.expires_at, first.expires_at, "what is repeated stands no longer than before");
         }
         // It is too late to be a child, and no longer what it was before.
@@ -239,7 +243,7 @@ proptest! {
                     let decision = ann.ask(asked);
                     prop_assert!(repeats(&decision, &told), "{:?} {:#?}", happening, decision);
                     prop_assert_eq!(decision.items[0].price, Some(29.9));
-                    prop_assert!(decision.lineage.is_some_and(|lineage| lineage.told.is_some()));
+                    prop_assert!(decision.lineage.is_some_and(|lineage| lineage.last_presented.is_some()));
                     prop_assert!(decision.expires_at > ann.now && decision.expires_at <= over_at);
                     let logged = ann.logged.last().expect("logged");
                     let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
@@ -306,7 +310,10 @@ fn what_was_read_out_at_the_desk_stands_and_what_was_only_shown_does_not() {
         ann.event("usage", &[("mb", Value::Int(9_000))]);
         let next = ann.decide("app", Direction::Inbound);
         assert_eq!(*next.items[0].offer == *second, stands, "{channel}");
-        assert_eq!(next.lineage.and_then(|one| one.told).is_some_and(|(by, _)| *by == *channel), stands);
+        assert_eq!(
+            next.lineage.and_then(|one| one.last_presented).is_some_and(|(by, _)| *by == *channel),
+            stands
+        );
     };
     check("desk", true);
     check("ivr", true);

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, request};
 use compiler::compile::compile;
 use engine::decision::log::LoggedDecision;
-use engine::decision::{Moment, Revision, decide};
+use engine::decision::{DecisionEnv, Revision, decide};
 use learning::active::{Active, ActivePlaybook};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
@@ -213,12 +213,12 @@ fn upper_tiers_stored_without_offer_outcomes_are_readable() {
     );
 }
 
-pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
-    Moment {
+pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> DecisionEnv {
+    DecisionEnv {
         now,
         decision_id,
         learning_since: active.learning_since,
-        left: Vec::new(),
+        units_left: Vec::new(),
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,

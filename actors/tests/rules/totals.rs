@@ -125,7 +125,7 @@ fn ghosts_of_the_control_group_are_logged_and_take_no_unit() {
     let everybody = ("holdouts: []", "holdouts: [{id: all, share: 1.0, salt: s}]");
     let mut ann = Subject::consenting(playbook_with(&[("caps:", cap), everybody]));
     let (decision, moves) = outbound(&mut ann);
-    assert_eq!((decision.arm, decision.ghost.as_deref()), (Arm::Control, Some("coupon")));
+    assert_eq!((decision.arm, decision.counterfactual.as_deref()), (Arm::Control, Some("coupon")));
     assert_eq!(moves, UnitMoves::default());
 }
 

@@ -6,7 +6,7 @@ use engine::command::outcome::Turn;
 use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
-use engine::decision::Moment;
+use engine::decision::DecisionEnv;
 use engine::decision::Revision;
 use learning::active::Active;
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -53,7 +53,7 @@ pub struct Catalogue {
     pub id: CustomerId,
     pub snapshots: Vec<Snapshot>,
     pub request: DecisionRequest,
-    pub moment: Moment,
+    pub moment: DecisionEnv,
 }
 
 impl Catalogue {
@@ -64,8 +64,8 @@ impl Catalogue {
         let id = CustomerId::new("ann").expect("an id");
         let snapshots = (0..CUSTOMERS).map(|who| snapshot(&id, &active, now, law, who)).collect();
         let request = DecisionRequest::plain("app", Direction::Inbound);
-        let moment = Moment {
-            left: Vec::new(),
+        let moment = DecisionEnv {
+            units_left: Vec::new(),
             now,
             decision_id: "d-1".into(),
             learning_since: now,

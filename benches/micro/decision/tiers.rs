@@ -1,7 +1,7 @@
 //! All model tiers, trained on synthetic outcomes. Their scores are noise, but cost as much to compute as real ones.
 
 use crate::catalogue::Catalogue;
-use engine::decision::Moment;
+use engine::decision::DecisionEnv;
 use engine::decision::examples::training_tags;
 use learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
 use learning::challenger::Standing;
@@ -14,7 +14,7 @@ use learning::{InteractionTable, PriorTable, TrainingExample};
 use std::sync::Arc;
 
 /// The catalogue's moment with each of these scorers, below the central policy.
-pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [Moment; N] {
+pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [DecisionEnv; N] {
     let (playbook, now, customers) = (&catalogue.playbook, catalogue.moment.now, catalogue.customers());
     let example = |n: usize| {
         let offer = &playbook.offers[n % 397];
@@ -62,6 +62,6 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     ));
     scorers.map(|scorer| {
         let priors = PriorTable::written(playbook).with_learned(LearnedTiers::new(playbook, &table, scorer));
-        Moment { priors: Arc::new(priors), ..catalogue.moment.clone() }
+        DecisionEnv { priors: Arc::new(priors), ..catalogue.moment.clone() }
     })
 }

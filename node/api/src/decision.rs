@@ -337,7 +337,7 @@ impl DecisionAnswer {
             experiment: decision.experiment.as_ref().map(TreatmentAnswer::of),
             basis: decision.basis.word().into(),
             items: decision.items.iter().map(ItemAnswer::of).collect(),
-            withheld: decision.withheld.iter().map(|one| WithheldAnswer::of(one, &decision.held)).collect(),
+            withheld: decision.withheld.iter().map(|one| WithheldAnswer::of(one, &decision.holds)).collect(),
             next_free_at: decision.next_free_at.map(Time),
             lineage: decision.lineage.as_ref().map(LineageAnswer::of),
             line: decision.line.clone(),
@@ -434,7 +434,7 @@ impl EarlierContactAnswer {
 
 impl LineageAnswer {
     fn of(lineage: &Lineage) -> Self {
-        let told = lineage.told.as_ref();
+        let told = lineage.last_presented.as_ref();
         LineageAnswer {
             decision_id: lineage.decision_id.clone(),
             at: Time(lineage.at),

@@ -176,7 +176,7 @@ impl ExplanationAnswer {
             inputs_expired: false,
             time_zones: None,
             grounds: explanation.grounds.iter().map(GroundAnswer::of).collect(),
-            ghost: explanation.decision.ghost.clone(),
+            ghost: explanation.decision.counterfactual.clone(),
             speaks_for: speaking.map(|fate| (fate.offer.clone(), fate.why.clone())).collect(),
             candidates,
         })
@@ -194,7 +194,7 @@ impl ExplanationAnswer {
             inputs_expired: true,
             time_zones: logged.time_zones.clone(),
             grounds: Vec::new(),
-            ghost: logged.decision.ghost.clone(),
+            ghost: logged.decision.counterfactual.clone(),
             speaks_for: BTreeMap::new(),
             candidates: Vec::new(),
         }

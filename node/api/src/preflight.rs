@@ -4,7 +4,7 @@ use crate::playbook::{BringsPlaybook, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
 use crate::words::{FindingWord, PreflightStateWord, Word};
-use engine::decision::calendar::CalendarMeeting;
+use engine::decision::calendar::CalendarOverlap;
 use engine::decision::coverage::{CoverageReport, Disparity, Exclusion, Group, TagGroups};
 use engine::decision::preflight::{Finding, OfferCount};
 use playbook::{Name, Playbook};
@@ -327,7 +327,7 @@ impl OfferAnswer {
 
 impl CalendarMeetingAnswer {
     /// As JSON.
-    pub fn of(meeting: &CalendarMeeting, playbook: &Playbook) -> Self {
+    pub fn of(meeting: &CalendarOverlap, playbook: &Playbook) -> Self {
         let name = |place: usize| Name::clone(&playbook.calendar[place].id);
         CalendarMeetingAnswer {
             campaign: name(meeting.entry),

@@ -8,7 +8,7 @@ use super::run::{CampaignRun, RunCounts};
 use engine::command::{Command, Reply};
 use engine::decision::blocklists::retry_after_ms;
 use engine::decision::log::LoggedDecision;
-use engine::decision::obstacle::main_reason;
+use engine::decision::main_reason::main_reason;
 use engine::decision::{Decision, best_hour};
 use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;

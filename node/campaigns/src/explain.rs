@@ -13,7 +13,7 @@ use engine::command::campaign::{OVER_BUDGET, RUN_ENDED};
 use engine::command::journey::entry::RunEntry;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
-use engine::decision::obstacle::PROFILING;
+use engine::decision::main_reason::PROFILING;
 use engine::decision::segment::{is_hidden, is_in};
 use learning::active::Active;
 use node_api::campaign::audience_rule;

@@ -143,7 +143,7 @@ async fn explain_choice(
         return Ok((None, Some(why.to_owned())));
     };
     let first = logged.decision.items.first().map(|item| Name::clone(&item.offer));
-    let asked = offer.as_deref().map(Name::from).or(first).or_else(|| logged.decision.ghost.clone());
+    let asked = offer.as_deref().map(Name::from).or(first).or_else(|| logged.decision.counterfactual.clone());
     match explain_logged(core, mask, taken_for, logged, offer).await {
         Ok(mut explained) => {
             explained.candidates.retain(|one| Some(&one.offer) == asked.as_ref());

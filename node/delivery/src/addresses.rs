@@ -25,7 +25,7 @@ use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::command::journal::{BlocklistEntries, JournalRecord};
-use engine::decision::blocklists::Listing;
+use engine::decision::blocklists::BlocklistStatus;
 use futures_util::future::try_join_all;
 use lists::{ListState, Lists};
 use node_outbound::signature::hmac_sha256;
@@ -232,10 +232,10 @@ impl Addresses {
         let partitions = self.entries_of(&forms).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
         let causes = Causes::of(&partitions, &states.lifts);
-        let mut listing = Listing {
+        let mut listing = BlocklistStatus {
             has_bounced: causes.has(Cause::Bounced),
             stopped_at: causes.stopped_at(),
-            ..Listing::default()
+            ..BlocklistStatus::default()
         };
         listing.lists.extend((!causes.is_empty()).then(|| SUPPRESSION.into()));
         for list in &playbook.blocklists {

@@ -7,7 +7,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::addresses::UsedAddress;
 use crate::customer::contact_history::Contact;
-use crate::decision::blocklists::{AddressCheck, Listing};
+use crate::decision::blocklists::{AddressCheck, BlocklistStatus};
 use crate::decision::clearance::Objection;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::value::Name;
@@ -27,7 +27,7 @@ impl AddressLookups {
     }
 
     /// Adds a lookup result. `None` means that the lookup failed.
-    pub fn insert(&mut self, address: String, status: Option<Listing>) {
+    pub fn insert(&mut self, address: String, status: Option<BlocklistStatus>) {
         self.results.push((address, status.map_or(AddressCheck::Failed, AddressCheck::Found)));
     }
 
@@ -68,7 +68,7 @@ impl Customer {
             (Some(address), Some(lookups)) => {
                 self.apply_resubscription(lookups.get(address.normalized), channel)
             }
-            (Some(_), None) => AddressCheck::Found(Listing::default()),
+            (Some(_), None) => AddressCheck::Found(BlocklistStatus::default()),
         })
     }
 
@@ -86,7 +86,7 @@ impl Customer {
     pub(super) fn address_objection(&self, contact: &Contact, turn: Turn<'_>) -> Option<Objection> {
         let playbook = &turn.active.playbook;
         let check = self.check_address(&contact.channel, turn)?;
-        let exclusion = check.obstacle(&contact.channel, &contact.purpose, playbook)?;
+        let exclusion = check.exclusion(&contact.channel, &contact.purpose, playbook)?;
         Some(Objection {
             code: exclusion.code(),
             detail: exclusion.detail(playbook),

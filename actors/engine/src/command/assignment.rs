@@ -17,9 +17,9 @@ use crate::customer::results::{
 };
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::{Marketing, in_order, withholding_run};
+use crate::decision::localiser::Voice;
 use crate::decision::reference::{History, best_offer, eligible_offers};
-use crate::decision::voice::Voice;
-use crate::decision::{Arm, Decision, Moment, Treatment};
+use crate::decision::{Arm, Decision, DecisionEnv, Treatment};
 use playbook::arms::{BUCKETS, is_in, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
@@ -36,7 +36,7 @@ impl Customer {
         &mut self,
         decision: &Decision,
         pending: &PendingRequest<'_>,
-        env: &Moment,
+        env: &DecisionEnv,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
@@ -46,7 +46,7 @@ impl Customer {
             return counts;
         }
         // Ignore the address check: a bounce or complaint may result from the treatment, and the check covers only the chosen channel.
-        let env = &Moment { address: None, ..env.clone() };
+        let env = &DecisionEnv { address: None, ..env.clone() };
         let first = decision.items.first().and_then(|item| playbook.offer(&item.offer));
         counts.extend(self.expose_to_run(pending.request, env, turn));
         if withholding_run(pending.request, self.id()).is_some() {
@@ -70,7 +70,7 @@ impl Customer {
         }
         if let Some(offer) = first {
             let has_holdout = Marketing::offer(offer, playbook, turn.now).holdouts().next().is_some();
-            let group = match decision.arm == Arm::Test || decision.ghost.is_some() {
+            let group = match decision.arm == Arm::Test || decision.counterfactual.is_some() {
                 true => Some(TEST),
                 false => has_holdout.then_some(FOLLOW_UP),
             };
@@ -145,7 +145,12 @@ impl Customer {
     }
 
     /// A run's round exposes every eligible customer that it evaluates, including those excluded by a cap or a refusal.
-    fn expose_to_run(&mut self, request: &DecisionRequest, env: &Moment, turn: Turn<'_>) -> Vec<FactFields> {
+    fn expose_to_run(
+        &mut self,
+        request: &DecisionRequest,
+        env: &DecisionEnv,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         // A deferred or rerouted request no longer has an id, and has already been counted.
         let first_request = request.made_by.as_deref().filter(|_| request.request_id.is_some());
@@ -205,7 +210,12 @@ impl Customer {
     }
 
     /// Exposes the customer to the offer that is best regardless of its group, where a holdout covers that offer.
-    fn expose_to_best(&mut self, request: &DecisionRequest, env: &Moment, turn: Turn<'_>) -> Vec<FactFields> {
+    fn expose_to_best(
+        &mut self,
+        request: &DecisionRequest,
+        env: &DecisionEnv,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         let diverged_count = playbook
             .holdouts

@@ -39,10 +39,10 @@ impl Customer {
             message.charge = Some(Charge { offer_cost, ..charge });
             // The decision has charged an experiment's budget for one part.
             let units_per_part =
-                Vec::from_iter(effects.taken.iter().filter(|taken| is_budget(&taken.unit)).cloned());
+                Vec::from_iter(effects.taken_units.iter().filter(|taken| is_budget(&taken.unit)).cloned());
             for _ in 1..charge.parts {
                 message.units.extend(units_per_part.iter().map(|taken| taken.unit.clone()));
-                effects.taken.extend_from_slice(&units_per_part);
+                effects.taken_units.extend_from_slice(&units_per_part);
             }
         }
         self.offer_origin(&first.offer, request.origin(), playbook)

@@ -8,7 +8,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::outbox::DeferredRequest;
 use crate::decision::holds::CODE;
-use crate::decision::obstacle::main_reason;
+use crate::decision::main_reason::main_reason;
 use crate::decision::reference::best_priority;
 use crate::decision::totals::TakenUnit;
 use crate::decision::{Decision, DecisionEffects};
@@ -119,7 +119,7 @@ impl Customer {
             channels.iter().find_map(|channel| active.holds.against(&HoldMarks::of_channel(channel)));
         let is_offer_held =
             request.about.is_some() && decision.withheld.iter().any(|withheld| *withheld.code == *CODE);
-        channel_hold.or(decision.held.first().filter(|_| is_offer_held))
+        channel_hold.or(decision.holds.first().filter(|_| is_offer_held))
     }
 
     /// Cancels a deferred request whose run has ended, defers one whose run is held, and returns any other.
@@ -146,7 +146,7 @@ impl Customer {
 
 fn deferred_until(effects: &DecisionEffects) -> Option<Timestamp> {
     let quiet_hold = effects
-        .rest
+        .quiet_hold
         .filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer && effects.decision.items.is_empty());
     quiet_hold.map(|quiet_hold| quiet_hold.until)
 }

@@ -3,7 +3,7 @@
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
-use crate::decision::clearance::may_send;
+use crate::decision::clearance::send_objections;
 use crate::decision::holds::{hold_against, objection};
 
 impl Customer {
@@ -12,7 +12,7 @@ impl Customer {
             Some(contact) => {
                 let playbook = &turn.active.playbook;
                 let hold_objection = hold_against(contact, self, playbook, &turn.active.holds).map(objection);
-                let mut objections = may_send(contact, self, playbook, turn.now);
+                let mut objections = send_objections(contact, self, playbook, turn.now);
                 objections.extend(self.address_objection(contact, turn));
                 Outcome::unchanged(Reply::Clearance(hold_objection.into_iter().chain(objections).collect()))
             }

@@ -8,7 +8,7 @@ use crate::customer::contact_history::ContactEntry;
 use crate::customer::journey::Journeys;
 use crate::customer::recommendations::TopRecommendation;
 use crate::customer::{Customer, window_retention_ms};
-use crate::decision::contact_policy::counts;
+use crate::decision::contact_policy::counts_against;
 use crate::decision::totals::is_total;
 use learning::active::Active;
 use playbook::Playbook;
@@ -62,7 +62,7 @@ impl ContactRetention<'_> {
             || self.playbook.caps.iter().any(|cap| {
                 !is_total(cap)
                     && age_ms <= window_retention_ms(max_window_ms(cap.window))
-                    && counts(cap, contact, &self.playbook.vocabulary)
+                    && counts_against(cap, contact, &self.playbook.vocabulary)
             })
     }
 }

@@ -13,7 +13,9 @@ use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::trial::Trial;
-use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, Revision, best_hour, central, decide};
+use crate::decision::{
+    Decision, DecisionEffects, DecisionEnv, QuietHold, Revision, best_hour, central, decide,
+};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
@@ -79,14 +81,14 @@ impl Customer {
     }
 
     /// The environment of the customer's next decision.
-    pub(crate) fn decision_env(&self, turn: Turn<'_>) -> Moment {
+    pub(crate) fn decision_env(&self, turn: Turn<'_>) -> DecisionEnv {
         let is_full = !self.has_contact_capacity(turn.active);
         let no_capacity = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
-        Moment {
+        DecisionEnv {
             now: turn.now,
             decision_id: self.next_decision_id(turn.now),
             learning_since: turn.active.learning_since,
-            left: turn
+            units_left: turn
                 .units_left
                 .iter()
                 .cloned()
@@ -106,7 +108,7 @@ impl Customer {
         pending: &PendingRequest<'_>,
         request: DecisionRequest,
         effects: DecisionEffects,
-        env: Moment,
+        env: DecisionEnv,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
@@ -139,7 +141,7 @@ impl Customer {
         pending: &PendingRequest<'_>,
         request: DecisionRequest,
         mut effects: DecisionEffects,
-        env: Moment,
+        env: DecisionEnv,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
@@ -155,7 +157,7 @@ impl Customer {
         for contact in &effects.contacts {
             self.contacts.add(contact.clone());
         }
-        if let Some(recommendation) = effects.standing {
+        if let Some(recommendation) = effects.top_recommendation {
             self.set_recommendation(recommendation);
         }
         self.present_plans(&effects.decision);
@@ -164,7 +166,7 @@ impl Customer {
             self.recent.record_request(hash, &env.decision_id, turn.now);
         }
         let decision = Arc::new(effects.decision);
-        let contact_summary = effects.found.map(ContactHistory::from_summary);
+        let contact_summary = effects.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Later;
         let evidence = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
@@ -192,7 +194,7 @@ impl Customer {
             snapshot: decision_inputs(before, contact_summary.as_ref()),
             learning_since: turn.active.learning_since,
             evidence: env.priors.evidence().cloned(),
-            left: env.left,
+            left: env.units_left,
             time_zones: Some(zones_in_use().into()),
             interactions: env.priors.learned_name().cloned(),
             fallback: env.priors.fallback_text(),
@@ -206,11 +208,11 @@ impl Customer {
             contacts: effects.contacts,
             decisions: vec![logged],
             evidence: evidence.into_iter().collect(),
-            units: UnitMoves { taken: effects.taken, required, ..UnitMoves::default() },
+            units: UnitMoves { taken: effects.taken_units, required, ..UnitMoves::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
         if pending.request.delivery.leaves() {
-            self.enqueue_decision(pending, &decision, effects.rest, turn, &mut outcome);
+            self.enqueue_decision(pending, &decision, effects.quiet_hold, turn, &mut outcome);
         } else if let Some(contact) =
             outcome.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
         {
@@ -236,7 +238,7 @@ impl Customer {
         &self,
         original: &DecisionRequest,
         turn: Turn<'_>,
-        env: &mut Moment,
+        env: &mut DecisionEnv,
     ) -> (DecisionRequest, DecisionEffects) {
         let playbook = &*turn.active.playbook;
         let mut channels = self.channels_for(original, playbook).into_iter();
@@ -249,7 +251,7 @@ impl Customer {
             env.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
             let effects = decide(self, playbook, &request, env);
             let should_switch =
-                effects.rest.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
+                effects.quiet_hold.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
             if may_switch && should_switch {
                 channels = self.channels_instead_of(&request.channel, playbook).into_iter();
                 may_switch = false;
@@ -257,7 +259,7 @@ impl Customer {
             let awaits_best_hour =
                 effects.decision.withheld.iter().any(|withheld| &*withheld.code == best_hour::CODE);
             if awaits_best_hour
-                || central::silence_of(&effects.decision).is_some()
+                || central::silence_reason(&effects.decision).is_some()
                 || !effects.decision.items.is_empty()
             {
                 return (request, effects);

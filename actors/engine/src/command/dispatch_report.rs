@@ -162,7 +162,7 @@ impl Customer {
                 let mut env = self.decision_env(turn);
                 let (request, effects) = self.decide_across_channels(&rerouted, turn, &mut env);
                 let is_deferred =
-                    effects.rest.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+                    effects.quiet_hold.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
                 if request.channel != rerouted.channel || (effects.decision.items.is_empty() && !is_deferred)
                 {
                     return None;

@@ -59,7 +59,7 @@ pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> F
         .with("basis", decision.basis.word())
         .with_some("experiment", experiment.map(|treatment| &treatment.experiment))
         .with_some("experiment_arm", experiment.map(|treatment| &treatment.arm))
-        .with_some("withheld_offer", decision.ghost.as_ref())
+        .with_some("withheld_offer", decision.counterfactual.as_ref())
         .with("offers", offers.collect::<Vec<_>>())
         .with(
             "withheld",

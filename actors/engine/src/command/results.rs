@@ -279,7 +279,7 @@ impl Customer {
     /// An offer's value in the active KPI.
     fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
         let request = DecisionRequest::plain(Name::clone(channel), Direction::Inbound);
-        arbitration::value_by(&self.decision_rule_inputs(&request, turn).with(offer), offer).ok()
+        arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with(offer), offer).ok()
     }
 
     pub(super) fn decision_rule_inputs<'a>(

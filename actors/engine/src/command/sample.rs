@@ -6,11 +6,11 @@ use crate::decision::arbitration::ScoredOffer;
 use crate::decision::explanation::explain;
 use crate::decision::full_scan::FullScan;
 use crate::decision::item::ItemWriter;
-use crate::decision::obstacle::PROFILING;
+use crate::decision::localiser::Voice;
+use crate::decision::main_reason::PROFILING;
 use crate::decision::offer_checks::Case;
 use crate::decision::reason::NO_TEXT;
-use crate::decision::voice::Voice;
-use crate::decision::{Basis, ListedOffer, Moment, decide, script};
+use crate::decision::{Basis, DecisionEnv, ListedOffer, decide, script};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, OfferChoice};
 use playbook::base::word::Word;
@@ -65,7 +65,8 @@ impl Customer {
         }
         let offer_filter = Some(OfferChoice::Offers([Name::clone(subject)].into_iter().collect()));
         let request = DecisionRequest { about: offer_filter, ..request.clone() };
-        let env = Moment { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
+        let env =
+            DecisionEnv { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
         let decision = decide(self, playbook, &request, &env).decision;
         let lacks_profiling = decision.basis == Basis::ContextOnly;
         let results = explain(self, playbook, &request, &env, decision, true).fates;

@@ -25,9 +25,11 @@ use crate::customer::outbox::{
 };
 use crate::customer::trace::TraceEvent;
 use crate::decision::blocklists::retry_after_ms;
-use crate::decision::clearance::{Objection, arrives_by, caps_matched, may_send, units_shared};
+use crate::decision::clearance::{
+    Objection, arrival_deadline, caps_matched, send_objections, shared_cap_units,
+};
 use crate::decision::holds::{hold_against, keys_of, marks_of_contact};
-use crate::decision::obstacle::main_reason;
+use crate::decision::main_reason::main_reason;
 use crate::decision::reason::CONTACTS_FULL;
 use crate::decision::totals::{TakenUnit, UnitsLeft};
 use crate::decision::{Decision, QuietHold};
@@ -208,13 +210,13 @@ impl Customer {
         for (ix, channel) in channels.iter().enumerate() {
             let Some(adapter) = playbook.adapter(channel) else { continue };
             let mut contact = self.contact_for(&id, message, channel, turn);
-            let mut objections = may_send(&contact, self, playbook, turn.now);
+            let mut objections = send_objections(&contact, self, playbook, turn.now);
             // A message that only awaits a blocklist is queued anyway.
             objections.extend(
                 self.address_objection(&contact, turn)
                     .filter(|objection| retry_after_ms(objection.code).is_none()),
             );
-            let taken = units_shared(&contact, self, playbook, turn.now);
+            let taken = shared_cap_units(&contact, self, playbook, turn.now);
             objections.extend(shared_cap_objection(&taken, turn.units_left));
             contact.units = taken.iter().map(|taken_unit| taken_unit.unit.clone()).collect();
             let quiet_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
@@ -362,7 +364,7 @@ impl Customer {
             message.request.is_some() && outcome.contacts.iter().any(|other| other.id == *contact_id);
         let mut objections = Vec::new();
         if !is_decided_now {
-            objections = may_send(contact, self, playbook, turn.now);
+            objections = send_objections(contact, self, playbook, turn.now);
             let address_objection = self.address_objection(contact, turn);
             match address_objection.as_ref().and_then(|objection| retry_after_ms(objection.code)) {
                 Some(after_ms) if objections.is_empty() => {
@@ -461,7 +463,7 @@ impl Customer {
         let before = self.encode();
         let mut env = self.decision_env(turn);
         let (effective_request, effects) = self.decide_across_channels(&request, turn, &mut env);
-        if let Some(hold) = effects.decision.held.first().filter(|_| effects.decision.items.is_empty()) {
+        if let Some(hold) = effects.decision.holds.first().filter(|_| effects.decision.items.is_empty()) {
             let next_at = hold.next_check_at(self.id(), turn.now).min(give_up_at);
             return self.outbox.defer(DeferredRequest {
                 request,
@@ -500,7 +502,7 @@ impl Customer {
         // An SMSC keeps a text until the phone is switched on, which may be at night.
         let is_store_and_forward = matches!(adapter.reach, Some(Destination::Smpp(_)));
         let expires_at = if is_store_and_forward {
-            arrives_by(&contact, self, playbook, turn.now)
+            arrival_deadline(&contact, self, playbook, turn.now)
         } else {
             contact.expires_at
         };

@@ -180,7 +180,7 @@ impl Customer {
     pub fn view(&self, playbook: &Playbook, now: Timestamp) -> CustomerView {
         let zone = self.zone(playbook, now);
         let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_LIVES_MS) };
-        let slot = RequestedSlot { sending, line: None, zone: &zone, words: &playbook.vocabulary };
+        let slot = RequestedSlot { sending, line: None, zone: &zone, vocabulary: &playbook.vocabulary };
         let mut tags: Vec<TagView> =
             self.tags.iter().filter_map(|entry| self.tag_view(entry, playbook, now)).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));

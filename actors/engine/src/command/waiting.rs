@@ -9,7 +9,7 @@ use crate::customer::billing::PendingInstruction;
 use crate::customer::contact_history::{Contact, MESSAGE};
 use crate::customer::orders::{Order, OrderState};
 use crate::customer::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
-use crate::decision::clearance::may_send;
+use crate::decision::clearance::send_objections;
 use crate::decision::holds::CODE;
 use crate::decision::windows::quiet_until;
 use playbook::Playbook;
@@ -201,7 +201,7 @@ impl Customer {
         playbook: &Playbook,
         now: Timestamp,
     ) -> bool {
-        let objections = may_send(contact, self, playbook, now);
+        let objections = send_objections(contact, self, playbook, now);
         !objections.is_empty() && objections.iter().all(|objection| objection.on_hit == Some(OnQuiet::Defer))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! The order is exact and total; nothing is sampled.
 
-use crate::decision::contact_policy::{binds, is_capped};
+use crate::decision::contact_policy::{is_capped, protective_rule_applies};
 use crate::decision::context::CaseFacts;
 use crate::decision::offer_checks::{Case, reserves_last_slot};
 use crate::decision::price_plan::PlanFacts;
@@ -20,16 +20,16 @@ use smallvec::SmallVec;
 use std::cmp::Ordering;
 
 /// Inline capacity for active context weights.
-const WEIGHTS: usize = 8;
+const INLINE_WEIGHTS: usize = 8;
 /// Inline capacity for applicable caps.
-const CAPS: usize = 8;
+const INLINE_CAPS: usize = 8;
 
 /// Offers of one decision, in order.
 pub type RankedList = SmallVec<[ScoredOffer; ITEMS_MAX]>;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ScoredOffer {
-    /// The offer's place in the playbook.
+    /// The offer's index in the playbook.
     pub ix: usize,
     /// P, a probability.
     pub propensity: f64,
@@ -44,7 +44,7 @@ pub struct ScoredOffer {
 }
 
 impl ScoredOffer {
-    /// The same with another probability.
+    /// Replaces the propensity and recomputes the priority.
     #[must_use]
     pub fn with_propensity(self, propensity: f64) -> ScoredOffer {
         let priority = propensity * self.context_weight * self.value * self.lever;
@@ -52,10 +52,10 @@ impl ScoredOffer {
     }
 }
 
-/// The offer that is to lead the list.
+/// The offer to put first in the list.
 #[derive(Clone, Copy, Debug)]
 pub enum Lead<'a> {
-    /// This one, if it passes all stages and the caps have room.
+    /// An offer that leads if it passes all stages and the caps have room.
     Chosen(&'a Name),
     /// A presented offer. It skips the stages, but the caps must have room.
     Presented(ScoredOffer),
@@ -64,96 +64,96 @@ pub enum Lead<'a> {
 /// The best offers in order, and why the others are not among them.
 #[derive(Debug, Default)]
 pub struct Ranking {
-    /// The offer that was to lead, if it may be shown; not in `list`.
+    /// The designated first offer, if it may be shown. It is not in `list`.
     pub lead: Option<ScoredOffer>,
     /// Best first.
     pub list: RankedList,
-    /// Scored and not listed, best first.
-    pub beaten: Vec<(ScoredOffer, ExclusionReason)>,
-    /// Not even scored.
-    pub worthless: Vec<(usize, ExclusionReason)>,
-    /// Offers that were scored.
-    pub may_be_shown: usize,
-    /// One of them, sampled uniformly; `None`: not needed.
-    pub any: Option<usize>,
+    /// Offers that were scored but not listed, best first.
+    pub unlisted: Vec<(ScoredOffer, ExclusionReason)>,
+    /// Offers without a positive, finite score.
+    pub unscored: Vec<(usize, ExclusionReason)>,
+    /// The number of scored offers.
+    pub candidate_count: usize,
+    /// The index of a uniformly sampled candidate; `None` if exploration does not need one.
+    pub sampled_ix: Option<usize>,
 }
 
-/// Which of two offers comes first: the order is total and equal on every node.
-pub fn by_priority(case: &Case<'_>, a: &ScoredOffer, b: &ScoredOffer) -> Ordering {
-    let offers = &case.facts.playbook.offers;
+/// Orders offers by descending priority. The order is total and identical on every node.
+pub fn by_priority(cx: &Case<'_>, a: &ScoredOffer, b: &ScoredOffer) -> Ordering {
+    let offers = &cx.facts.playbook.offers;
     let tie = || {
-        let hash = |one: &ScoredOffer| tie_break(&offers[one.ix].id, case.facts.customer.id());
+        let hash = |candidate: &ScoredOffer| tie_break(&offers[candidate.ix].id, cx.facts.customer.id());
         hash(b).cmp(&hash(a)).then(a.ix.cmp(&b.ix))
     };
     b.priority.total_cmp(&a.priority).then_with(tie)
 }
 
-/// The list as it fills: offers are taken best first, as long as their family and the caps have places.
+/// Builds the ranked list. Offers are added best first while their family and the caps have room.
 #[derive(Debug)]
-pub struct Arrangement<'a> {
+pub struct RankedListBuilder<'a> {
     /// The offer that leads; not in `list`.
     pub lead: Option<ScoredOffer>,
     /// Best first.
     pub list: RankedList,
     limit: usize,
-    /// All offers of the list, the leading one included, by place in the playbook.
+    /// The playbook indices of all listed offers, including the lead.
     listed: SmallVec<[usize; ITEMS_MAX]>,
     families: SmallVec<[(&'a str, usize); ITEMS_MAX]>,
-    room: ImpressionCapacity<'a>,
+    capacity: ImpressionCapacity<'a>,
 }
 
-impl<'a> Arrangement<'a> {
-    /// An empty list with room for `limit`, the leading one included.
-    pub fn new(case: &Case<'a>, limit: usize) -> Self {
-        Arrangement {
+impl<'a> RankedListBuilder<'a> {
+    /// Creates an empty list for at most `limit` offers, including the lead.
+    pub fn new(cx: &Case<'a>, limit: usize) -> Self {
+        RankedListBuilder {
             lead: None,
             list: RankedList::new(),
             limit,
             listed: SmallVec::new(),
             families: SmallVec::new(),
-            room: ImpressionCapacity::of(case),
+            capacity: ImpressionCapacity::new(cx),
         }
     }
 
-    /// Lets an offer lead, before all others: it claims its place in its family and in the caps. Whether it may.
-    pub fn lead_with(&mut self, case: &Case<'a>, one: ScoredOffer) -> bool {
-        let offer = &case.facts.playbook.offers[one.ix];
-        if offer.kind == OfferKind::Nothing || self.room.take(case, &one).is_err() {
+    /// Puts an offer first, counting it against its family and the caps. Returns `false` if it may not lead.
+    pub fn try_set_lead(&mut self, cx: &Case<'a>, candidate: ScoredOffer) -> bool {
+        let offer = &cx.facts.playbook.offers[candidate.ix];
+        if offer.kind == OfferKind::Nothing || self.capacity.take(cx, &candidate).is_err() {
             return false;
         }
         self.families.push((&offer.family, 1));
-        self.listed.push(one.ix);
-        self.lead = Some(one);
+        self.listed.push(candidate.ix);
+        self.lead = Some(candidate);
         true
     }
 
-    /// Takes the next best offer into the list, unless there is a reason not to.
-    pub fn take(&mut self, case: &Case<'a>, one: ScoredOffer) -> Option<ExclusionReason> {
+    /// Appends the next best offer, or returns the reason why it is excluded.
+    pub fn try_push(&mut self, cx: &Case<'a>, candidate: ScoredOffer) -> Option<ExclusionReason> {
         if self.is_full() {
             return Some(ExclusionReason::Outranked);
         }
-        let offer = &case.facts.playbook.offers[one.ix];
+        let offer = &cx.facts.playbook.offers[candidate.ix];
         if offer.kind == OfferKind::Nothing {
             // The list ends here.
             self.limit = self.listed.len();
             return Some(ExclusionReason::Silence);
         }
         let family = self.families.iter().position(|(family, _)| **family == *offer.family);
-        if family.is_some_and(|family| self.families[family].1 >= case.facts.playbook.family_max) {
+        if family.is_some_and(|family| self.families[family].1 >= cx.facts.playbook.family_max) {
             return Some(ExclusionReason::FamilyMax);
         }
         if let Some(other) = relations::rival_among(offer, &self.listed) {
             return Some(ExclusionReason::Rival(other));
         }
-        if let Err(reason) = self.room.take(case, &one) {
+        if let Err(reason) = self.capacity.take(cx, &candidate) {
             return Some(reason);
         }
         match family {
             Some(family) => self.families[family].1 += 1,
             None => self.families.push((&offer.family, 1)),
         }
-        self.listed.push(one.ix);
-        self.list.push(one);
+        self.listed.push(candidate.ix);
+        self.list.push(candidate);
         None
     }
 
@@ -161,84 +161,88 @@ impl<'a> Arrangement<'a> {
         self.listed.len() >= self.limit
     }
 
-    /// Families that have all their places.
+    /// The families that have reached `family_max`.
     pub fn full_families(&self, family_max: usize) -> impl Iterator<Item = &'a str> {
         self.families.iter().filter(move |(_, count)| *count >= family_max).map(|(family, _)| *family)
     }
 
     /// Whether caps alone can exclude offers: some cap is full, and none reserves its last slot.
     pub fn has_full_caps(&self) -> bool {
-        let keeps = |(cap, _, left): &(&Cap, usize, u32)| *left == 1 && cap.reserve.is_some();
-        self.room.caps.iter().any(|(_, _, left)| *left == 0) && !self.room.caps.iter().any(keeps)
+        let reserves_last =
+            |(cap, _, remaining): &(&Cap, usize, u32)| *remaining == 1 && cap.reserve.is_some();
+        self.capacity.caps.iter().any(|(_, _, remaining)| *remaining == 0)
+            && !self.capacity.caps.iter().any(reserves_last)
     }
 
     /// Whether the caps have room for one more like this offer.
-    pub fn has_room(&self, case: &Case<'_>, offer: &Offer) -> bool {
-        let facts = case.facts.with(offer);
-        let is_full = |(cap, _, left): &(&Cap, usize, u32)| *left == 0 && binds(&cap.matches, &facts);
-        !is_capped(&offer.purpose) || !self.room.caps.iter().any(is_full)
+    pub fn has_room(&self, cx: &Case<'_>, offer: &Offer) -> bool {
+        let inputs = cx.facts.with(offer);
+        let is_full = |(cap, _, remaining): &(&Cap, usize, u32)| {
+            *remaining == 0 && protective_rule_applies(&cap.matches, &inputs)
+        };
+        !is_capped(&offer.purpose) || !self.capacity.caps.iter().any(is_full)
     }
 }
 
-/// Which of so many offers, in the order of the playbook, is the one that this decision may try.
-pub fn any_of(case: &Case<'_>, offers: usize) -> Option<usize> {
-    (offers > 0 && case.explores_all_offers()).then(|| sample_offer_index(case.decision_id(), offers))
+/// Samples the candidate that this decision may explore, as an index among the candidates in playbook order.
+pub fn sample_candidate(cx: &Case<'_>, candidate_count: usize) -> Option<usize> {
+    (candidate_count > 0 && cx.explores_all_offers())
+        .then(|| sample_offer_index(cx.decision_id(), candidate_count))
 }
 
-/// Reranks the base tier's best offers by the learned model, if any; the rest keep their order. `again` scores an offer with that
-/// model.
-pub fn rescore(case: &Case<'_>, scored: &mut [ScoredOffer], again: impl Fn(&ScoredOffer) -> ScoredOffer) {
-    if !case.rescores() {
+/// Reranks the base tier's best offers with the learned model, if there is one. The rest keep their order.
+pub fn rescore(cx: &Case<'_>, scored: &mut [ScoredOffer], model_score: impl Fn(&ScoredOffer) -> ScoredOffer) {
+    if !cx.rescores() {
         return;
     }
     let best = scored.len().min(RESCORED_MAX);
-    scored[..best].iter_mut().for_each(|one| *one = again(one));
-    scored[..best].sort_unstable_by(|a, b| by_priority(case, a, b));
+    scored[..best].iter_mut().for_each(|candidate| *candidate = model_score(candidate));
+    scored[..best].sort_unstable_by(|a, b| by_priority(cx, a, b));
 }
 
-/// Builds the list from offers sorted by the base tier, best first. For `again`, see [`rescore`].
+/// Builds the list from offers sorted by the base tier, best first. For `model_score`, see [`rescore`].
 pub fn arrange(
-    case: &Case<'_>,
+    cx: &Case<'_>,
     mut scored: Vec<ScoredOffer>,
     limit: usize,
     lead: Option<Lead<'_>>,
-    again: impl Fn(&ScoredOffer) -> ScoredOffer,
+    model_score: impl Fn(&ScoredOffer) -> ScoredOffer,
 ) -> Ranking {
-    let offers = &case.facts.playbook.offers;
-    let mut arrangement = Arrangement::new(case, limit);
+    let offers = &cx.facts.playbook.offers;
+    let mut builder = RankedListBuilder::new(cx, limit);
     let leading = lead.and_then(|lead| match lead {
-        Lead::Presented(one) => Some(one),
-        Lead::Chosen(id) => scored.iter().find(|one| offers[one.ix].id == *id).map(&again),
+        Lead::Presented(candidate) => Some(candidate),
+        Lead::Chosen(id) => scored.iter().find(|candidate| offers[candidate.ix].id == *id).map(&model_score),
     });
-    if let Some(leading) = leading.filter(|leading| arrangement.lead_with(case, *leading)) {
+    if let Some(leading) = leading.filter(|leading| builder.try_set_lead(cx, *leading)) {
         scored.retain(|other| other.ix != leading.ix);
     }
-    rescore(case, &mut scored, &again);
-    scored.iter_mut().skip(RESCORED_MAX).for_each(|one| *one = again(one));
-    let mut beaten = Vec::new();
-    for one in scored {
-        beaten.extend(arrangement.take(case, one).map(|reason| (one, reason)));
+    rescore(cx, &mut scored, &model_score);
+    scored.iter_mut().skip(RESCORED_MAX).for_each(|candidate| *candidate = model_score(candidate));
+    let mut unlisted = Vec::new();
+    for candidate in scored {
+        unlisted.extend(builder.try_push(cx, candidate).map(|reason| (candidate, reason)));
     }
-    Ranking { lead: arrangement.lead, list: arrangement.list, beaten, ..Ranking::default() }
+    Ranking { lead: builder.lead, list: builder.list, unlisted, ..Ranking::default() }
 }
 
 /// P x C x V x L of one offer.
 ///
 /// # Errors
-/// Why it has no place in the order: its value is not above 0, or its priority is not a number.
+/// Fails if the offer's value is not positive or its priority is not finite.
 pub fn score(
-    case: &Case<'_>,
+    cx: &Case<'_>,
     ix: usize,
     propensity: f64,
     weights: &[&ContextWeight],
 ) -> Result<ScoredOffer, ExclusionReason> {
-    let offer = &case.facts.playbook.offers[ix];
-    let value = value(case, offer)?;
+    let offer = &cx.facts.playbook.offers[ix];
+    let value = value(cx, offer)?;
     if value <= 0.0 {
         return Err(ExclusionReason::NoValue);
     }
     let context_weight = context_weight(offer, weights);
-    let lever = case.lever(offer);
+    let lever = cx.lever(offer);
     let priority = propensity * context_weight * value * lever;
     if !priority.is_finite() {
         return Err(ExclusionReason::NotFinite);
@@ -246,57 +250,58 @@ pub fn score(
     Ok(ScoredOffer { ix, propensity, context_weight, value, lever, priority })
 }
 
-/// V: what the offer is worth in units of the active KPI; without a value it is worth nothing.
+/// V: the offer's value in units of the active KPI, or 0 if it has no value formula.
 ///
 /// # Errors
-/// Why its formula gives no number: something it reads is missing, or it divides by zero or grows beyond all numbers.
-pub fn value(case: &Case<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
-    value_by(&case.facts.with(offer), offer)
+/// Fails if an input of the formula is missing, or the formula divides by zero or overflows.
+pub fn value(cx: &Case<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
+    value_from_inputs(&cx.facts.with(offer), offer)
 }
 
-/// The same by facts alone, which have the offer at hand.
-pub fn value_by(facts: &CaseFacts<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
+/// Like [`value`], for `inputs` that already refer to the offer.
+pub fn value_from_inputs(inputs: &CaseFacts<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     let Some(formula) = &offer.value else { return Ok(0.0) };
-    let facts = PlanFacts::of(offer, formula, facts);
-    let why =
-        || if knows_all(formula, &facts) { ExclusionReason::NotFinite } else { ExclusionReason::NoValue };
-    formula.value(&facts).ok_or_else(why)
+    let inputs = PlanFacts::of(offer, formula, inputs);
+    let reason = || {
+        if has_all_inputs(formula, &inputs) { ExclusionReason::NotFinite } else { ExclusionReason::NoValue }
+    };
+    formula.value(&inputs).ok_or_else(reason)
 }
 
 /// Whether all of a formula's inputs are present. If so, a missing result means division by zero or overflow.
-pub(crate) fn knows_all(formula: &Formula, facts: &impl Facts) -> bool {
-    formula.reads_tags().all(|tag| facts.tag(tag).is_some())
-        && formula.reads_context().iter().all(|path| facts.context(path).is_some())
+pub(crate) fn has_all_inputs(formula: &Formula, inputs: &impl Facts) -> bool {
+    formula.reads_tags().all(|tag| inputs.tag(tag).is_some())
+        && formula.reads_context().iter().all(|path| inputs.context(path).is_some())
 }
 
-/// C: one, and a hundredth of every weight that includes the offer; never below 0.
+/// C: 1 plus the weights, in percent, whose scope includes the offer. Never negative.
 pub fn context_weight(offer: &Offer, weights: &[&ContextWeight]) -> f64 {
-    let including = weights.iter().filter(|weight| includes(&weight.scope, offer));
-    (1.0 + including.map(|weight| weight.weight).sum::<f64>() / 100.0).max(0.0)
+    let applicable = weights.iter().filter(|weight| includes(&weight.scope, offer));
+    (1.0 + applicable.map(|weight| weight.weight).sum::<f64>() / 100.0).max(0.0)
 }
 
-/// The context weights that hold in this case, in the order of the playbook.
-pub fn active_weights<'a>(case: &Case<'a>) -> SmallVec<[&'a ContextWeight; WEIGHTS]> {
-    let facts = &case.facts;
-    facts.playbook.context_weights.iter().filter(|weight| weight.when.holds(facts) == Some(true)).collect()
+/// The context weights whose condition is true, in playbook order.
+pub fn active_weights<'a>(cx: &Case<'a>) -> SmallVec<[&'a ContextWeight; INLINE_WEIGHTS]> {
+    let inputs = &cx.facts;
+    inputs.playbook.context_weights.iter().filter(|weight| weight.when.holds(inputs) == Some(true)).collect()
 }
 
 /// A fingerprint of the active weights that depend on the context rather than the channel. The top recommendation stays the same
 /// across channels while it is unchanged.
-pub fn moment_mark(facts: &CaseFacts<'_>) -> u64 {
-    let of_channel = |rule: &Rule| {
+pub fn context_fingerprint(inputs: &CaseFacts<'_>) -> u64 {
+    let reads_channel = |rule: &Rule| {
         rule.reads_context().iter().any(|path| matches!(&**path, "channel" | "placement" | "direction"))
     };
-    let weights = facts.playbook.context_weights.iter().enumerate();
-    // A top recommendation chosen by tags must not answer where tags may not be used, nor the other way round.
-    let basis = [facts.basis as u8];
-    let marks = weights
-        .filter(|(_, weight)| !of_channel(&weight.when) && weight.when.holds(facts) == Some(true))
+    let weights = inputs.playbook.context_weights.iter().enumerate();
+    // A top recommendation based on tags must not be reused where tags are not permitted, and vice versa.
+    let basis = [inputs.basis as u8];
+    let bytes = weights
+        .filter(|(_, weight)| !reads_channel(&weight.when) && weight.when.holds(inputs) == Some(true))
         .flat_map(|(ix, _)| (ix as u64).to_le_bytes())
-        .chain(place::marks(facts))
+        .chain(place::marks(inputs))
         .chain(basis)
         .collect::<Vec<u8>>();
-    xxhash_rust::xxh3::xxh3_64(&marks)
+    xxhash_rust::xxh3::xxh3_64(&bytes)
 }
 
 pub(crate) fn includes(scope: &OfferScope, offer: &Offer) -> bool {
@@ -309,44 +314,45 @@ pub(crate) fn includes(scope: &OfferScope, offer: &Offer) -> bool {
 /// caps were checked earlier, so only a reserved last slot matters.
 #[derive(Debug)]
 struct ImpressionCapacity<'a> {
-    /// The cap, its place among those that bind, and the room left.
-    caps: SmallVec<[(&'a Cap, usize, u32); CAPS]>,
+    /// Each cap with its index in `DecisionContext::caps` and its remaining slots.
+    caps: SmallVec<[(&'a Cap, usize, u32); INLINE_CAPS]>,
     direction: Direction,
 }
 
 impl<'a> ImpressionCapacity<'a> {
-    fn of(case: &Case<'a>) -> Self {
-        let direction = case.facts.request.direction;
-        let matters = |cap: &Cap| {
+    fn new(cx: &Case<'a>) -> Self {
+        let direction = cx.facts.request.direction;
+        let is_relevant = |cap: &Cap| {
             cap.counts != CountedContacts::Accepted
                 && (direction == Direction::Inbound || cap.reserve.is_some())
         };
-        let room = |(ix, (cap, used)): (usize, &(&'a Cap, CapUse))| {
-            matters(cap).then_some((*cap, ix, used.limit.saturating_sub(used.used)))
+        let capacity = |(ix, (cap, usage)): (usize, &(&'a Cap, CapUse))| {
+            is_relevant(cap).then_some((*cap, ix, usage.limit.saturating_sub(usage.used)))
         };
-        ImpressionCapacity { caps: case.caps.iter().enumerate().filter_map(room).collect(), direction }
+        ImpressionCapacity { caps: cx.caps.iter().enumerate().filter_map(capacity).collect(), direction }
     }
 
-    /// Takes a place in every cap that is about this offer; takes none when one of them has no room for it.
-    fn take(&mut self, case: &Case<'_>, one: &ScoredOffer) -> Result<(), ExclusionReason> {
-        let offer = &case.facts.playbook.offers[one.ix];
+    /// Takes a slot in every cap that matches the offer, or in none if any of them has no room.
+    fn take(&mut self, cx: &Case<'_>, candidate: &ScoredOffer) -> Result<(), ExclusionReason> {
+        let offer = &cx.facts.playbook.offers[candidate.ix];
         if self.caps.is_empty() || !is_capped(&offer.purpose) {
             return Ok(());
         }
-        let facts = case.facts.with(offer);
-        let about: SmallVec<[usize; CAPS]> =
-            (0..self.caps.len()).filter(|at| binds(&self.caps[*at].0.matches, &facts)).collect();
-        for at in &about {
-            let (cap, ix, left) = self.caps[*at];
-            if left == 0 {
+        let inputs = cx.facts.with(offer);
+        let matching: SmallVec<[usize; INLINE_CAPS]> = (0..self.caps.len())
+            .filter(|cap_ix| protective_rule_applies(&self.caps[*cap_ix].0.matches, &inputs))
+            .collect();
+        for cap_ix in &matching {
+            let (cap, ix, remaining) = self.caps[*cap_ix];
+            if remaining == 0 {
                 return Err(ExclusionReason::ShownBefore);
             }
-            if reserves_last_slot(cap, left, one.priority) {
+            if reserves_last_slot(cap, remaining, candidate.priority) {
                 return Err(ExclusionReason::ReservePrice(ix));
             }
         }
         if self.direction == Direction::Inbound {
-            about.into_iter().for_each(|at| self.caps[at].2 -= 1);
+            matching.into_iter().for_each(|cap_ix| self.caps[cap_ix].2 -= 1);
         }
         Ok(())
     }

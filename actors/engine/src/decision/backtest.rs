@@ -28,19 +28,19 @@ pub struct Backtest {
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BacktestResult {
-    /// Decisions taken again.
+    /// The number of decisions replayed.
     pub decisions: u64,
-    /// Of those, with another top recommendation.
+    /// The number of replayed decisions whose top recommendation changed.
     pub changed: u64,
-    /// Decisions that were skipped.
+    /// The number of decisions skipped because their logged inputs have expired.
     pub inputs_expired: u64,
     /// How often each offer led: under the baseline, and under the candidate. The name is empty where nothing was offered.
     pub offers: BTreeMap<Name, [u64; 2]>,
     /// How often one offer led instead of another.
     pub moves: BTreeMap<(Name, Name), u64>,
-    /// How many would be accepted; `None`: no decision could be judged.
+    /// The estimated acceptance rate; `None` if no decision could be evaluated.
     pub acceptance: Option<PolicyValue>,
-    /// What that is worth in the candidate's KPI; `None` also when the baseline has another KPI.
+    /// The estimated value in the candidate's KPI. Also `None` if the baseline has another KPI.
     pub value: Option<PolicyValue>,
 }
 
@@ -53,7 +53,7 @@ impl Backtest {
         backtest
     }
 
-    /// Has both playbooks decide with this model from now on. It must be older than the decisions that follow.
+    /// Sets the model for both playbooks. It must be older than the decisions added afterwards.
     pub fn use_model(
         &mut self,
         evidence: Option<&Arc<EvidenceTable>>,
@@ -61,16 +61,16 @@ impl Backtest {
     ) {
         for active in &mut self.playbooks {
             let learns = active.playbook.learning.strength().is_some();
-            let written = Active::new(Arc::clone(&active.playbook), active.learning_since);
-            let learned = evidence.filter(|_| learns).cloned().into_iter().fold(written, Active::learned);
+            let untrained = Active::new(Arc::clone(&active.playbook), active.learning_since);
+            let learned = evidence.filter(|_| learns).cloned().into_iter().fold(untrained, Active::learned);
             *active = table.filter(|_| learns).cloned().into_iter().fold(learned, Active::taught);
         }
     }
 
-    /// Takes a decision again. `accepted`: whether the customer accepted its top recommendation.
+    /// Replays a decision. `accepted` is whether the customer accepted its top recommendation.
     ///
     /// # Errors
-    /// [`Unreadable`] when the remembered customer can't be read.
+    /// [`Unreadable`] if the logged customer state cannot be decoded.
     pub fn add(
         &mut self,
         customer: &CustomerId,
@@ -82,11 +82,11 @@ impl Backtest {
             return Ok(());
         }
         let [baseline, candidate] = &self.playbooks;
-        let taken = [logged.retake(customer, baseline)?, logged.retake(customer, candidate)?];
-        let first = |decision: &Decision| {
+        let replayed = [logged.retake(customer, baseline)?, logged.retake(customer, candidate)?];
+        let top_offer = |decision: &Decision| {
             decision.items.first().map_or_else(Name::default, |item| Name::clone(&item.offer))
         };
-        let (before, after) = (first(&taken[0]), first(&taken[1]));
+        let (before, after) = (top_offer(&replayed[0]), top_offer(&replayed[1]));
         self.outcome.decisions += 1;
         self.outcome.offers.entry(Name::clone(&before)).or_default()[0] += 1;
         self.outcome.offers.entry(Name::clone(&after)).or_default()[1] += 1;
@@ -96,7 +96,7 @@ impl Backtest {
         }
         if let Some(shown) = logged.decision.items.first().filter(|_| was_choice(logged)) {
             let [before, after] =
-                [0, 1].map(|side| weigh(&self.playbooks[side], shown, &taken[side], accepted));
+                [0, 1].map(|side| weighted_rows(&self.playbooks[side], shown, &replayed[side], accepted));
             self.acceptances.push([before.0, after.0]);
             self.values.push([before.1, after.1]);
         }
@@ -110,48 +110,58 @@ impl Backtest {
     }
 }
 
-/// A logged choice under one playbook: as an acceptance, and as a value in that playbook's KPI.
-fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (WeightedRow, WeightedRow) {
-    let probabilities = probabilities(active, taken);
-    let again = taken.items.iter().position(|item| item.offer == shown.offer);
-    let weight =
-        again.map_or(0.0, |place| probabilities[place]) / shown.shown_probability.max(f64::MIN_POSITIVE);
-    let same = again.map_or(shown, |place| &taken.items[place]);
+/// Weights a logged choice under one playbook. Returns one row for acceptance and one for the value in that playbook's KPI.
+fn weighted_rows(
+    active: &Active,
+    shown: &Item,
+    replayed: &Decision,
+    accepted: bool,
+) -> (WeightedRow, WeightedRow) {
+    let probabilities = probabilities(active, replayed);
+    let replayed_position = replayed.items.iter().position(|item| item.offer == shown.offer);
+    let weight = replayed_position.map_or(0.0, |position| probabilities[position])
+        / shown.shown_probability.max(f64::MIN_POSITIVE);
+    let matching_item = replayed_position.map_or(shown, |position| &replayed.items[position]);
     let row = |value: fn(&Item) -> f64| {
         let expected = |item: &Item| item.propensity * value(item);
-        let policy_guess =
-            probabilities.iter().zip(&taken.items).map(|(chance, item)| chance * expected(item)).sum();
-        let reward = if accepted { value(same) } else { 0.0 };
-        WeightedRow { weight, reward, guess: expected(same), policy_guess }
+        let policy_estimate = probabilities
+            .iter()
+            .zip(&replayed.items)
+            .map(|(probability, item)| probability * expected(item))
+            .sum();
+        let reward = if accepted { value(matching_item) } else { 0.0 };
+        WeightedRow { weight, reward, guess: expected(matching_item), policy_guess: policy_estimate }
     };
     (row(|_| 1.0), row(|item| item.value))
 }
 
 /// Each item's probability of ranking first, including exploration.
-fn probabilities(active: &Active, taken: &Decision) -> Vec<f64> {
-    let pool = taken.items.len();
-    let best = (0..pool).max_by(|a, b| {
-        let priority = |place: usize| taken.items[place].priority;
+fn probabilities(active: &Active, replayed: &Decision) -> Vec<f64> {
+    let pool_size = replayed.items.len();
+    let best = (0..pool_size).max_by(|a, b| {
+        let priority = |position: usize| replayed.items[position].priority;
         priority(*a).total_cmp(&priority(*b)).then(b.cmp(a))
     });
-    let leads_always = taken.lineage.is_some()
-        || taken.pinned.is_some()
-        || taken.arm == Arm::Control
-        || (taken.arm == Arm::Optimised && best != Some(0));
+    let leads_always = replayed.lineage.is_some()
+        || replayed.pinned.is_some()
+        || replayed.arm == Arm::Control
+        || (replayed.arm == Arm::Optimised && best != Some(0));
     if leads_always {
-        return (0..pool).map(|place| f64::from(u8::from(place == 0))).collect();
+        return (0..pool_size).map(|position| f64::from(u8::from(position == 0))).collect();
     }
     let playbook = &active.playbook;
-    let of_arm = taken.experiment.as_ref().and_then(|treatment| {
-        let experiment = playbook.experiments.iter().find(|one| one.id == treatment.experiment)?;
+    let arm_share = replayed.experiment.as_ref().and_then(|treatment| {
+        let experiment =
+            playbook.experiments.iter().find(|experiment| experiment.id == treatment.experiment)?;
         experiment.arms.iter().find(|arm| arm.id == treatment.arm)?.explore
     });
-    let share = of_arm.unwrap_or_else(|| explore_share(playbook.explore, active.learning_since, taken.at));
-    let chance = |place: usize| match Some(place) == best {
-        true => shown_probability(0, 0, share, pool),
-        false => share / pool as f64,
+    let share =
+        arm_share.unwrap_or_else(|| explore_share(playbook.explore, active.learning_since, replayed.at));
+    let probability = |position: usize| match Some(position) == best {
+        true => shown_probability(0, 0, share, pool_size),
+        false => share / pool_size as f64,
     };
-    (0..pool).map(chance).collect()
+    (0..pool_size).map(probability).collect()
 }
 
 /// Whether the top recommendation was chosen in this decision, and shown.

@@ -3,10 +3,10 @@
 //! Uses the customer's own hour if there is enough usable data, otherwise the playbook's. Quiet hours are skipped for the next
 //! best hour. The function is pure, so a deferral can be replayed. For the waiting, see [`crate::command::send_and_retry`].
 
-use crate::decision::answer::Basis;
 use crate::decision::ends_at;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::{exclusive_campaigns, kept_away_by};
+use crate::decision::result::Basis;
 use jiff::tz::TimeZone;
 use playbook::Facts;
 use playbook::base::decision_request::Delivery;
@@ -15,44 +15,47 @@ use playbook::offer::Offer;
 
 /// The withholding code of a deferred decision.
 pub const CODE: &str = "best_hour";
-/// Hours of all zones begin on a quarter of an hour of UTC.
+/// In every time zone, local hours start on a UTC quarter hour.
 const STEP_MS: i64 = 15 * MINUTE_MS;
-/// So many steps are a day and an hour: on the day when clocks are set back an hour may be 25 away.
+/// Covers 25 hours, the length of the day on which daylight saving time ends.
 const STEPS_MAX: i64 = 4 * 25;
 
-/// Until when the top recommendation of a decision that is to be delivered waits for a better hour; `None`: it leaves now.
-pub fn waits_until(case: &Case<'_>, first: &Offer) -> Option<Timestamp> {
-    let facts = &case.facts;
-    let rule = facts.playbook.best_hour.as_ref().filter(|_| facts.request.delivery == Delivery::Outbox)?;
-    if rule.matches.holds(&facts.with(first)) != Some(true) {
+/// The time to which the delivery of the top recommendation is deferred; `None` to send it now.
+pub fn deferred_until(cx: &Case<'_>, first: &Offer) -> Option<Timestamp> {
+    let inputs = &cx.facts;
+    let rule = inputs.playbook.best_hour.as_ref().filter(|_| inputs.request.delivery == Delivery::Outbox)?;
+    if rule.matches.holds(&inputs.with(first)) != Some(true) {
         return None;
     }
-    let may_know = facts.basis == Basis::Full;
-    let own = if may_know { facts.customer.hours.by_engagement(rule.looks_min) } else { Vec::new() };
-    let zone = facts.customer.zone(facts.playbook, facts.now());
-    let at = own.into_iter().chain(rule.otherwise).find_map(|hour| opens_at(hour, case, first, &zone))?;
-    let waits = at > facts.now() && at.since_ms(facts.now()) <= rule.within_ms;
-    let is_over = ends_at(case, first).is_some_and(|ends| ends <= at);
-    let exclusive = exclusive_campaigns(facts.playbook, facts, at);
-    let is_kept_away = kept_away_by(&exclusive, &first.purpose, first.campaign()).is_some();
-    (waits && !is_over && !is_kept_away).then_some(at)
+    let may_profile = inputs.basis == Basis::Full;
+    let customer_hours =
+        if may_profile { inputs.customer.hours.by_engagement(rule.looks_min) } else { Vec::new() };
+    let zone = inputs.customer.zone(inputs.playbook, inputs.now());
+    let at = customer_hours
+        .into_iter()
+        .chain(rule.otherwise)
+        .find_map(|hour| earliest_send_time(hour, cx, first, &zone))?;
+    let is_within_limit = at > inputs.now() && at.since_ms(inputs.now()) <= rule.within_ms;
+    let has_ended = ends_at(cx, first).is_some_and(|ends| ends <= at);
+    let exclusive = exclusive_campaigns(inputs.playbook, inputs, at);
+    let is_blocked = kept_away_by(&exclusive, &first.purpose, first.campaign()).is_some();
+    (is_within_limit && !has_ended && !is_blocked).then_some(at)
 }
 
-/// The next moment of this local hour at which the offer may be sent; `None`: it rests all through that hour, or there is none on a
-/// day when clocks are set.
-fn opens_at(hour: u8, case: &Case<'_>, offer: &Offer, zone: &TimeZone) -> Option<Timestamp> {
-    let begins = next_beginning(hour, case.facts.now, zone).unwrap_or(case.facts.now);
-    let opens = case.rests_until(offer, begins).unwrap_or(begins);
-    (local_hour(opens, zone) == hour && opens.since_ms(begins) < HOUR_MS).then_some(opens)
+/// The next time within this local hour at which the offer may be sent; `None` if quiet hours cover the whole hour or a clock change skips
+/// it.
+fn earliest_send_time(hour: u8, cx: &Case<'_>, offer: &Offer, zone: &TimeZone) -> Option<Timestamp> {
+    let hour_start = next_hour_start(hour, cx.facts.now, zone).unwrap_or(cx.facts.now);
+    let earliest = cx.rests_until(offer, hour_start).unwrap_or(hour_start);
+    (local_hour(earliest, zone) == hour && earliest.since_ms(hour_start) < HOUR_MS).then_some(earliest)
 }
 
-/// The local hour of a moment.
 pub fn local_hour(at: Timestamp, zone: &TimeZone) -> u8 {
     zone.to_datetime(at.to_jiff()).hour().unsigned_abs()
 }
 
-/// When this hour begins next; `None`: it is now, or there is none on a day when clocks are set.
-fn next_beginning(hour: u8, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+/// The next start of this local hour; `None` if it is the current hour or a clock change skips it.
+fn next_hour_start(hour: u8, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     if local_hour(now, zone) == hour {
         return None;
     }
@@ -66,11 +69,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hour_begins_on_the_customers_clock() {
+    fn hour_starts_in_the_customers_time_zone() {
         let check = |zone: &str, hour: u8, now: &str, expected: Option<&str>| {
-            let zone_found = TimeZone::get(zone).expect("a zone");
+            let time_zone = TimeZone::get(zone).expect("a zone");
             let now = Timestamp::parse(now).expect("a time");
-            let found = next_beginning(hour, now, &zone_found).map(|at| at.to_string());
+            let found = next_hour_start(hour, now, &time_zone).map(|at| at.to_string());
             assert_eq!(found.as_deref(), expected, "{zone} {hour} after {now}");
         };
         check("UTC", 18, "2026-11-10T12:34:56Z", Some("2026-11-10T18:00:00Z"));

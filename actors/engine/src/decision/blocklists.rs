@@ -21,20 +21,20 @@ pub const BLOCKLIST_UNAVAILABLE: &str = "blocklist_unavailable";
 /// The result of looking up a customer's address on one channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AddressCheck {
-    /// The customer has none.
+    /// The customer has no address on the channel.
     Missing,
-    /// The store did not answer.
+    /// The store lookup failed.
     Failed,
-    /// What the blocklists say.
-    Found(Listing),
+    /// The lookup succeeded.
+    Found(BlocklistStatus),
 }
 
-/// What the blocklists say of an address.
+/// The blocklist status of an address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listing {
-    /// The lists that it is on.
+pub struct BlocklistStatus {
+    /// The lists that contain the address.
     pub lists: Vec<Name>,
-    /// Whether it has bounced for good, so that not even service messages go there.
+    /// Whether the address has hard-bounced, which blocks even service messages.
     pub has_bounced: bool,
     /// The lists that are older than their `max_age`.
     pub stale: Vec<Name>,
@@ -43,71 +43,71 @@ pub struct Listing {
     pub stopped_at: Option<Timestamp>,
 }
 
-/// Why a message does not go to an address.
+/// The reason why a message cannot be sent to an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AddressObstacle {
-    /// There is none.
+pub enum AddressExclusion {
+    /// The customer has no address.
     Missing,
-    /// It is on this list, by its place in the playbook; `None`: the built-in one.
-    Listed(Option<u8>),
-    /// This list is too old.
+    /// The address is on the list with this playbook index; `None` is the built-in list.
+    Blocklisted(Option<u8>),
+    /// The list with this index is older than its `max_age`.
     Stale(u8),
     /// The lookup failed.
     Unavailable,
 }
 
 impl AddressCheck {
-    /// What keeps a message of this purpose from the address.
-    pub fn obstacle(&self, channel: &Name, purpose: &str, playbook: &Playbook) -> Option<AddressObstacle> {
+    /// Returns the reason, if any, why a message with this purpose cannot be sent to the address.
+    pub fn exclusion(&self, channel: &Name, purpose: &str, playbook: &Playbook) -> Option<AddressExclusion> {
         let lists =
             || (0..=u8::MAX).zip(&playbook.blocklists).filter(|(_, list)| list.covers(channel, purpose));
         let is_marketing = needs_consent(purpose);
-        let listing = match self {
-            AddressCheck::Missing => return Some(AddressObstacle::Missing),
-            // A service message to an address that may be dead harms nobody.
+        let status = match self {
+            AddressCheck::Missing => return Some(AddressExclusion::Missing),
+            // Sending a service message to a possibly invalid address is harmless.
             AddressCheck::Failed => {
-                return (is_marketing || lists().next().is_some()).then_some(AddressObstacle::Unavailable);
+                return (is_marketing || lists().next().is_some()).then_some(AddressExclusion::Unavailable);
             }
-            AddressCheck::Found(listing) => listing,
+            AddressCheck::Found(status) => status,
         };
-        if listing.has_bounced || is_marketing && listing.lists.iter().any(|list| **list == *SUPPRESSION) {
-            return Some(AddressObstacle::Listed(None));
+        if status.has_bounced || is_marketing && status.lists.iter().any(|list| **list == *SUPPRESSION) {
+            return Some(AddressExclusion::Blocklisted(None));
         }
-        if let Some((place, _)) = lists().find(|(_, list)| listing.lists.contains(&list.id)) {
-            return Some(AddressObstacle::Listed(Some(place)));
+        if let Some((list_ix, _)) = lists().find(|(_, list)| status.lists.contains(&list.id)) {
+            return Some(AddressExclusion::Blocklisted(Some(list_ix)));
         }
-        let stale = lists().find(|(_, list)| is_marketing && listing.stale.contains(&list.id));
-        stale.map(|(place, _)| AddressObstacle::Stale(place))
+        let stale = lists().find(|(_, list)| is_marketing && status.stale.contains(&list.id));
+        stale.map(|(list_ix, _)| AddressExclusion::Stale(list_ix))
     }
 }
 
-impl AddressObstacle {
-    /// Its code in decisions, clearances and unsent messages.
+impl AddressExclusion {
+    /// The code reported in decisions, clearances and unsent messages.
     pub fn code(self) -> &'static str {
         match self {
-            AddressObstacle::Missing => NO_ADDRESS,
-            AddressObstacle::Listed(_) => BLOCKLISTED,
-            AddressObstacle::Stale(_) => BLOCKLIST_STALE,
-            AddressObstacle::Unavailable => BLOCKLIST_UNAVAILABLE,
+            AddressExclusion::Missing => NO_ADDRESS,
+            AddressExclusion::Blocklisted(_) => BLOCKLISTED,
+            AddressExclusion::Stale(_) => BLOCKLIST_STALE,
+            AddressExclusion::Unavailable => BLOCKLIST_UNAVAILABLE,
         }
     }
 
     pub fn detail(self, playbook: &Playbook) -> String {
-        let id = |place: u8| &*playbook.blocklists[usize::from(place)].id;
+        let id = |list_ix: u8| &*playbook.blocklists[usize::from(list_ix)].id;
         match self {
-            AddressObstacle::Missing => "the customer has no usable address on this channel".to_owned(),
-            AddressObstacle::Listed(list) => {
+            AddressExclusion::Missing => "the customer has no usable address on this channel".to_owned(),
+            AddressExclusion::Blocklisted(list) => {
                 format!("the address is on blocklist {}", list.map_or(SUPPRESSION, id))
             }
-            AddressObstacle::Stale(list) => {
+            AddressExclusion::Stale(list) => {
                 format!("blocklist {} is older than its max_age; import it again", id(list))
             }
-            AddressObstacle::Unavailable => "the blocklists could not be read".to_owned(),
+            AddressExclusion::Unavailable => "the blocklists could not be read".to_owned(),
         }
     }
 }
 
-/// After how long a message that was withheld with this code is tried again; `None`: it does not wait for a blocklist.
+/// The retry delay for a message withheld with this code; `None` unless the code is a temporary blocklist failure.
 pub fn retry_after_ms(code: &str) -> Option<i64> {
     match code {
         BLOCKLIST_UNAVAILABLE => Some(MINUTE_MS / 2),

@@ -12,69 +12,76 @@ const PAIRS_MAX: usize = 1_000;
 
 /// The overlap of an exclusive entry with other marketing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CalendarMeeting {
-    /// The exclusive entry, by its place in the calendar.
+pub struct CalendarOverlap {
+    /// The calendar index of the exclusive entry.
     pub entry: usize,
-    /// The other one; `None`: business as usual.
+    /// The index of the overlapping entry; `None` for business as usual.
     pub other: Option<usize>,
-    /// The first moment of both.
+    /// The start of the overlap.
     pub from: Timestamp,
-    /// The first moment after one of them.
+    /// The end of the overlap, exclusive.
     pub to: Timestamp,
-    /// Customers of both.
+    /// The number of customers in both audiences.
     pub customers: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct CalendarMeetings(Vec<CalendarMeeting>);
+pub struct CalendarOverlaps(Vec<CalendarOverlap>);
 
-impl CalendarMeetings {
-    /// Those of a playbook, with nobody counted yet.
-    pub fn of(playbook: &Playbook) -> Self {
+impl CalendarOverlaps {
+    /// Lists a playbook's overlaps, with zero counts.
+    pub fn new(playbook: &Playbook) -> Self {
         let entries = || playbook.calendar.iter().enumerate();
-        let usual = |(entry, one): (usize, &CalendarEntry)| CalendarMeeting {
+        let overlap_with_usual = |(entry, campaign): (usize, &CalendarEntry)| CalendarOverlap {
             entry,
             other: None,
-            from: one.from,
-            to: one.to,
+            from: campaign.from,
+            to: campaign.to,
             customers: 0,
         };
-        let beside = |(entry, one): (usize, &CalendarEntry)| {
-            let (from, to, exclusive) = (one.from, one.to, one.exclusive);
-            // Two that are exclusive meet once.
-            let meets = move |(place, other): &(usize, &CalendarEntry)| {
-                let is_other = if other.exclusive { *place > entry } else { *place != entry };
+        let overlaps_with_entries = |(entry, campaign): (usize, &CalendarEntry)| {
+            let (from, to, exclusive) = (campaign.from, campaign.to, campaign.exclusive);
+            // Count each pair of exclusive entries once.
+            let overlaps = move |(other_ix, other): &(usize, &CalendarEntry)| {
+                let is_other = if other.exclusive { *other_ix > entry } else { *other_ix != entry };
                 is_other && exclusive && other.from < to && from < other.to
             };
-            entries().filter(meets).map(move |(place, other)| CalendarMeeting {
+            entries().filter(overlaps).map(move |(other_ix, other)| CalendarOverlap {
                 entry,
-                other: Some(place),
+                other: Some(other_ix),
                 from: from.max(other.from),
                 to: to.min(other.to),
                 customers: 0,
             })
         };
-        let exclusive = || entries().filter(|(_, one)| one.exclusive);
-        CalendarMeetings(exclusive().map(usual).chain(exclusive().flat_map(beside)).take(PAIRS_MAX).collect())
+        let exclusive = || entries().filter(|(_, campaign)| campaign.exclusive);
+        CalendarOverlaps(
+            exclusive()
+                .map(overlap_with_usual)
+                .chain(exclusive().flat_map(overlaps_with_entries))
+                .take(PAIRS_MAX)
+                .collect(),
+        )
     }
 
-    /// Counts a customer. `gets_others`: whether marketing that belongs to no campaign could reach them.
-    pub fn count(&mut self, facts: &CaseFacts<'_>, gets_others: bool) {
+    /// Counts a customer. `gets_other_marketing` is whether marketing outside any campaign could reach them.
+    pub fn count(&mut self, inputs: &CaseFacts<'_>, gets_other_marketing: bool) {
         if self.0.is_empty() {
             return;
         }
-        let is_in =
-            |one: &CalendarEntry| one.segment.as_ref().is_none_or(|rule| rule.holds(facts) == Some(true));
-        let members: Vec<bool> = facts.playbook.calendar.iter().map(is_in).collect();
-        for meeting in &mut self.0 {
-            let is_taken =
-                members[meeting.entry] && meeting.other.map_or(gets_others, |other| members[other]);
-            meeting.customers += u64::from(is_taken);
+        let is_member = |campaign: &CalendarEntry| {
+            campaign.segment.as_ref().is_none_or(|rule| rule.holds(inputs) == Some(true))
+        };
+        let members: Vec<bool> = inputs.playbook.calendar.iter().map(is_member).collect();
+        for overlap in &mut self.0 {
+            let is_affected =
+                members[overlap.entry] && overlap.other.map_or(gets_other_marketing, |other| members[other]);
+            overlap.customers += u64::from(is_affected);
         }
     }
 
-    /// Those that concern somebody and are not over.
-    pub fn current(&self, now: Timestamp) -> impl Iterator<Item = &CalendarMeeting> {
-        self.0.iter().filter(move |one| one.customers > 0 && now < one.to)
+    /// The overlaps that affect at least one customer and have not ended.
+    pub fn current(&self, now: Timestamp) -> impl Iterator<Item = &CalendarOverlap> {
+        self.0.iter().filter(move |overlap| overlap.customers > 0 && now < overlap.to)
     }
 }

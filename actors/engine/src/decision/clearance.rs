@@ -1,7 +1,7 @@
 //! Rechecks a reserved contact at dispatch. Since the decision, consent, refusals, quiet hours, caps or the playbook may have
 //! changed.
 //!
-//! I5: no contact without a valid consent at its dispatch.
+//! Invariant I5: no contact is dispatched without valid consent.
 
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
@@ -25,7 +25,7 @@ use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue};
 
-/// Why a contact may not leave now.
+/// A reason why a contact may not be sent now.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Objection {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel, not_eligible,
@@ -33,14 +33,14 @@ pub struct Objection {
     #[serde(deserialize_with = "playbook::base::word::known")]
     pub code: Word,
     pub detail: String,
-    /// When it ends, if it does by itself.
+    /// When the objection expires, if it does.
     pub until: Option<Timestamp>,
-    /// For quiet hours: what is to become of the contact.
+    /// For quiet hours: how to handle the contact.
     pub on_hit: Option<OnQuiet>,
 }
 
 /// All objections to sending a contact now; empty if it may be sent.
-pub fn may_send(
+pub fn send_objections(
     contact: &Contact,
     customer: &Customer,
     playbook: &Playbook,
@@ -48,56 +48,63 @@ pub fn may_send(
 ) -> Vec<Objection> {
     let tags_may_be_used =
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
-    let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
+    let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
     let zone = customer.zone(playbook, now);
     let sending = SendingSpan { from: now, until: contact.expires_at.max(now.plus_ms(1)) };
     let slot =
-        RequestedSlot { sending, line: contact.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
-    let full = playbook
+        RequestedSlot { sending, line: contact.line.as_ref(), zone: &zone, vocabulary: &playbook.vocabulary };
+    let full_caps = playbook
         .caps
         .iter()
         .filter_map(|cap| find_cap_filled_by_others(cap, &customer.contacts, contact, slot));
-    let caps = full.map(|used| Objection {
+    let caps = full_caps.map(|usage| Objection {
         code: "cap",
-        detail: format!("cap {} is used {} of {} times", used.id, used.used, used.limit),
-        until: used.next_free_at,
+        detail: format!("cap {} is used {} of {} times", usage.id, usage.used, usage.limit),
+        until: usage.next_free_at,
         on_hit: None,
     });
-    let bound: Vec<&QuietHours> =
-        playbook.quiet_hours.iter().filter(|hours| facts.bound_by(&hours.matches)).collect();
-    let until = quiet_until_all(&bound, now, &zone);
-    let on = bound.iter().filter(|hours| quiet_until(hours, now, &zone).is_some());
-    let quiet = on.map(|hours| Objection {
+    let applicable: Vec<&QuietHours> =
+        playbook.quiet_hours.iter().filter(|hours| inputs.is_subject_to(&hours.matches)).collect();
+    let until = quiet_until_all(&applicable, now, &zone);
+    let active = applicable.iter().filter(|hours| quiet_until(hours, now, &zone).is_some());
+    let quiet = active.map(|hours| Objection {
         code: "quiet_hours",
         detail: "contacts of this kind are suppressed".to_owned(),
         until,
         on_hit: Some(hours.on_hit),
     });
-    let first = [
-        gone(contact, now),
-        withdrawn(&facts),
-        consent(&facts),
-        calendar(&facts),
-        off_limits(&facts),
-        paused(&facts),
-        refusal(&facts),
-        block(&facts),
+    let checks = [
+        check_reserved(contact, now),
+        check_playbook(&inputs),
+        check_consent(&inputs),
+        check_calendar(&inputs),
+        check_off_limits(&inputs),
+        check_pauses(&inputs),
+        check_refusals(&inputs),
+        check_overrides(&inputs),
         holdout::objection(contact, customer.id(), playbook, now),
     ];
-    first.into_iter().flatten().chain(caps).chain(quiet).collect()
+    checks.into_iter().flatten().chain(caps).chain(quiet).collect()
 }
 
-/// The latest time at which a contact that leaves now may arrive: its expiry, or the start of its next quiet hours.
-pub fn arrives_by(contact: &Contact, customer: &Customer, playbook: &Playbook, now: Timestamp) -> Timestamp {
+/// The latest time at which a contact sent now may arrive: its expiry, or the start of its next quiet hours.
+pub fn arrival_deadline(
+    contact: &Contact,
+    customer: &Customer,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Timestamp {
     let tags_may_be_used =
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
-    let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
+    let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
     let zone = customer.zone(playbook, now);
-    let bound = playbook.quiet_hours.iter().filter(|hours| facts.bound_by(&hours.matches));
-    bound.filter_map(|hours| next_quiet_start(hours, now, &zone)).fold(contact.expires_at, Timestamp::min)
+    let applicable = playbook.quiet_hours.iter().filter(|hours| inputs.is_subject_to(&hours.matches));
+    applicable
+        .filter_map(|hours| next_quiet_start(hours, now, &zone))
+        .fold(contact.expires_at, Timestamp::min)
 }
 
-/// The caps about a contact that read more than it will remember, as they are now.
+/// The caps that match a contact now, among those whose rules read data that the contact does not store.
 pub fn caps_matched(
     contact: &Contact,
     customer: &Customer,
@@ -106,13 +113,13 @@ pub fn caps_matched(
 ) -> Vec<Name> {
     let tags_may_be_used =
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
-    let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
-    let asked = playbook.caps.iter().filter(|cap| !is_total(cap) && is_evaluated_on_reservation(cap));
-    asked.filter(|cap| facts.bound_by(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
+    let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
+    let candidates = playbook.caps.iter().filter(|cap| !is_total(cap) && is_evaluated_on_reservation(cap));
+    candidates.filter(|cap| inputs.is_subject_to(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
 }
 
-/// The units that a message takes of what customers share. Totals over all customers are for offers.
-pub fn units_shared(
+/// The units that a message consumes of caps shared between customers. Global caps apply only to offers.
+pub fn shared_cap_units(
     contact: &Contact,
     customer: &Customer,
     playbook: &Playbook,
@@ -123,19 +130,20 @@ pub fn units_shared(
     }
     let tags_may_be_used =
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
-    let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
+    let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
     let sending = SendingSpan { from: now, until: contact.expires_at };
     let shared = playbook.caps.iter().filter(|cap| matches!(cap.subject, CapSubject::Shared(_)));
-    let about = shared.filter(|cap| cap.counts != CountedContacts::Accepted && facts.bound_by(&cap.matches));
-    let taken = |cap: &Cap| {
+    let matching =
+        shared.filter(|cap| cap.counts != CountedContacts::Accepted && inputs.is_subject_to(&cap.matches));
+    let units_for_cap = |cap: &Cap| {
         let units = units_of(cap, customer, sending, &playbook.tenant.zone).into_iter();
         units.map(|unit| TakenUnit { unit, limit: cap.limit }).collect::<Vec<_>>()
     };
-    about.flat_map(taken).collect()
+    matching.flat_map(units_for_cap).collect()
 }
 
-/// It was sent, given up, or is too late.
-fn gone(contact: &Contact, now: Timestamp) -> Option<Objection> {
+/// Objects if the contact was already sent, was abandoned or has expired.
+fn check_reserved(contact: &Contact, now: Timestamp) -> Option<Objection> {
     let (code, detail) = match contact.state(now) {
         "reserved" => return None,
         "expired" => ("expired", format!("it had to be sent before {}", contact.expires_at)),
@@ -145,31 +153,30 @@ fn gone(contact: &Contact, now: Timestamp) -> Option<Objection> {
 }
 
 /// Objects if the active playbook no longer allows the contact.
-fn withdrawn(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let (contact, playbook) = (facts.contact, facts.playbook);
+fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    let (contact, playbook) = (inputs.contact, inputs.playbook);
     let (code, detail) = match &*contact.kind {
         EXTERNAL => return None,
         MESSAGE => match playbook.journeys.get(&contact.offer) {
-            Some(journey) if journey.lets_in(facts.customer.id()) => return None,
+            Some(journey) if journey.lets_in(inputs.customer.id()) => return None,
             Some(journey) => {
                 ("not_rolled_out", format!("the use case of journey {} was rolled back", journey.id))
             }
             None => ("journey_gone", format!("the playbook has no journey {} any more", contact.offer)),
         },
         _ => match playbook.offer(&contact.offer) {
-            Some(offer) => offer_withdrawn(facts, offer)?,
+            Some(offer) => check_offer(inputs, offer)?,
             None => ("offer_gone", format!("the playbook has no offer {} any more", contact.offer)),
         },
     };
     Some(Objection { code, detail, until: None, on_hit: None })
 }
 
-/// Whether the offer has not begun or has ended, its use case does not reach the customer, it is for other channels, or the
-/// customer may not have it any more. Not whether it still is the best one.
-fn offer_withdrawn(facts: &SendingFacts<'_>, offer: &Offer) -> Option<(Word, String)> {
-    let (now, id) = (facts.now, &offer.id);
+/// Rechecks the offer's rollout, validity period, channels, eligibility and applicability, but not whether it still ranks first.
+fn check_offer(inputs: &SendingInputs<'_>, offer: &Offer) -> Option<(Word, String)> {
+    let (now, id) = (inputs.now, &offer.id);
     let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
-    if use_case.is_some_and(|use_case| !use_case.lets_in(facts.customer.id())) {
+    if use_case.is_some_and(|use_case| !use_case.lets_in(inputs.customer.id())) {
         return Some(("not_rolled_out", format!("the use case of offer {id} was rolled back")));
     }
     if let Some(from) = offer.valid.from().filter(|from| now < *from) {
@@ -178,77 +185,78 @@ fn offer_withdrawn(facts: &SendingFacts<'_>, offer: &Offer) -> Option<(Word, Str
     if let Some(ended) = offer.valid.to().filter(|to| *to <= now) {
         return Some(("no_longer_valid", format!("offer {id} was valid until {ended}")));
     }
-    if !offer.channels.is_empty() && !offer.channels.contains(&facts.contact.channel) {
-        return Some(("channel", format!("offer {id} is not for {} any more", facts.contact.channel)));
+    if !offer.channels.is_empty() && !offer.channels.contains(&inputs.contact.channel) {
+        return Some(("channel", format!("offer {id} is not for {} any more", inputs.contact.channel)));
     }
-    if facts.refute(offer.eligible.as_ref()) {
+    if inputs.is_now_false(offer.eligible.as_ref()) {
         return Some(("not_eligible", format!("the customer is no longer eligible for offer {id}")));
     }
-    let gone = facts.refute(offer.applicable.as_ref());
-    gone.then(|| ("not_applicable", format!("offer {id} is no longer applicable to the customer")))
+    let is_inapplicable = inputs.is_now_false(offer.applicable.as_ref());
+    is_inapplicable.then(|| ("not_applicable", format!("offer {id} is no longer applicable to the customer")))
 }
 
-fn consent(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let (contact, consents) = (facts.contact, &facts.customer.consents);
+fn check_consent(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    let (contact, consents) = (inputs.contact, &inputs.customer.consents);
     let permitted =
-        consents.permits(&contact.purpose, &contact.channel, &facts.playbook.default_bases, facts.now);
+        consents.permits(&contact.purpose, &contact.channel, &inputs.playbook.default_bases, inputs.now);
     let detail = || format!("no valid consent to {} by {}", contact.purpose, contact.channel);
     (!permitted).then(|| Objection { code: "consent", detail: detail(), until: None, on_hit: None })
 }
 
-/// Other campaigns that have the customer to themselves now, as at the decision.
-fn calendar(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let (contact, playbook) = (facts.contact, facts.playbook);
+/// Objects if another campaign now has exclusive use of the customer. This is the same check as at decision time.
+fn check_calendar(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    let (contact, playbook) = (inputs.contact, inputs.playbook);
     let campaign = playbook.offer(&contact.offer).and_then(|offer| offer.campaign());
-    let exclusive = exclusive_campaigns(playbook, facts, facts.now);
-    let last = kept_away_by(&exclusive, &contact.purpose, campaign)?;
-    let detail = format!("campaign {} has exclusive use of the customer", last.id);
-    Some(Objection { code: "calendar", detail, until: Some(last.to), on_hit: None })
+    let exclusive = exclusive_campaigns(playbook, inputs, inputs.now);
+    let blocking = kept_away_by(&exclusive, &contact.purpose, campaign)?;
+    let detail = format!("campaign {} has exclusive use of the customer", blocking.id);
+    Some(Objection { code: "calendar", detail, until: Some(blocking.to), on_hit: None })
 }
 
-/// Another campaign has contacted the customer since.
-fn off_limits(facts: &SendingFacts<'_>) -> Option<Objection> {
-    if is_service(&facts.contact.purpose) {
+/// Objects if another campaign has contacted the customer since the decision.
+fn check_off_limits(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    if is_service(&inputs.contact.purpose) {
         return None;
     }
-    let until = off_limits_until(facts.playbook, &facts.customer.contacts, facts.now)?;
+    let until = off_limits_until(inputs.playbook, &inputs.customer.contacts, inputs.now)?;
     let detail = "another campaign has just contacted the customer".to_owned();
     Some(Objection { code: "off_limits", detail, until: Some(until), on_hit: None })
 }
 
 /// Sales are paused regardless of consent, for example during an open complaint or care case.
-fn paused(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let known = SendingFacts { tags_may_be_used: true, ..*facts };
-    let pause = pauses_on(facts.playbook, &known).find(|pause| pause.rests(&facts.contact.purpose))?;
+fn check_pauses(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    let with_tags = SendingInputs { tags_may_be_used: true, ..*inputs };
+    let pause = pauses_on(inputs.playbook, &with_tags).find(|pause| pause.rests(&inputs.contact.purpose))?;
     let detail = format!("pause {} is active", pause.id);
     Some(Objection { code: "paused", detail, until: None, on_hit: None })
 }
 
-fn refusal(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let contact = facts.contact;
+fn check_refusals(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    let contact = inputs.contact;
     let subject = ResponseSubject::from(contact);
-    let (refusals, channel) = (&facts.customer.refusals, &contact.channel);
-    let of_plan = || {
-        let offer = facts.playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some())?;
-        refusals.find_for_offer(offer, facts.playbook, channel, facts.now)
+    let (refusals, channel) = (&inputs.customer.refusals, &contact.channel);
+    let plan_refusal = || {
+        let offer = inputs.playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some())?;
+        refusals.find_for_offer(offer, inputs.playbook, channel, inputs.now)
     };
-    let found = refusals.find_for_subject(&subject, channel, facts.now).or_else(of_plan)?;
-    let code = if found.until.is_some() { "suppressed" } else { "refused" };
-    let detail = format!("the customer refused {} {}", found.scope.word(), found.id);
-    Some(Objection { code, detail, until: found.until, on_hit: None })
+    let refusal = refusals.find_for_subject(&subject, channel, inputs.now).or_else(plan_refusal)?;
+    let code = if refusal.until.is_some() { "suppressed" } else { "refused" };
+    let detail = format!("the customer refused {} {}", refusal.scope.word(), refusal.id);
+    Some(Objection { code, detail, until: refusal.until, on_hit: None })
 }
 
-/// An override blocks the offer.
-fn block(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let mut words = facts.customer.overrides.in_effect(facts.now);
-    let block = words.find(|one| one.action == OverrideAction::Block && one.offer == facts.contact.offer)?;
+/// Objects if an override blocks the offer.
+fn check_overrides(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    let mut overrides = inputs.customer.overrides.in_effect(inputs.now);
+    let block = overrides.find(|candidate| {
+        candidate.action == OverrideAction::Block && candidate.offer == inputs.contact.offer
+    })?;
     let detail = format!("blocked by {}: {}", block.by, block.reason);
     Some(Objection { code: "blocked", detail, until: Some(block.expires_at), on_hit: None })
 }
 
-/// What rules may read when a contact is sent: the customer as it is now, and of the moment of the decision only what the
-/// contact remembers.
-struct SendingFacts<'a> {
+/// The inputs to rules at send time: the customer's current state, and the part of the decision's context that the contact stores.
+struct SendingInputs<'a> {
     contact: &'a Contact,
     customer: &'a Customer,
     playbook: &'a Playbook,
@@ -256,35 +264,36 @@ struct SendingFacts<'a> {
     now: Timestamp,
 }
 
-impl<'a> SendingFacts<'a> {
-    fn of_contact(&self) -> ContactFacts<'a> {
+impl<'a> SendingInputs<'a> {
+    fn contact_inputs(&self) -> ContactFacts<'a> {
         ContactFacts::of(self.contact, &self.playbook.vocabulary)
     }
 
-    /// Whether a rule that held at the decision certainly does not hold any more. What it can't read now speaks against nothing.
-    fn refute(&self, rule: Option<&Rule>) -> bool {
-        let knows = |rule: &&Rule| {
+    /// Whether a rule that was true at decision time is now definitely false. Unavailable inputs never make it so.
+    fn is_now_false(&self, rule: Option<&Rule>) -> bool {
+        let can_evaluate = |rule: &&Rule| {
             (self.tags_may_be_used || !rule.is_profiling())
                 && rule.reads_context().iter().all(|path| REMEMBERED.contains(&&**path))
         };
-        rule.filter(knows).is_some_and(|rule| rule.holds(self) == Some(false))
+        rule.filter(can_evaluate).is_some_and(|rule| rule.holds(self) == Some(false))
     }
 
     /// A protective rule applies if its inputs are unavailable or may not be used.
-    fn bound_by(&self, rule: &Rule) -> bool {
-        let forgotten = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
-        let blind = || !self.tags_may_be_used && rule.is_profiling();
-        rule.holds(self).unwrap_or_else(|| blind() || forgotten() || self.of_contact().is_unclear())
+    fn is_subject_to(&self, rule: &Rule) -> bool {
+        let lacks_context = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
+        let lacks_consent = || !self.tags_may_be_used && rule.is_profiling();
+        rule.holds(self)
+            .unwrap_or_else(|| lacks_consent() || lacks_context() || self.contact_inputs().is_unclear())
     }
 }
 
-impl Facts for SendingFacts<'_> {
+impl Facts for SendingInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.customer.fresh_tag(tag, self.playbook, self.now).filter(|_| self.tags_may_be_used)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        self.of_contact().field(path)
+        self.contact_inputs().field(path)
     }
 
     fn owns(&self, product: &str) -> bool {

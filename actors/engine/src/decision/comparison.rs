@@ -3,7 +3,7 @@
 //! Each customer gets a decision in every channel, as in a preflight. Exploration is ignored.
 
 use crate::customer::Customer;
-use crate::decision::arbitration::value_by;
+use crate::decision::arbitration::value_from_inputs;
 use crate::decision::context::CaseFacts;
 use crate::decision::coverage::Coverage;
 use crate::decision::preflight::channels;
@@ -16,16 +16,15 @@ use playbook::base::value::Name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Counts customers one by one. Every pair is the baseline and the candidate.
+/// Accumulates the comparison one customer at a time. Each pair is `[baseline, candidate]`.
 pub struct PlaybookComparison {
-    /// The two playbooks.
     pub playbooks: [Arc<Playbook>; 2],
-    /// Who is underserved under each.
+    /// The underserved customers under each playbook.
     pub coverage: [Coverage; 2],
     pub customers: u64,
     /// Decisions under each playbook.
     pub decisions: u64,
-    /// Those whose top offer differs.
+    /// The number of decisions whose top offer differs.
     pub changed: u64,
     /// By top offer; `None`: the decision has no offer.
     pub offers: BTreeMap<Option<Name>, [TopOfferSums; 2]>,
@@ -34,21 +33,20 @@ pub struct PlaybookComparison {
 /// Sums over the decisions in which one offer ranks first.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TopOfferSums {
-    /// Their number.
     pub decisions: u64,
-    /// Of propensities.
+    /// The sum of propensities.
     pub acceptances: f64,
-    /// Of propensity times value, in the baseline's KPI and in the candidate's.
+    /// The sum of propensity times value, in the baseline's KPI and in the candidate's.
     pub values: [f64; 2],
 }
 
 impl PlaybookComparison {
     /// Compares a baseline and a candidate in the candidate's channels.
-    pub fn new(both: [Active; 2]) -> Self {
-        let channels = channels(&both[1].playbook);
+    pub fn new(playbooks: [Active; 2]) -> Self {
+        let channels = channels(&playbooks[1].playbook);
         PlaybookComparison {
-            playbooks: both.each_ref().map(|active| Arc::clone(&active.playbook)),
-            coverage: both.map(|active| Coverage::new(active, &channels)),
+            playbooks: playbooks.each_ref().map(|active| Arc::clone(&active.playbook)),
+            coverage: playbooks.map(|active| Coverage::new(active, &channels)),
             customers: 0,
             decisions: 0,
             changed: 0,
@@ -89,5 +87,5 @@ impl PlaybookComparison {
 fn value_in(playbook: &Playbook, item: &Item, customer: &Customer, decision: &Decision) -> Option<f64> {
     let request = &DecisionRequest::plain(Name::clone(&decision.channel), Direction::Inbound);
     let (basis, now, offer) = (decision.basis, decision.at, playbook.offer(&item.offer));
-    value_by(&CaseFacts { customer, playbook, request, basis, now, offer }, offer?).ok()
+    value_from_inputs(&CaseFacts { customer, playbook, request, basis, now, offer }, offer?).ok()
 }

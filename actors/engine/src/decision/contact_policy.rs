@@ -1,7 +1,7 @@
 //! Frequency caps: how many contacts count, and when the next one becomes possible.
 //!
-//! I4: no cap is ever exceeded. A contact that may yet be sent counts in every window that it may be sent in: one
-//! reserved just before midnight at the end of a month counts in both months until it is known when it left.
+//! Invariant I4: no cap is ever exceeded. An unsent contact counts in every window in which it could be sent. For example, one reserved
+//! just before the end of a month counts in both months until its send time is known.
 
 use crate::customer::contact_history::{Contact, ContactEntry, ContactHistory};
 use crate::decision::context::{CaseFacts, ContactFacts};
@@ -16,24 +16,24 @@ use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
 use playbook::fields::REMEMBERED;
 use playbook::{Rule, Vocabulary};
 
-/// The stretch in which a contact that is reserved now may be sent.
+/// The interval in which a contact reserved now may be sent.
 #[derive(Clone, Copy, Debug)]
 pub struct SendingSpan {
-    /// Now.
+    /// The current time.
     pub from: Timestamp,
-    /// It must not be sent at or after this.
+    /// The end of the interval, exclusive.
     pub until: Timestamp,
 }
 
-/// The slot that is asked for.
+/// The slot that a new contact needs under the caps.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestedSlot<'a> {
     /// When the contact may be sent.
     pub sending: SendingSpan,
-    /// To which line; `None`: whichever.
+    /// The target line; `None` for any line.
     pub line: Option<&'a Name>,
     pub zone: &'a TimeZone,
-    pub words: &'a Vocabulary,
+    pub vocabulary: &'a Vocabulary,
 }
 
 /// A contact that counts in a cap.
@@ -41,21 +41,21 @@ pub struct RequestedSlot<'a> {
 struct TakenSlot<'a> {
     /// First and last moment at which it was, or may yet be, sent.
     span: (Timestamp, Timestamp),
-    /// To which line; `None`: whichever.
+    /// The target line; `None` for any line.
     line: Option<&'a Name>,
 }
 
-/// How far a cap is used for the slot that is asked for.
+/// Computes a cap's usage for the requested slot.
 pub fn cap_use(cap: &Cap, history: &ContactHistory, slot: RequestedSlot<'_>) -> CapUse {
     let (used, next_free_at) = match history.findings() {
-        Some(findings) => {
-            let found = findings.caps.iter().find(|found| found.cap == cap.id);
-            found.map_or((0, None), |found| (found.used, found.next_free_at))
+        Some(summary) => {
+            let usage = summary.caps.iter().find(|usage| usage.cap == cap.id);
+            usage.map_or((0, None), |usage| (usage.used, usage.next_free_at))
         }
         None => {
-            let counting = counting(cap, history, slot.words, |_| true);
-            let used = used_at(cap, &counting, slot);
-            (used, (used >= cap.limit).then(|| next_free(cap, &counting, slot)).flatten())
+            let taken_slots = collect_taken_slots(cap, history, slot.vocabulary, |_| true);
+            let used = peak_usage(cap, &taken_slots, slot);
+            (used, (used >= cap.limit).then(|| next_free(cap, &taken_slots, slot)).flatten())
         }
     };
     CapUse { id: Name::clone(&cap.id), used, limit: cap.limit, next_free_at }
@@ -69,49 +69,54 @@ pub fn find_cap_filled_by_others(
     contact: &Contact,
     slot: RequestedSlot<'_>,
 ) -> Option<CapUse> {
-    if is_total(cap) || !counts(cap, &ContactEntry::from_contact(contact), slot.words) {
+    if is_total(cap) || !counts_against(cap, &ContactEntry::from_contact(contact), slot.vocabulary) {
         return None;
     }
     let is_reserved = history.get(&contact.id).is_some();
-    let is_first = |other: &ContactEntry<'_>| {
+    let has_precedence = |other: &ContactEntry<'_>| {
         !is_reserved || other.progress.sent_at.is_some() || other.is_before(contact)
     };
-    let is_meant = |other: &ContactEntry<'_>| !other.has_id(&contact.id) && is_first(other);
-    let counting = counting(cap, history, slot.words, is_meant);
-    let used = used_at(cap, &counting, slot);
+    let include = |other: &ContactEntry<'_>| !other.has_id(&contact.id) && has_precedence(other);
+    let taken_slots = collect_taken_slots(cap, history, slot.vocabulary, include);
+    let used = peak_usage(cap, &taken_slots, slot);
     (used >= cap.limit).then(|| CapUse {
         id: Name::clone(&cap.id),
         used,
         limit: cap.limit,
-        next_free_at: next_free(cap, &counting, slot),
+        next_free_at: next_free(cap, &taken_slots, slot),
     })
 }
 
-/// The contacts that count in a cap, and are meant.
-fn counting<'a>(
+/// The slots of the contacts that count against a cap and satisfy `include`.
+fn collect_taken_slots<'a>(
     cap: &'a Cap,
     history: &'a ContactHistory,
-    words: &'a Vocabulary,
-    is_meant: impl Fn(&ContactEntry<'a>) -> bool,
+    vocabulary: &'a Vocabulary,
+    include: impl Fn(&ContactEntry<'a>) -> bool,
 ) -> Vec<TakenSlot<'a>> {
-    let taken = |one: ContactEntry<'a>| {
-        let holds = one.progress.holds_slot() && is_meant(&one);
-        holds.then(|| TakenSlot { span: one.progress.span(), line: one.subject.line.as_ref() })
+    let to_slot = |entry: ContactEntry<'a>| {
+        let occupies_slot = entry.progress.holds_slot() && include(&entry);
+        occupies_slot.then(|| TakenSlot { span: entry.progress.span(), line: entry.subject.line.as_ref() })
     };
     match cap.matches.reads_clock() {
-        true => history.entries().filter(|one| counts(cap, one, words)).filter_map(taken).collect(),
+        true => history
+            .entries()
+            .filter(|entry| counts_against(cap, entry, vocabulary))
+            .filter_map(to_slot)
+            .collect(),
         false => {
-            let of_cap = history
-                .filter_by_subject(move |contact| counts(cap, &ContactEntry::from_contact(contact), words));
-            of_cap.filter_map(taken).collect()
+            let matching = history.filter_by_subject(move |contact| {
+                counts_against(cap, &ContactEntry::from_contact(contact), vocabulary)
+            });
+            matching.filter_map(to_slot).collect()
         }
     }
 }
 
 /// Whether a contact counts in a cap. Where the cap's rule reads what a contact does not store, the result from the moment
 /// of its reservation is used. Regulatory messages never count.
-pub(crate) fn counts(cap: &Cap, one: &ContactEntry<'_>, words: &Vocabulary) -> bool {
-    let contact = one.subject;
+pub(crate) fn counts_against(cap: &Cap, entry: &ContactEntry<'_>, vocabulary: &Vocabulary) -> bool {
+    let contact = entry.subject;
     if !is_capped(&contact.purpose)
         || (cap.counts == CountedContacts::Reserved && contact.direction == Direction::Inbound)
     {
@@ -120,68 +125,71 @@ pub(crate) fn counts(cap: &Cap, one: &ContactEntry<'_>, words: &Vocabulary) -> b
     if is_evaluated_on_reservation(cap) {
         return contact.matched_caps.contains(&cap.id);
     }
-    ContactFacts::of_entry(one, words).may_be_meant_by(&cap.matches)
+    ContactFacts::of_entry(entry, vocabulary).may_be_meant_by(&cap.matches)
 }
 
-/// Whether the cap's rule has to be asked when the contact is reserved.
+/// Whether the cap's rule must be evaluated when the contact is reserved.
 pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
     let rule = &cap.matches;
-    let reads_moment = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
-    rule.reads_tags().next().is_some() || rule.reads_history() || reads_moment()
+    let reads_unstored_context = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
+    rule.reads_tags().next().is_some() || rule.reads_history() || reads_unstored_context()
 }
 
-/// Regulatory messages have no caps; whether a cap is about service messages, its rule says.
+/// Regulatory messages are exempt from caps. Each cap's rule decides whether it covers service messages.
 pub fn is_capped(purpose: &str) -> bool {
     purpose != "regulatory"
 }
 
-/// Whether a protective rule (a cap's, quiet hours') is about this contact. Where tags may not be used, a rule that needs
-/// one protects: not to be profiled must not mean to be contacted more.
-pub fn binds(rule: &Rule, facts: &CaseFacts<'_>) -> bool {
-    let blind = || facts.basis == Basis::ContextOnly && rule.is_profiling();
-    rule.holds(facts).unwrap_or_else(blind)
+/// Whether a protective rule (of a cap or quiet hours) applies to this contact. A rule that needs a tag applies if tags may not be used, so
+/// that refusing profiling never leads to more contacts.
+pub fn protective_rule_applies(rule: &Rule, inputs: &CaseFacts<'_>) -> bool {
+    let lacks_consent = || inputs.basis == Basis::ContextOnly && rule.is_profiling();
+    rule.holds(inputs).unwrap_or_else(lacks_consent)
 }
 
-/// The largest number of counting contacts in any window that the asked contact could fall into, on any line that it
-/// could go to.
-fn used_at(cap: &Cap, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> u32 {
+/// The highest contact count in any window and on any line that the requested contact could use.
+fn peak_usage(cap: &Cap, taken_slots: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> u32 {
     match cap.subject {
         CapSubject::Customer | CapSubject::OfferTotal | CapSubject::Shared(_) => {
-            used_in(cap.window, counting, slot)
+            usage_in_window(cap.window, taken_slots, slot)
         }
         CapSubject::Line => {
             let mut lines: Vec<Option<&Name>> = match slot.line {
                 Some(line) => vec![Some(line)],
-                None => counting.iter().map(|taken| taken.line).chain([None]).collect(),
+                None => taken_slots.iter().map(|taken| taken.line).chain([None]).collect(),
             };
             lines.sort_unstable();
             lines.dedup();
-            let on = |line: Option<&Name>| -> Vec<TakenSlot<'_>> {
-                let same = |taken: &&TakenSlot<'_>| taken.line.is_none() || taken.line == line;
-                counting.iter().filter(same).copied().collect()
+            let slots_on_line = |line: Option<&Name>| -> Vec<TakenSlot<'_>> {
+                let is_on_line = |taken: &&TakenSlot<'_>| taken.line.is_none() || taken.line == line;
+                taken_slots.iter().filter(is_on_line).copied().collect()
             };
-            lines.into_iter().map(|line| used_in(cap.window, &on(line), slot)).max().unwrap_or(0)
+            lines
+                .into_iter()
+                .map(|line| usage_in_window(cap.window, &slots_on_line(line), slot))
+                .max()
+                .unwrap_or(0)
         }
     }
 }
 
-fn used_in(window: CapWindow, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> u32 {
+fn usage_in_window(window: CapWindow, taken_slots: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> u32 {
     let sending = slot.sending;
     match window {
         CapWindow::Rolling { length_ms } => {
-            let reaches = |taken: &&TakenSlot<'_>| taken.span.1.plus_ms(length_ms) > sending.from;
-            counting.iter().filter(reaches).count() as u32
+            let is_in_window = |taken: &&TakenSlot<'_>| taken.span.1.plus_ms(length_ms) > sending.from;
+            taken_slots.iter().filter(is_in_window).count() as u32
         }
-        CapWindow::Life => counting.len() as u32,
+        CapWindow::Life => taken_slots.len() as u32,
         CapWindow::Calendar(unit) => {
             let last = sending.until.plus_ms(-1).max(sending.from);
             let (mut from, mut to) = calendar_window(unit, sending.from, slot.zone);
-            let mut most = 0;
+            let mut peak = 0;
             loop {
-                let inside = counting.iter().filter(|taken| taken.span.0 < to && taken.span.1 >= from);
-                most = most.max(inside.count());
+                let inside = taken_slots.iter().filter(|taken| taken.span.0 < to && taken.span.1 >= from);
+                peak = peak.max(inside.count());
                 if to > last {
-                    return most as u32;
+                    return peak as u32;
                 }
                 (from, to) = calendar_window(unit, to, slot.zone);
             }
@@ -189,33 +197,33 @@ fn used_in(window: CapWindow, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_
     }
 }
 
-/// One contact reaches into three days at most: 24 hours around a day of 23.
-const WINDOWS_OF_A_CONTACT_MAX: usize = 3;
+/// A contact's 24-hour lifetime overlaps at most three calendar days, when the middle one has 23 hours.
+const WINDOWS_PER_CONTACT_MAX: usize = 3;
 
 /// When the cap next has room, absent further changes: when a window ends or a contact drops out of it.
-fn next_free(cap: &Cap, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> Option<Timestamp> {
+fn next_free(cap: &Cap, taken_slots: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> Option<Timestamp> {
     let sending = slot.sending;
-    let life_ms = sending.until.since_ms(sending.from);
+    let lifetime_ms = sending.until.since_ms(sending.from);
     let has_room = |at: &Timestamp| {
-        let sending = SendingSpan { from: *at, until: at.plus_ms(life_ms) };
-        used_at(cap, counting, RequestedSlot { sending, ..slot }) < cap.limit
+        let sending = SendingSpan { from: *at, until: at.plus_ms(lifetime_ms) };
+        peak_usage(cap, taken_slots, RequestedSlot { sending, ..slot }) < cap.limit
     };
     if cap.limit == 0 {
         return None;
     }
     match cap.window {
         CapWindow::Rolling { length_ms } => {
-            let leaves = counting.iter().map(|taken| taken.span.1.plus_ms(length_ms));
-            let mut moments: Vec<Timestamp> = leaves.filter(|at| *at > sending.from).collect();
+            let expiries = taken_slots.iter().map(|taken| taken.span.1.plus_ms(length_ms));
+            let mut moments: Vec<Timestamp> = expiries.filter(|at| *at > sending.from).collect();
             moments.sort_unstable();
-            // Once there is room it stays: contacts only ever leave.
+            // Binary search is valid because contacts only ever drop out of the window.
             let first = moments.partition_point(|at| !has_room(at));
             moments.get(first).copied()
         }
         CapWindow::Life => None,
-        // A window without room holds a contact: behind as many as all contacts can reach into there is room.
+        // Every full window contains a contact, so the number of contacts bounds the search.
         CapWindow::Calendar(unit) => {
-            let windows_max = WINDOWS_OF_A_CONTACT_MAX * (counting.len() + 1);
+            let windows_max = WINDOWS_PER_CONTACT_MAX * (taken_slots.len() + 1);
             next_calendar_windows(unit, sending.from, slot.zone).take(windows_max).find(has_room)
         }
     }

@@ -3,11 +3,11 @@
 //! Part of a preflight. A tag with `learn: false` can still steer offers through rules, or through other tags that go with it.
 
 use crate::customer::Customer;
-use crate::decision::obstacle::{NO_OFFER, PROFILING, main_reason};
+use crate::decision::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::protection::is_service;
 use crate::decision::reach::{Outlook, moment};
 use crate::decision::reason::ExclusionReason;
-use crate::decision::{Basis, Decision, Moment, decide};
+use crate::decision::{Basis, Decision, DecisionEnv, decide};
 use learning::active::Active;
 use playbook::affinity::number;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -136,7 +136,7 @@ impl Coverage {
     pub fn count(&mut self, customer: &Customer, now: Timestamp) -> Vec<Decision> {
         self.customers += 1;
         let moment =
-            Moment { decision_id: format!("coverage-{}", self.customers), ..moment(&self.active, now) };
+            DecisionEnv { decision_id: format!("coverage-{}", self.customers), ..moment(&self.active, now) };
         let playbook = &*std::sync::Arc::clone(&self.active.playbook);
         let decisions: Vec<Decision> = self
             .requests
@@ -189,7 +189,7 @@ impl Coverage {
         CoverageReport { reasons, rules: rules.collect(), tags: tags.collect() }
     }
 
-    fn count_reasons(&mut self, customer: &Customer, moment: &Moment, decisions: &[Decision]) {
+    fn count_reasons(&mut self, customer: &Customer, moment: &DecisionEnv, decisions: &[Decision]) {
         let playbook = &*self.active.playbook;
         let outlooks: Vec<Outlook<'_>> =
             self.requests.iter().map(|request| Outlook::new(customer, playbook, request, moment)).collect();

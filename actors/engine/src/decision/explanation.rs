@@ -3,16 +3,16 @@
 use crate::customer::Customer;
 use crate::decision::arbitration::{ScoredOffer, value};
 use crate::decision::full_scan::{rank, screen_all};
+use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::{PropensityModel, Term, logit};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
-use crate::decision::voice::Voice;
-use crate::decision::why::why;
+use crate::decision::talking_points::why;
 use crate::decision::withheld::Withholding;
 use crate::decision::{
-    CapUse, Decision, LeadingOffer, Moment, Selection, best_hour, central, choose, incremental, price_plan,
-    question,
+    CapUse, Decision, DecisionEnv, LeadingOffer, Selection, best_hour, central, choose, incremental,
+    price_plan, recommendation_key,
 };
 use playbook::base::decision_request::{DecisionRequest, OfferChoice};
 use playbook::base::limits::ITEMS_MAX;
@@ -144,27 +144,28 @@ pub(crate) fn explain(
     customer: &Customer,
     playbook: &Playbook,
     request: &DecisionRequest,
-    moment: &Moment,
+    moment: &DecisionEnv,
     decision: Decision,
     replay_matches: bool,
 ) -> Explanation {
     let case = Case::new(customer, playbook, request, moment);
     let screened = screen_all(&case);
-    let leading = LeadingOffer::of(&case, &question(&case));
+    let leading = LeadingOffer::new(&case, &recommendation_key(&case));
     let ranking = rank(&case, &screened.survivors, ITEMS_MAX, leading.lead);
-    let ghost = decision.ghost.as_ref().and_then(|id| playbook.offer_ix(id));
+    let ghost = decision.counterfactual.as_ref().and_then(|id| playbook.offer_ix(id));
     let selection = Selection {
         lead: ranking.lead,
         list: ranking.list.clone(),
         withheld: Withholding::default(),
-        ghost,
-        may_be_shown: ranking.may_be_shown,
-        any: ranking.any,
+        counterfactual: ghost,
+        candidate_count: ranking.candidate_count,
+        sampled_ix: ranking.sampled_ix,
     };
     let choice = choose(&case, &leading, &selection, ghost, moment);
     let waits_until = decision.withheld.iter().find(|one| &*one.code == best_hour::CODE);
     let waits_until = waits_until.and_then(|one| one.next_free_at);
-    let silence = central::silence_of(&decision).filter(|reason| *reason != ExclusionReason::NegativeEffect);
+    let silence =
+        central::silence_reason(&decision).filter(|reason| *reason != ExclusionReason::NegativeEffect);
     let why_not_shown = |one: &ScoredOffer| match waits_until {
         Some(until) if choice.list.iter().any(|it| it.scored.ix == one.ix) => {
             ExclusionReason::BestHour(until)
@@ -172,14 +173,14 @@ pub(crate) fn explain(
         _ if silence.is_none() && incremental::is_harmful(&case, one) => ExclusionReason::NegativeEffect,
         _ => silence.unwrap_or(ExclusionReason::Outranked),
     };
-    let leads = |ix: usize| leading.told.is_some() && ranking.lead.is_some_and(|lead| lead.ix == ix);
+    let leads = |ix: usize| leading.presented.is_some() && ranking.lead.is_some_and(|lead| lead.ix == ix);
     let place = |ix: usize| decision.items.iter().find(|item| item.offer == playbook.offers[ix].id);
     let mut fates: Vec<Fate> = Vec::with_capacity(playbook.offers.len());
-    for (ix, reason) in screened.dropped.iter().chain(&ranking.worthless).filter(|(ix, _)| !leads(*ix)) {
+    for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored).filter(|(ix, _)| !leads(*ix)) {
         fates.push(dropped(&case, *ix, *reason));
     }
     let scored = ranking.lead.iter().chain(&ranking.list).map(|one| (one, why_not_shown(one)));
-    for (one, reason) in scored.chain(ranking.beaten.iter().map(|(one, reason)| (one, *reason))) {
+    for (one, reason) in scored.chain(ranking.unlisted.iter().map(|(one, reason)| (one, *reason))) {
         let fate = dropped(&case, one.ix, reason);
         let score = Some(score(&case, one));
         fates.push(match place(one.ix) {
@@ -202,10 +203,10 @@ pub(crate) fn explain(
     Explanation { decision, models, replay_matches, grounds: grounds(&case), fallback: None, fates }
 }
 
-fn models(case: &Case<'_>, moment: &Moment) -> Vec<String> {
+fn models(case: &Case<'_>, moment: &DecisionEnv) -> Vec<String> {
     let evidence = moment.priors.evidence().map(|id| format!("evidence:{id}"));
     let learned = moment.priors.learned_name().map(|name| format!("interactions:{name}"));
-    let policy = moment.priors.central().filter(|_| central::is_asked(case)).map(|_| "central-1".to_owned());
+    let policy = moment.priors.central().filter(|_| central::applies(case)).map(|_| "central-1".to_owned());
     let effects = moment.priors.effects().map(|_| "incremental-1".to_owned());
     std::iter::once(case.model().id()).chain(evidence).chain(learned).chain(effects).chain(policy).collect()
 }

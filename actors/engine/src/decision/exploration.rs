@@ -63,7 +63,7 @@ impl Draw {
                 if arms::explores(decision_id, *share)
                     && arms::uniform_exploration_sample(decision_id) < ANY_SHARE =>
             {
-                selection.any
+                selection.sampled_ix
             }
             _ => None,
         }

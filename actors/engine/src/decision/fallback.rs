@@ -7,12 +7,13 @@ use crate::customer::Customer;
 use crate::decision::arbitration::Lead;
 use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
+use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
 use crate::decision::presented::present_again;
 use crate::decision::protection::is_service;
-use crate::decision::voice::Voice;
 use crate::decision::{
-    Arm, Decision, Item, LeadingOffer, ListedOffer, Moment, Withheld, ends_at, lineage, question,
+    Arm, Decision, DecisionEnv, Item, LeadingOffer, ListedOffer, Withheld, ends_at, lineage,
+    recommendation_key,
 };
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
@@ -34,13 +35,13 @@ pub fn decide_without_turn(
     saved: Option<&Customer>,
     playbook: &Playbook,
     request: &DecisionRequest,
-    moment: &Moment,
+    moment: &DecisionEnv,
 ) -> Decision {
     let stranger = Customer::new(id);
     let case = Case::new(saved.unwrap_or(&stranger), playbook, request, moment);
     let leading = find_presented(&case);
     let told = leading.as_ref().and_then(|leading| leading.repeated);
-    let kept = leading.as_ref().and_then(|leading| leading.told);
+    let kept = leading.as_ref().and_then(|leading| leading.presented);
     let is_considered = |offer: &Offer| {
         let is_reported = told.is_some_and(|told| told.offer == offer.id);
         let is_help = is_service(&offer.purpose) && offer.price_plan().is_none();
@@ -91,11 +92,11 @@ pub fn decide_without_turn(
         withheld: if passed_over > 0 { vec![withheld] } else { Vec::new() },
         next_free_at: None,
         lineage: repeated.map(|told| lineage(&case, told, kept)),
-        ghost: None,
+        counterfactual: None,
         line: request.line.clone(),
         experiment: None,
         pinned: None,
-        held: Vec::new(),
+        holds: Vec::new(),
     }
 }
 
@@ -105,7 +106,7 @@ fn find_presented<'a>(case: &Case<'a>) -> Option<LeadingOffer<'a>> {
     if case.facts.request.direction == Direction::Outbound {
         return None;
     }
-    let leading = LeadingOffer::of(case, &question(case));
+    let leading = LeadingOffer::new(case, &recommendation_key(case));
     let told = leading.repeated?;
     let offer = case.facts.playbook.offer(&told.offer)?;
     (told.plan.is_some() || offer.price_plan().is_none()).then_some(leading)

@@ -1,6 +1,6 @@
 //! Applies a placeholder's filters to its value. For their syntax, see [`playbook::placeholder`].
 
-use crate::decision::voice::Voice;
+use crate::decision::localiser::Voice;
 use playbook::locale::{DAY_DIRECTIVES, has_only_directives};
 use playbook::placeholder::{Filter, Placeholder};
 use playbook::{Timestamp, Value};

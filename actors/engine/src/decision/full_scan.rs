@@ -3,7 +3,7 @@
 //! It produces explanations and is the test oracle for the kernel. Its cost grows with the catalogue.
 
 use crate::decision::arbitration::{
-    Lead, Ranking, ScoredOffer, active_weights, any_of, arrange, by_priority, score,
+    Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, sample_candidate, score,
 };
 use crate::decision::incremental::rescored;
 use crate::decision::offer_checks::Case;
@@ -24,14 +24,21 @@ impl Ranker for FullScan {
         let screened = screen_all(case);
         let ranking = rank(case, &screened.survivors, ITEMS_MAX, lead);
         let mut withheld = Withholding::default();
-        for (ix, reason) in screened.dropped.iter().chain(&ranking.worthless) {
+        for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored) {
             withheld.note(case, &case.facts.playbook.offers[*ix], *reason, 1);
         }
-        for (one, reason) in ranking.beaten.iter().filter(|(_, reason)| reason.is_reported()) {
+        for (one, reason) in ranking.unlisted.iter().filter(|(_, reason)| reason.is_reported()) {
             withheld.note(case, &case.facts.playbook.offers[one.ix], *reason, 1);
         }
-        let Ranking { lead, list, may_be_shown, any, .. } = ranking;
-        Selection { lead, list, withheld, ghost: ghost(case, &screened), may_be_shown, any }
+        let Ranking { lead, list, candidate_count, sampled_ix, .. } = ranking;
+        Selection {
+            lead,
+            list,
+            withheld,
+            counterfactual: ghost(case, &screened),
+            candidate_count,
+            sampled_ix,
+        }
     }
 
     fn contributions(&self, case: &Case<'_>, offer_ix: usize, mut each: impl FnMut(TagNumber, f64)) {
@@ -83,7 +90,7 @@ pub(crate) fn rank(case: &Case<'_>, survivors: &[usize], limit: usize, lead: Opt
         }
     }
     let may_be_shown = scored.len();
-    let any = any_of(case, may_be_shown).map(|place| scored[place].ix);
+    let any = sample_candidate(case, may_be_shown).map(|place| scored[place].ix);
     scored.shared_sort_by(|a, b| by_priority(case, a, b));
     let again = |one: &ScoredOffer| match case.learned() {
         Some(model) => {
@@ -92,7 +99,12 @@ pub(crate) fn rank(case: &Case<'_>, survivors: &[usize], limit: usize, lead: Opt
         }
         None => rescored(case, *one),
     };
-    Ranking { worthless, may_be_shown, any, ..arrange(case, scored, limit, lead, again) }
+    Ranking {
+        unscored: worthless,
+        candidate_count: may_be_shown,
+        sampled_ix: any,
+        ..arrange(case, scored, limit, lead, again)
+    }
 }
 
 /// For a control group: the offer the customer would have got.

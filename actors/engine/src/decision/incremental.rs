@@ -13,7 +13,7 @@ use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::trial::Trial;
 use crate::decision::{
-    Arm, Choice, LeadingOffer, ListedOffer, Moment, Ranker, Revision, Selection, explore_or_choose,
+    Arm, Choice, DecisionEnv, LeadingOffer, ListedOffer, Ranker, Revision, Selection, explore_or_choose,
 };
 use playbook::arms;
 use playbook::base::decision_request::Direction;
@@ -60,13 +60,13 @@ pub(super) fn choose_and_steer(
     case: &Case<'_>,
     leading: &LeadingOffer<'_>,
     selection: &mut Selection,
-    moment: &Moment,
+    moment: &DecisionEnv,
     way: &mut impl Ranker,
 ) -> Steered {
     let of_policy = central::steer(case, selection, moment);
     let mut choice = explore_or_choose(case, leading, selection, moment, way);
     if case.facts.playbook.objective.window_ms().is_none() {
-        choice.follow(of_policy.unwrap_or(Steering::Speaks(1.0)), &mut selection.withheld);
+        choice.apply_steering(of_policy.unwrap_or(Steering::Send(1.0)), &mut selection.withheld);
         return Steered { choice, is_silent: matches!(of_policy, Some(Steering::Silent(..))), trial: None };
     }
     let Some(first) = choice.list.first().map(|one| one.scored) else {
@@ -85,14 +85,14 @@ pub(super) fn choose_and_steer(
             silence(case, selection, reason);
             choice = explore_or_choose(case, leading, selection, moment, way);
         }
-        Some(speaks) => choice.follow(speaks, &mut selection.withheld),
+        Some(speaks) => choice.apply_steering(speaks, &mut selection.withheld),
         None => {}
     }
     // A harmful offer that is first stands, or is explored.
     let (before, mut is_first) = (choice.list.len(), !is_silent);
     choice.list.retain(|one| std::mem::take(&mut is_first) || !is_harmful(case, &one.scored));
     selection.withheld.record_lasting(ExclusionReason::NegativeEffect, before - choice.list.len());
-    let trial = steering.and_then(|(Steering::Speaks(probability) | Steering::Silent(_, probability))| {
+    let trial = steering.and_then(|(Steering::Send(probability) | Steering::Silent(_, probability))| {
         Some(Trial::new(governed(case, &first)?, &first, probability, !is_silent))
     });
     Steered { choice, is_silent, trial }
@@ -122,7 +122,7 @@ fn steering(
         (true, true) => (contrary_share(case), ExclusionReason::NegativeEffect),
     };
     Some(match is_sampled(case, Some(governed(case, first)?), probability) {
-        true => Steering::Speaks(probability),
+        true => Steering::Send(probability),
         false => Steering::Silent(reason, probability),
     })
 }
@@ -133,12 +133,12 @@ fn steering_of_revision_0(case: &Case<'_>, best: &ScoredOffer) -> Option<Steerin
     let share = contrary_share(case);
     let withheld = (share - (1.0 - marketing.treated_share())).max(0.0);
     Some(match is_harmful(case, best) {
-        true if is_sampled(case, None, share) => Steering::Speaks(share),
+        true if is_sampled(case, None, share) => Steering::Send(share),
         true => Steering::Silent(ExclusionReason::NegativeEffect, share),
         false if is_sampled(case, None, withheld) => {
             Steering::Silent(ExclusionReason::SilenceTried, 1.0 - withheld)
         }
-        false => Steering::Speaks(1.0 - withheld),
+        false => Steering::Send(1.0 - withheld),
     })
 }
 
@@ -149,14 +149,14 @@ fn explore_under_nothing(
     choice: &mut Choice,
     way: &mut impl Ranker,
 ) -> Option<Trial> {
-    let any = &case.facts.playbook.offers[selection.any.filter(|_| case.revision >= Revision::R1)?];
+    let any = &case.facts.playbook.offers[selection.sampled_ix.filter(|_| case.revision >= Revision::R1)?];
     let scored = way.select(case, Some(Lead::Chosen(&any.id))).lead?;
     let probability = contrary_share(case);
     let is_treated = is_sampled(case, Some(governed(case, &scored)?), probability);
     if is_treated {
         choice
             .list
-            .push(ListedOffer { scored, shown_probability: probability / selection.may_be_shown as f64 });
+            .push(ListedOffer { scored, shown_probability: probability / selection.candidate_count as f64 });
         choice.arm = if choice.arm == Arm::Control { Arm::Control } else { Arm::Test };
     }
     Some(Trial::new(any, &scored, probability, is_treated))
@@ -189,7 +189,7 @@ fn silence(case: &Case<'_>, selection: &mut Selection, reason: ExclusionReason) 
     selection.list.retain(|one| governed(case, one).is_none());
     // At least an offer that was explored from beyond the list.
     selection.withheld.record_lasting(reason, (before - selection.list.len()).max(1));
-    (selection.may_be_shown, selection.any) = (selection.list.len(), None);
+    (selection.candidate_count, selection.sampled_ix) = (selection.list.len(), None);
 }
 
 /// The offer, unless it is exempt.

@@ -1,9 +1,9 @@
 //! Renders a decision's items in the customer's language.
 
 use crate::customer::plans::PlanTerms;
-use crate::decision::answer::Item;
+use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
-use crate::decision::voice::Voice;
+use crate::decision::result::Item;
 use crate::decision::{ListedOffer, Ranker, incremental, price_plan, script};
 use playbook::base::decision_request::Direction;
 use playbook::base::value::Name;

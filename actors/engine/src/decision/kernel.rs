@@ -12,7 +12,7 @@ mod screen;
 mod sums;
 mod best;
 
-use crate::decision::arbitration::{Lead, ScoredOffer, any_of};
+use crate::decision::arbitration::{Lead, ScoredOffer, sample_candidate};
 use crate::decision::offer_checks::Case;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
@@ -161,7 +161,7 @@ impl Ranker for Kernel {
         best::drop_not_finite(case, index, scratch, &mut withheld);
         let mut survivors = std::mem::take(&mut scratch.survivors);
         let may_be_shown = survivors.len();
-        let any = any_of(case, may_be_shown).and_then(|place| survivors.iter().nth(place));
+        let any = sample_candidate(case, may_be_shown).and_then(|place| survivors.iter().nth(place));
         let any = any.map(|offer| offer as usize);
         let arranged = best::best(case, index, scratch, &mut survivors, ITEMS_MAX, lead, &mut withheld);
         scratch.survivors = survivors;
@@ -173,7 +173,14 @@ impl Ranker for Kernel {
             ghost.list.first().map(|best| best.ix)
         });
         let (lead, list) = (arranged.lead, arranged.list);
-        Selection { lead, list, withheld, ghost: ghost.flatten(), may_be_shown, any }
+        Selection {
+            lead,
+            list,
+            withheld,
+            counterfactual: ghost.flatten(),
+            candidate_count: may_be_shown,
+            sampled_ix: any,
+        }
     }
 
     fn contributions(&self, case: &Case<'_>, offer_ix: usize, mut each: impl FnMut(TagNumber, f64)) {

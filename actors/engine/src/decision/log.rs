@@ -8,14 +8,14 @@ pub use frames::Frame;
 
 use crate::customer::Customer;
 use crate::customer::contact_history::{CapSummary, ContactSummary};
-use crate::decision::answer::Lineage;
 use crate::decision::blocklists::AddressCheck;
 use crate::decision::explanation::{Explanation, explain};
 use crate::decision::offer_checks::Case;
 use crate::decision::open_experiment::stopped;
+use crate::decision::result::Lineage;
 use crate::decision::totals::{UnitsLeft, is_total};
 use crate::decision::trial::Trial;
-use crate::decision::{CapUse, Decision, Item, Moment, Revision, central, decide};
+use crate::decision::{CapUse, Decision, DecisionEnv, Item, Revision, central, decide};
 use learning::PriorTable;
 use learning::active::Active;
 use playbook::Playbook;
@@ -171,7 +171,7 @@ impl LoggedDecision {
         id: &CustomerId,
         playbook: &Playbook,
         priors: &Arc<PriorTable>,
-    ) -> Result<(Customer, Moment), Unreadable> {
+    ) -> Result<(Customer, DecisionEnv), Unreadable> {
         let mut left = self.left.clone();
         // Earlier releases excluded the members of any holdout from all experiments.
         if self.decision.experiment.is_none()
@@ -180,13 +180,13 @@ impl LoggedDecision {
         {
             left.extend(playbook.experiments.iter().map(stopped));
         }
-        let moment = Moment {
+        let moment = DecisionEnv {
             now: self.decision.at,
             decision_id: self.decision.decision_id.clone(),
             learning_since: self.learning_since,
-            left,
+            units_left: left,
             priors: Arc::clone(priors),
-            holds: Arc::new(Holds::of(self.decision.held.clone())),
+            holds: Arc::new(Holds::of(self.decision.holds.clone())),
             address: self.address.clone(),
             revision: Revision(self.revision),
         };
@@ -235,8 +235,8 @@ pub(crate) fn found_in_contacts(case: &Case<'_>, lineage: Option<&Lineage>) -> O
     Some(ContactSummary {
         caps: counted.map(|(_, used)| finding(used)).collect(),
         off_limits: case.off_limits,
-        presented: lineage.and_then(|lineage| lineage.told.clone()),
+        presented: lineage.and_then(|lineage| lineage.last_presented.clone()),
         accepted: contacts.accepted_offers().into_iter().cloned().collect(),
-        pressure: central::is_asked(case).then(|| central::pressure(case)),
+        pressure: central::applies(case).then(|| central::pressure(case)),
     })
 }

@@ -7,20 +7,22 @@ use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::overrides::{Override, OverrideAction};
 use crate::decision::arbitration::includes;
-use crate::decision::blocklists::{AddressCheck, AddressObstacle};
-use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use, is_capped};
+use crate::decision::blocklists::{AddressCheck, AddressExclusion};
+use crate::decision::contact_policy::{
+    RequestedSlot, SendingSpan, cap_use, is_capped, protective_rule_applies,
+};
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::{Marketing, withholding_run};
 use crate::decision::holds::marks_of_offer;
+use crate::decision::localiser::Voice;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
 use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
 use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, total_use, units_of};
-use crate::decision::voice::Voice;
 use crate::decision::windows::{quiet_until, quiet_until_all};
-use crate::decision::{Basis, CapUse, Moment, QuietHold, Revision, extras, open_experiment, trigger};
+use crate::decision::{Basis, CapUse, DecisionEnv, QuietHold, Revision, extras, open_experiment, trigger};
 use jiff::tz::TimeZone;
 use learning::PriorTable;
 use learning::offer_model::CustomerFeatures;
@@ -97,7 +99,7 @@ impl<'a> Case<'a> {
         customer: &'a Customer,
         playbook: &'a Playbook,
         request: &'a DecisionRequest,
-        moment: &Moment,
+        moment: &DecisionEnv,
     ) -> Case<'a> {
         let now = moment.now;
         let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
@@ -111,15 +113,19 @@ impl<'a> Case<'a> {
         let sending =
             SendingSpan { from: now, until: now.plus_ms(if outbound { CONTACT_LIVES_MS } else { 1 }) };
         let zone = customer.zone(playbook, now);
-        let slot =
-            RequestedSlot { sending, line: request.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
+        let slot = RequestedSlot {
+            sending,
+            line: request.line.as_ref(),
+            zone: &zone,
+            vocabulary: &playbook.vocabulary,
+        };
         let binding = |cap: &&Cap| outbound || cap.counts != CountedContacts::Reserved;
         let binding: Vec<&Cap> = playbook.caps.iter().filter(binding).collect();
         let totals = binding.iter().filter(|cap| is_total(cap));
         let units: Vec<(&Cap, Vec<Unit>)> =
             totals.map(|cap| (*cap, units_of(cap, customer, sending, &playbook.tenant.zone))).collect();
         let use_of = |cap: &Cap| match units.iter().find(|(total, _)| std::ptr::eq(*total, cap)) {
-            Some((_, units)) => total_use(cap, units, &moment.left),
+            Some((_, units)) => total_use(cap, units, &moment.units_left),
             None => cap_use(cap, &customer.contacts, slot),
         };
         let caps = binding.iter().map(|cap| (*cap, use_of(cap))).collect();
@@ -151,7 +157,7 @@ impl<'a> Case<'a> {
             (has_source && customer.address(&request.channel, playbook, now).is_none())
                 .then_some(AddressCheck::Missing)
         };
-        let dealt = open_experiment::assign(&facts, &moment.left);
+        let dealt = open_experiment::assign(&facts, &moment.units_left);
         let case = Case {
             address: moment.address.clone().filter(|_| outbound).or_else(lacks_address),
             facts,
@@ -160,7 +166,7 @@ impl<'a> Case<'a> {
             holdout,
             dealt,
             budget_phase: dealt
-                .map_or(1, |dealt| open_experiment::budget_phase(dealt.experiment, &moment.left)),
+                .map_or(1, |dealt| open_experiment::budget_phase(dealt.experiment, &moment.units_left)),
             is_in_control: playbook.holdouts.iter().any(|one| is_in(one, customer.id())),
             pins,
             blocks,
@@ -170,7 +176,7 @@ impl<'a> Case<'a> {
             off_limits: outbound.then(|| off_limits_until(playbook, &customer.contacts, now)).flatten(),
             pauses: pauses_on(playbook, &known).collect(),
             caps,
-            has_contact_room: !moment.left.iter().any(|told| *told.name == *CONTACT_CAPACITY),
+            has_contact_room: !moment.units_left.iter().any(|told| *told.name == *CONTACT_CAPACITY),
             units,
             quiet,
             consents: RefCell::default(),
@@ -334,8 +340,8 @@ impl<'a> Case<'a> {
     }
 
     /// What keeps the offer from the customer's address. Reads of the offer its purpose.
-    pub fn address_obstacle(&self, offer: &Offer) -> Option<AddressObstacle> {
-        self.address.as_ref()?.obstacle(&self.facts.request.channel, &offer.purpose, self.facts.playbook)
+    pub fn address_obstacle(&self, offer: &Offer) -> Option<AddressExclusion> {
+        self.address.as_ref()?.exclusion(&self.facts.request.channel, &offer.purpose, self.facts.playbook)
     }
 
     /// Whether the question is about the offer. Reads of the offer its id and use case, by which no class is made.
@@ -384,8 +390,9 @@ impl<'a> Case<'a> {
     /// How far each cap is used that is about this offer.
     pub fn caps_about<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = &'b CapUse> + use<'a, 'b> {
         let facts = self.facts.with(offer);
-        let about =
-            move |(cap, _): &&(&Cap, CapUse)| is_capped(&offer.purpose) && binds(&cap.matches, &facts);
+        let about = move |(cap, _): &&(&Cap, CapUse)| {
+            is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &facts)
+        };
         self.caps.iter().filter(about).map(|(_, used)| used)
     }
 
@@ -463,7 +470,9 @@ impl<'a> Case<'a> {
         let is_sent = self.facts.request.direction == Direction::Outbound;
         let facts = self.facts.with(offer);
         let counts = |(cap, _): &(&Cap, CapUse)| {
-            cap.counts == CountedContacts::Shown && is_capped(&offer.purpose) && binds(&cap.matches, &facts)
+            cap.counts == CountedContacts::Shown
+                && is_capped(&offer.purpose)
+                && protective_rule_applies(&cap.matches, &facts)
         };
         !self.has_contact_room && (is_sent || self.caps.iter().any(counts))
     }
@@ -528,7 +537,9 @@ impl<'a> Case<'a> {
         let facts = self.facts.with(offer);
         let about = move |ix: &usize| {
             let (cap, used) = &self.caps[*ix];
-            used.used >= used.limit && is_capped(&offer.purpose) && binds(&cap.matches, &facts)
+            used.used >= used.limit
+                && is_capped(&offer.purpose)
+                && protective_rule_applies(&cap.matches, &facts)
         };
         (0..self.caps.len()).filter(about)
     }
@@ -543,7 +554,9 @@ impl<'a> Case<'a> {
         let is_full =
             |cap: &Cap| self.caps.iter().any(|(_, used)| used.id == cap.id && used.used >= used.limit);
         let about = self.units.iter().filter(|(cap, _)| {
-            cap.counts != CountedContacts::Accepted && binds(&cap.matches, &facts) && !is_full(cap)
+            cap.counts != CountedContacts::Accepted
+                && protective_rule_applies(&cap.matches, &facts)
+                && !is_full(cap)
         });
         let taking = |cap: &Cap, unit: &Unit| TakenUnit { unit: unit.clone(), limit: cap.limit };
         let channel = &self.facts.request.channel;
@@ -560,7 +573,7 @@ impl<'a> Case<'a> {
     /// When the quiet time for this offer ends; `None` when it is not quiet for it.
     pub fn quiet_for(&self, offer: &Offer) -> Option<Timestamp> {
         let facts = self.facts.with(offer);
-        let is_on = self.quiet.iter().any(|(hours, _)| binds(&hours.matches, &facts));
+        let is_on = self.quiet.iter().any(|(hours, _)| protective_rule_applies(&hours.matches, &facts));
         if is_on { self.rests_until(offer, self.facts.now) } else { None }
     }
 
@@ -570,7 +583,7 @@ impl<'a> Case<'a> {
             return None;
         }
         let facts = self.facts.with(offer);
-        let is_bound = |hours: &&QuietHours| binds(&hours.matches, &facts);
+        let is_bound = |hours: &&QuietHours| protective_rule_applies(&hours.matches, &facts);
         let bound: Vec<&QuietHours> = self.facts.playbook.quiet_hours.iter().filter(is_bound).collect();
         quiet_until_all(&bound, at, &self.zone)
     }
@@ -583,7 +596,8 @@ impl<'a> Case<'a> {
         let of_offer = |offer: &Offer| {
             self.valid(offer).and_then(|()| self.passes_choice(offer)).ok()?;
             let facts = self.facts.with(offer);
-            let bound = self.quiet.iter().filter(|(hours, _)| binds(&hours.matches, &facts));
+            let bound =
+                self.quiet.iter().filter(|(hours, _)| protective_rule_applies(&hours.matches, &facts));
             let (hours, until) = bound.max_by_key(|(_, until)| *until)?;
             let until = self.rests_until(offer, self.facts.now).unwrap_or(*until);
             Some(QuietHold { on_hit: hours.on_hit, until, expire_ms: hours.expire_ms })

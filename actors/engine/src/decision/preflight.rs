@@ -3,14 +3,14 @@
 //! Counts customers one at a time, then reports likely problems. A pure function of customers, playbook and time.
 
 use crate::customer::Customer;
-use crate::decision::arbitration::value_by;
-use crate::decision::calendar::{CalendarMeeting, CalendarMeetings};
+use crate::decision::arbitration::value_from_inputs;
+use crate::decision::calendar::{CalendarOverlap, CalendarOverlaps};
 use crate::decision::context::CaseFacts;
 use crate::decision::coverage::{Coverage, CoverageReport};
 use crate::decision::protection::is_service;
 use crate::decision::reach::{OfferReach, Outlook, moment, request_for, sending_channels};
 use crate::decision::reason::ExclusionReason;
-use crate::decision::{Basis, Moment, Revision, decide, extras, relations};
+use crate::decision::{Basis, DecisionEnv, Revision, decide, extras, relations};
 use learning::active::Active;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
@@ -33,7 +33,7 @@ pub struct Preflight {
     counts: Vec<OfferCount>,
     /// Places of the offers that the rules let the last customer have.
     fitting: Vec<usize>,
-    meetings: CalendarMeetings,
+    meetings: CalendarOverlaps,
     coverage: Coverage,
     limits: PreflightLimits,
     /// When it was last looked.
@@ -89,7 +89,7 @@ pub struct Report {
     /// Every offer, by id.
     pub offers: Vec<(Name, OfferCount)>,
     /// What exclusive entries of the calendar take from others, by people.
-    pub meetings: Vec<CalendarMeeting>,
+    pub meetings: Vec<CalendarOverlap>,
     /// Who is left out.
     pub coverage: CoverageReport,
     /// What looks wrong, the gravest first.
@@ -134,7 +134,7 @@ impl Preflight {
     pub fn new(active: Active) -> Self {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
-        let meetings = CalendarMeetings::of(&active.playbook);
+        let meetings = CalendarOverlaps::new(&active.playbook);
         Preflight {
             active: Active::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
             coverage: Coverage::new(active, &channels),
@@ -184,7 +184,7 @@ impl Preflight {
             }
             count.audience += u64::from(fits.is_ok());
             let is_no_number = match fits {
-                Ok(()) => value_by(&facts, offer) == Err(ExclusionReason::NotFinite),
+                Ok(()) => value_from_inputs(&facts, offer) == Err(ExclusionReason::NotFinite),
                 Err(reason) => reason == ExclusionReason::PlanNotFinite,
             };
             count.not_finite += u64::from(is_no_number);
@@ -225,8 +225,8 @@ impl Preflight {
     /// Decides for the customer in every channel. Answers how many decisions that were.
     pub fn decide(&mut self, customer: &Customer, now: Timestamp) -> u64 {
         for channel in &self.channels {
-            let moment = Moment {
-                left: Vec::new(),
+            let moment = DecisionEnv {
+                units_left: Vec::new(),
                 now,
                 decision_id: format!("preflight-{}", self.decisions),
                 learning_since: self.active.learning_since,

@@ -5,16 +5,16 @@
 
 use crate::customer::Customer;
 use crate::customer::recommendations::PresentedOffer;
-use crate::decision::answer::Item;
 use crate::decision::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::context::CaseFacts;
 use crate::decision::incremental::rescored;
+use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::PropensityModel;
 use crate::decision::protection::is_service;
 use crate::decision::relations;
+use crate::decision::result::Item;
 use crate::decision::totals::is_total;
-use crate::decision::voice::Voice;
 use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::layers::Layer;

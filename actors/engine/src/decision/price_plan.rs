@@ -4,7 +4,7 @@
 //! [`crate::customer::plans`].
 
 use crate::customer::plans::PlanTerms;
-use crate::decision::arbitration::knows_all;
+use crate::decision::arbitration::has_all_inputs;
 use crate::decision::context::CaseFacts;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::timestamp::Timestamp;
@@ -67,7 +67,7 @@ pub fn refusal_words(plan: &PricePlan, reason: ExclusionReason, facts: &CaseFact
 }
 
 fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason> {
-    formula.value(facts).ok_or_else(|| match knows_all(formula, facts) {
+    formula.value(facts).ok_or_else(|| match has_all_inputs(formula, facts) {
         true => ExclusionReason::PlanNotFinite,
         false => ExclusionReason::PlanUnknown,
     })

@@ -5,16 +5,16 @@
 
 use crate::customer::Customer;
 use crate::decision::arbitration::value;
-use crate::decision::contact_policy::{binds, is_capped};
+use crate::decision::contact_policy::{is_capped, protective_rule_applies};
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::Marketing;
-use crate::decision::obstacle::main_reason;
+use crate::decision::main_reason::main_reason;
 use crate::decision::offer_checks::Case;
 use crate::decision::preflight::rules_let_through;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
-use crate::decision::{Basis, Moment, Revision, decide, presented};
+use crate::decision::{Basis, DecisionEnv, Revision, decide, presented};
 use crate::links::parts_sent;
 use learning::active::Active;
 use playbook::Playbook;
@@ -135,7 +135,7 @@ impl OfferReach {
 /// Evaluates offers one at a time for a customer and a request.
 pub(crate) struct Outlook<'a> {
     pub case: Case<'a>,
-    moment: &'a Moment,
+    moment: &'a DecisionEnv,
     /// As if every use case had reached everybody; made when an offer asks for it.
     rolled_out: OnceCell<Case<'a>>,
     /// The presented offer that leads, regardless of why it was chosen.
@@ -147,7 +147,7 @@ impl<'a> Outlook<'a> {
         customer: &'a Customer,
         playbook: &'a Playbook,
         request: &'a DecisionRequest,
-        moment: &'a Moment,
+        moment: &'a DecisionEnv,
     ) -> Self {
         let case = Case::new(customer, playbook, request, moment);
         let told = presented::find_leading(&case).map(|(_, told)| told.ix);
@@ -224,13 +224,13 @@ pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbo
     let customer = &Customer::new(&CustomerId::new("anybody").expect("a valid id"));
     let request = &request_for(Name::clone(channel));
     let facts = CaseFacts { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
-    is_capped(&offer.purpose) && binds(&cap.matches, &facts)
+    is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &facts)
 }
 
 /// The moment of a decision that nobody takes.
-pub(crate) fn moment(active: &Active, now: Timestamp) -> Moment {
-    Moment {
-        left: Vec::new(),
+pub(crate) fn moment(active: &Active, now: Timestamp) -> DecisionEnv {
+    DecisionEnv {
+        units_left: Vec::new(),
         now,
         decision_id: "reach".to_owned(),
         learning_since: active.learning_since,

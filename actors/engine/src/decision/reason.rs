@@ -1,6 +1,6 @@
 //! The reasons for excluding an offer, and their codes.
 
-use crate::decision::blocklists::AddressObstacle;
+use crate::decision::blocklists::AddressExclusion;
 use crate::decision::explanation::DecisionStage;
 use crate::decision::{best_hour, holds};
 use playbook::base::timestamp::Timestamp;
@@ -37,7 +37,7 @@ pub enum ExclusionReason {
     /// The customer has not consented.
     NoConsent,
     /// It can't go to the customer's address.
-    Address(AddressObstacle),
+    Address(AddressExclusion),
     /// Another campaign has the customer to itself.
     Calendar,
     /// Another campaign has just contacted the customer.

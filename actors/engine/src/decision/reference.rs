@@ -5,7 +5,7 @@
 use crate::customer::Customer;
 use crate::decision::kernel::Kernel;
 use crate::decision::offer_checks::Case;
-use crate::decision::{Moment, Ranker};
+use crate::decision::{DecisionEnv, Ranker};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::DecisionRequest;
@@ -26,7 +26,7 @@ pub(crate) fn best_offer<'p>(
     history: History,
     playbook: &'p Playbook,
     request: &DecisionRequest,
-    moment: &Moment,
+    moment: &DecisionEnv,
 ) -> Option<&'p Offer> {
     let best = |case: Case<'_>| {
         Kernel::in_this_thread()
@@ -54,7 +54,7 @@ pub(crate) fn best_priority(
     customer: &Customer,
     playbook: &Playbook,
     request: &DecisionRequest,
-    moment: &Moment,
+    moment: &DecisionEnv,
 ) -> Option<f64> {
     let case = Case::new(customer, playbook, request, moment).unassigned();
     Kernel::in_this_thread().select(&case, None).list.first().map(|best| best.priority.max(0.0))
@@ -66,7 +66,7 @@ pub(crate) fn eligible_offers<'p>(
     customer: &Customer,
     playbook: &'p Playbook,
     request: &DecisionRequest,
-    moment: &Moment,
+    moment: &DecisionEnv,
 ) -> Vec<&'p Offer> {
     let case = Case::new(customer, playbook, request, moment).consenting_to(opted_out_of(customer));
     let is_eligible = |ix: &usize| {

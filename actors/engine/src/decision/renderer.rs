@@ -2,8 +2,8 @@
 
 use crate::decision::context::CaseFacts;
 use crate::decision::filters::{Operand, apply_filters};
-use crate::decision::voice::{Localised, Voice};
-use crate::decision::wording::{GapPolicy, Input, RenderError, fill_content, fill_text};
+use crate::decision::localiser::{Localised, Voice};
+use crate::decision::template::{GapPolicy, Input, RenderError, fill_content, fill_text};
 use crate::large_content;
 use crate::links::UNSIGNED_LINK;
 use playbook::conditions::Conditions;

@@ -1,8 +1,8 @@
 //! The contact that an outbound decision takes, and the units of totals with it.
 
 use crate::customer::contact_history::{Contact, Reservation};
-use crate::decision::answer::Decision;
 use crate::decision::offer_checks::Case;
+use crate::decision::result::Decision;
 use crate::decision::totals::{TakenUnit, is_total};
 use crate::decision::{ListedOffer, contact_policy, ends_at};
 use playbook::base::decision_request::Direction;
@@ -29,7 +29,7 @@ pub(crate) fn reserve(
         let offer = &playbook.offers[listed.scored.ix];
         let lives_until = decision.at.plus_ms(CONTACT_LIVES_MS);
         let facts = case.facts.with(offer);
-        let matching = |cap: &&Cap| contact_policy::binds(&cap.matches, &facts);
+        let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &facts);
         let takes_slot = match outbound {
             true => item.rank == 1,
             false => contact_policy::is_capped(&offer.purpose) && counted.iter().any(&matching),

@@ -12,7 +12,7 @@ impl Revision {
     /// Release 0.3.
     pub const R2: Revision = Revision(2);
 
-    /// The revision of new decisions. Decision logic reads [`super::Moment::revision`] instead.
+    /// The revision of new decisions. Decision logic reads [`super::DecisionEnv::revision`] instead.
     #[inline]
     pub fn active() -> Revision {
         Revision::for_version(ClusterVersion::active())

@@ -1,14 +1,14 @@
 //! Renders agent scripts, channel content and the reasons behind a score.
 //!
-//! Texts are localised by `super::voice` and filled by `super::renderer`. A private tag is never named.
+//! Texts are localised by `super::localiser` and filled by `super::renderer`. A private tag is never named.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::filters::Operand;
+use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
 use crate::decision::renderer::{Rendered, Renderer};
 use crate::decision::targets::target_of;
-use crate::decision::voice::Voice;
-use crate::decision::wording::{GapPolicy, RenderError};
+use crate::decision::template::{GapPolicy, RenderError};
 use crate::decision::{PlanTerms, Ranker, ReasonText};
 use playbook::arms::AssignedArm;
 use playbook::base::value::{Name, Value};

@@ -13,7 +13,7 @@ use crate::decision::log::LoggedDecision;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
-use crate::decision::{DecisionEffects, LeadingOffer, Moment, Ranker, question};
+use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recommendation_key};
 use learning::uplift::TrialExample;
 use playbook::arms::{self, BUCKETS};
 use playbook::base::customer_id::CustomerId;
@@ -52,7 +52,7 @@ impl Trial {
         customer: &Customer,
         playbook: &Playbook,
         request: &DecisionRequest,
-        moment: &Moment,
+        moment: &DecisionEnv,
         decided: &DecisionEffects,
     ) -> Option<Trial> {
         let window_ms = playbook.objective.window_ms().filter(|_| request.delivery != Delivery::Later)?;
@@ -68,12 +68,13 @@ impl Trial {
                 is_only_marketing || run.is_some() && withholding_run(request, customer.id()).is_some();
             let case = (is_held_out && supplies_trials)
                 .then(|| Case::new(customer, playbook, request, moment).unassigned())?;
-            let (leading, mut way) = (LeadingOffer::of(&case, &question(&case)), Kernel::in_this_thread());
+            let (leading, mut way) =
+                (LeadingOffer::new(&case, &recommendation_key(&case)), Kernel::in_this_thread());
             let mut selection = way.select(&case, leading.lead);
             let trial = choose_and_steer(&case, &leading, &mut selection, moment, &mut way).trial?;
             Some(Trial { is_treated: false, ..trial })
         };
-        let mut trial = decided.randomised.clone().or_else(of_control)?;
+        let mut trial = decided.trial.clone().or_else(of_control)?;
         let marketing = Marketing::offer(playbook.offer(&trial.offer)?, playbook, moment.now);
         if is_only_marketing {
             trial.probability *= marketing.treated_share();

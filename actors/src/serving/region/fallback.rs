@@ -9,7 +9,7 @@ use engine::command::entry::StoredEntry;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
-use engine::decision::{Decision, Moment, Revision};
+use engine::decision::{Decision, DecisionEnv, Revision};
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
@@ -50,11 +50,11 @@ impl Region {
         let id_seed =
             format!("{}\n{number}\n{}\n{}", requested_id.as_str(), now.ms(), self.shared.ownership.node());
         let hash = xxhash_rust::xxh3::xxh3_128(id_seed.as_bytes());
-        let env = Moment {
+        let env = DecisionEnv {
             now,
             decision_id: format!("{FALLBACK_ID_PREFIX}{hash:032x}"),
             learning_since: active.learning_since,
-            left: Vec::new(),
+            units_left: Vec::new(),
             priors: active.priors,
             holds: active.holds,
             address: None,

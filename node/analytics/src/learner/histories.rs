@@ -173,7 +173,7 @@ impl Histories {
                 rows.extend(row.map(|row| (row, step.accepted.clone(), step.worth)));
             }
             let occasions = rows.into_iter().filter_map(move |((id, row), accepted, worth)| {
-                row.occasion(&id, &active, &accepted, worth).ok()?
+                row.policy_example(&id, &active, &accepted, worth).ok()?
             });
             let history: Vec<Occasion> = apart(|| occasions.collect()).await?;
             tags += history.iter().map(|one| one.known.len()).sum::<usize>();

@@ -11,7 +11,7 @@ use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::UnsentMessage;
 use crate::decision::holds::{self, marks_of_offer};
-use crate::decision::obstacle::main_reason;
+use crate::decision::main_reason::main_reason;
 use crate::decision::{Arm, DecisionEffects};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
 use playbook::base::origin::Origin;
@@ -126,7 +126,7 @@ impl Customer {
             let resume_at = turn.now.plus_ms(capped.after_ms);
             return (NextAttempt::Capped { resume_at }, Some("cap".into()));
         }
-        let quiet_hold = effects.rest.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+        let quiet_hold = effects.quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
         // Decide for this offer alone, because the decision's reasons cover all offers.
         let offer_filter = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
         let isolated = self

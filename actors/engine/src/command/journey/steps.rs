@@ -13,7 +13,7 @@ use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::OpenResponseWindow;
 use crate::customer::tags::TagWrite;
-use crate::decision::Moment;
+use crate::decision::DecisionEnv;
 use crate::decision::holdout::Marketing;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
@@ -423,7 +423,7 @@ impl Customer {
     /// Whether caps block the offer in every outbound channel.
     pub(super) fn is_capped(&self, offer: &Offer, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
-        let env = Moment { decision_id: String::new(), ..self.decision_env(turn) };
+        let env = DecisionEnv { decision_id: String::new(), ..self.decision_env(turn) };
         let is_full = |channel: &Name| {
             let request = outbound_request(channel);
             let cx = Case::new(self, playbook, &request, &env);

@@ -9,10 +9,10 @@ use crate::customer::Customer;
 use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::context::CaseFacts;
 use crate::decision::filters::Operand;
+use crate::decision::localiser::Voice;
 use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::renderer::Renderer;
-use crate::decision::voice::Voice;
-use crate::decision::wording::{GapPolicy, RenderError};
+use crate::decision::template::{GapPolicy, RenderError};
 use crate::decision::{Basis, Treatment};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -53,7 +53,10 @@ impl Customer {
         // The step's own text decides who gets a message, so that all arms reach the same customers.
         let arm_text = assignment.and_then(|assignment| renderer.content(arm_content(assignment.arm)?).ok());
         let rendered = arm_text.filter(|text| !text.content.is_blank()).unwrap_or(rendered);
-        Ok((rendered.reference.unwrap_or(rendered.content), assignment.as_ref().map(Treatment::of)))
+        Ok((
+            rendered.reference.unwrap_or(rendered.content),
+            assignment.as_ref().map(Treatment::from_assignment),
+        ))
     }
 
     /// Renders a step's message for a preview. There is no triggering event, so event fields are labelled but not reported as missing.

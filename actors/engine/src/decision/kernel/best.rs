@@ -6,7 +6,7 @@
 use super::Scratch;
 use super::sums::{ROWS_FETCHED, from_rows};
 use crate::decision::arbitration::{
-    Arrangement, Lead, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
+    Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
 };
 use crate::decision::incremental;
 use crate::decision::offer_checks::Case;
@@ -83,9 +83,9 @@ pub fn best<'a>(
     limit: usize,
     lead: Option<Lead<'_>>,
     withheld: &mut Withholding,
-) -> Arrangement<'a> {
+) -> RankedListBuilder<'a> {
     let weights = active_weights(case);
-    let mut arrangement = Arrangement::new(case, limit);
+    let mut arrangement = RankedListBuilder::new(case, limit);
     let leading = lead.and_then(|lead| match lead {
         Lead::Presented(one) => Some(one),
         Lead::Chosen(id) => {
@@ -94,7 +94,7 @@ pub fn best<'a>(
             one.ok().map(|one| again(case, index, scratch, &one))
         }
     });
-    if let Some(leading) = leading.filter(|leading| arrangement.lead_with(case, *leading)) {
+    if let Some(leading) = leading.filter(|leading| arrangement.try_set_lead(case, *leading)) {
         remaining.remove(leading.ix as u32);
     }
     let mut wanted = if case.rescores() { RESCORED_MAX } else { limit + SPARE };
@@ -124,7 +124,7 @@ pub fn best<'a>(
             }
             remaining.remove(one.ix as u32);
             let one = if place < rescored { *one } else { again(case, index, scratch, one) };
-            if let Some(reason) = arrangement.take(case, one).filter(|reason| reason.is_reported()) {
+            if let Some(reason) = arrangement.try_push(case, one).filter(|reason| reason.is_reported()) {
                 withheld.note(case, &case.facts.playbook.offers[one.ix], reason, 1);
             }
         }
@@ -238,7 +238,12 @@ fn shift(case: &Case<'_>, offer: &Offer) -> f32 {
 
 /// Takes out offers for which family or cap has no place left: no later one of theirs will get one. To say nothing needs no place,
 /// and ends the list.
-fn drop_blocked(case: &Case<'_>, index: &OfferIndex, arrangement: &Arrangement<'_>, remaining: &mut Bits) {
+fn drop_blocked(
+    case: &Case<'_>,
+    index: &OfferIndex,
+    arrangement: &RankedListBuilder<'_>,
+    remaining: &mut Bits,
+) {
     let offers = &case.facts.playbook.offers;
     let silences: SmallVec<[u32; 4]> =
         index.silences.iter().filter(|offer| remaining.contains(*offer)).collect();

@@ -5,7 +5,7 @@ use crate::command::Command;
 use crate::command::outcome::Turn;
 use crate::command::tags::TagPatch;
 use crate::customer::Customer;
-use crate::decision::{Moment, Revision, decide};
+use crate::decision::{DecisionEnv, Revision, decide};
 use compiler::compile::compile;
 use learning::active::Active;
 use playbook::Dictionary;
@@ -70,8 +70,8 @@ fn the_first_decision_sizes_the_memory_and_no_later_one_makes_it_grow() {
         let patch = TagPatch { source: "t".into(), as_of: Some(now), set, unset: vec![] };
         let turn = Turn { active: &active, now, before: &[], units_left: &[], addresses: None };
         assert!(round == 0 || customer.apply(&Command::PatchTags(patch), turn).changed || round % 41 == 0);
-        let moment = Moment {
-            left: Vec::new(),
+        let moment = DecisionEnv {
+            units_left: Vec::new(),
             now,
             decision_id: format!("d-{round}"),
             learning_since: now,

@@ -151,11 +151,11 @@ fn stable_part(logged: &LoggedDecision) -> LoggedDecision {
         withheld: Vec::new(),
         lineage: None,
         channel: decision.channel.clone(),
-        ghost: decision.ghost.clone(),
+        counterfactual: decision.counterfactual.clone(),
         line: decision.line.clone(),
         experiment: decision.experiment.clone(),
         pinned: decision.pinned.clone(),
-        held: decision.held.clone(),
+        holds: decision.holds.clone(),
         ..*decision
     };
     LoggedDecision {

@@ -56,7 +56,7 @@ async fn impression(
     let withheld = match &row.trial {
         Some(trial) => (!trial.is_treated).then_some(&trial.offer),
         None => decision
-            .ghost
+            .counterfactual
             .as_ref()
             .filter(|_| decision.items.is_empty() && row.request.delivery != Delivery::Later),
     };

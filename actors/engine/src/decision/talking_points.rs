@@ -3,9 +3,9 @@
 //! The decision's own reasons come first, supplemented by the offer's trigger and the tags that its rules read. A private tag is
 //! never named. For excluded offers, see [`super::explanation`].
 
-use crate::decision::answer::Item;
+use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
-use crate::decision::voice::Voice;
+use crate::decision::result::Item;
 use playbook::extras::TriggerTime;
 use playbook::offer::Offer;
 use playbook::{Facts, Rule, TagNumber, TagValue};

@@ -11,45 +11,42 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};
 
-/// A decision as answered and as logged.
+/// A decision, as returned to the caller and logged.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Decision {
-    /// Unique.
     pub decision_id: String,
-    /// When it was taken.
+    /// When the decision was made.
     pub at: Timestamp,
-    /// Until when it stands.
     pub expires_at: Timestamp,
-    /// The playbook it was taken with.
+    /// The id of the playbook used.
     pub playbook: Name,
-    /// Where it is shown or sent.
     pub channel: Name,
     pub direction: Direction,
-    /// Which group the customer is in.
+    /// The customer's measurement group.
     pub arm: Arm,
-    /// What it was based on.
     pub basis: Basis,
     /// The items, best first, at most [`ITEMS_MAX`](playbook::base::limits::ITEMS_MAX).
     pub items: Vec<Item>,
-    /// Why other offers were held back: one entry a reason (and cap).
+    /// The reasons why other offers were withheld, with one entry per reason and cap.
     pub withheld: Vec<Withheld>,
-    /// When the first offer that only a cap or quiet hours held back becomes possible.
+    /// The earliest time at which an offer blocked only by a cap or quiet hours becomes available.
     pub next_free_at: Option<Timestamp>,
     /// The decision whose top recommendation this one repeats.
     pub lineage: Option<Lineage>,
-    /// For customers in a control group: the offer they would have got.
-    pub ghost: Option<Name>,
+    /// For customers in a control group: the offer that they would have received.
+    #[serde(rename = "ghost")]
+    pub counterfactual: Option<Name>,
     #[serde(default)]
     pub line: Option<Name>,
     /// The experiment the customer takes part in.
     #[serde(default)]
     pub experiment: Option<Treatment>,
-    /// The override that put the first item first.
+    /// The override that pinned the first item.
     #[serde(default)]
     pub pinned: Option<Override>,
     /// The holds that withheld offers. Must be the last field: rows are positional, and it is omitted when empty.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub held: Vec<Hold>,
+    #[serde(rename = "held", default, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<Hold>,
 }
 
 /// An experiment and the customer's arm.
@@ -60,16 +57,16 @@ pub struct Treatment {
 }
 
 impl Treatment {
-    pub fn of(dealt: &AssignedArm<'_>) -> Self {
-        Treatment { experiment: Name::clone(&dealt.experiment.id), arm: Name::clone(&dealt.arm.id) }
+    pub fn from_assignment(assignment: &AssignedArm<'_>) -> Self {
+        Treatment { experiment: Name::clone(&assignment.experiment.id), arm: Name::clone(&assignment.arm.id) }
     }
 }
 
 playbook::word_enum! {
-    /// What a decision was based on.
+    /// The data that a decision may use.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Basis {
-        /// Everything known of the customer.
+        /// All customer data.
         Full = "full",
         /// Channel, place, time and owned products only: no consent to profiling.
         ContextOnly = "context_only",
@@ -84,7 +81,7 @@ pub struct Item {
     pub offer: Name,
     /// offer, service, retention, info or survey.
     pub kind: Name,
-    /// What the channel does with it: show, say or send.
+    /// The channel's action: show, say or send.
     pub action: Name,
     /// The reserved contact, for item 1 of an outbound decision.
     pub contact_id: Option<String>,
@@ -104,17 +101,17 @@ pub struct Item {
     pub price: Option<f64>,
     /// Content for the channel.
     pub content: Value,
-    /// What is stored in place of a [large content](crate::large_content). An item from the log has it in `content`.
+    /// The stored reference to [large content](crate::large_content). An item read from the log has the reference in `content`.
     #[serde(skip)]
     pub reference: Option<Box<Value>>,
-    /// What an agent can say.
+    /// Suggested wording for an agent.
     pub script: String,
     /// The strongest reasons in plain words, at most three.
     pub reasons: Vec<ReasonText>,
-    /// What the partner pays for it, in the tenant's currency; `None` for an offer of our own.
+    /// The partner's payment, in the tenant's currency; `None` for the tenant's own offers.
     #[serde(default)]
     pub partner_pays: Option<f64>,
-    /// The plan made for the customer; its price is the item's.
+    /// The customer's personal price plan, whose price is the item's price.
     #[serde(default)]
     pub plan: Option<PlanTerms>,
     /// The expected incremental value less the cost of the contact, in the tenant's currency, where the item was ranked by that.
@@ -127,33 +124,32 @@ pub struct Item {
 pub struct ReasonText {
     /// For an agent or the customer.
     pub text: String,
-    /// The tag behind it.
+    /// The tag that the reason is based on.
     pub tag: Option<Name>,
-    /// Its share of the log-odds (natural logarithm).
+    /// The tag's contribution to the log-odds (natural logarithm).
     pub contribution: f64,
 }
 
-/// Why some offers were held back.
+/// A reason for which offers were withheld.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Withheld {
     pub code: Name,
-    /// How many offers it held back.
+    /// The number of offers withheld.
     pub offers: usize,
     /// The cap, for code `cap`.
     pub cap: Option<CapUse>,
-    /// When it ends, if it does by itself.
+    /// When the reason expires, if it does.
     pub next_free_at: Option<Timestamp>,
 }
 
-/// How far a cap is used.
+/// The current usage of a frequency cap.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CapUse {
     pub id: Name,
-    /// Contacts that count.
+    /// The number of contacts counted against the cap.
     pub used: u32,
-    /// How many may.
     pub limit: u32,
-    /// When the next one becomes possible; `None`: now.
+    /// When the cap next allows a contact; `None` if it does now, or never will.
     pub next_free_at: Option<Timestamp>,
 }
 
@@ -165,11 +161,12 @@ pub struct Lineage {
     pub at: Timestamp,
     pub channel: Name,
     /// The channel and time of an earlier presentation.
-    pub told: Option<(Name, Timestamp)>,
+    #[serde(rename = "told")]
+    pub last_presented: Option<(Name, Timestamp)>,
 }
 
 impl Item {
-    /// The content as the outbox and the log hold it.
+    /// The content as stored in the outbox and the log.
     pub(crate) fn stored_content(&self) -> &Value {
         self.reference.as_deref().unwrap_or(&self.content)
     }

@@ -2,7 +2,7 @@
 //!
 //! Reach estimates and campaign runs count customers by it. For per-offer reasons, see [`super::explanation`].
 
-use crate::decision::blocklists::AddressObstacle;
+use crate::decision::blocklists::AddressExclusion;
 use crate::decision::explanation::DecisionStage;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Withheld};
@@ -28,10 +28,10 @@ const REASONS: [ExclusionReason; 49] = [
     ExclusionReason::NoTrigger,
     ExclusionReason::Expired(Timestamp::MIN),
     ExclusionReason::NoConsent,
-    ExclusionReason::Address(AddressObstacle::Missing),
-    ExclusionReason::Address(AddressObstacle::Listed(None)),
-    ExclusionReason::Address(AddressObstacle::Stale(0)),
-    ExclusionReason::Address(AddressObstacle::Unavailable),
+    ExclusionReason::Address(AddressExclusion::Missing),
+    ExclusionReason::Address(AddressExclusion::Blocklisted(None)),
+    ExclusionReason::Address(AddressExclusion::Stale(0)),
+    ExclusionReason::Address(AddressExclusion::Unavailable),
     ExclusionReason::Calendar,
     ExclusionReason::OffLimits(Timestamp::MIN),
     ExclusionReason::Paused,
