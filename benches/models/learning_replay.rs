@@ -161,7 +161,7 @@ impl Node {
         for (id, logged, accepted) in self.waiting.drain(..matured) {
             let told =
                 logged.example(&id, &self.active, &models, accepted).expect("readable").expect("an example");
-            self.gates.judge(&told.example, told.first, &told.learned);
+            self.gates.judge(&told.example, told.base_prediction, &told.learned_predictions);
             self.training_examples.push(told.example);
         }
         self.training_examples

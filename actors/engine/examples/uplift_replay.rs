@@ -51,7 +51,11 @@ fn main() {
                 active.interactions.as_ref().map_or_else(Vec::new, |table| lay_out(&playbook, table));
             for (id, logged, accepted, worth) in pending.drain(..CUSTOMERS_PER_ROUND) {
                 if let Some(labelled) = logged.example(&id, &active, &models, accepted).expect("readable") {
-                    challenger_checks.judge(&labelled.example, labelled.first, &labelled.learned);
+                    challenger_checks.judge(
+                        &labelled.example,
+                        labelled.base_prediction,
+                        &labelled.learned_predictions,
+                    );
                     training_examples.push(labelled.example);
                 }
                 let trial = logged.trial_example(&id, &playbook).expect("readable");

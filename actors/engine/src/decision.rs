@@ -82,8 +82,8 @@ use crate::decision::offer_checks::Case;
 use crate::decision::reserve::reserve;
 use arbitration::{Lead, RankedList, ScoredOffer};
 use central::Steering;
-use exploration::Draw;
-use incremental::{Steered, choose_and_steer};
+use exploration::ExplorationSampler;
+use incremental::{SteeredChoice, choose_and_steer};
 use kernel::Kernel;
 use localiser::Voice;
 use playbook::arms;
@@ -205,18 +205,19 @@ pub fn decide_with(
     let key = recommendation_key(&cx);
     let leading = LeadingOffer::new(&cx, &key);
     let mut selection = ranker.select(&cx, leading.lead);
-    let Steered { choice, is_silent, trial } = choose_and_steer(&cx, &leading, &mut selection, env, ranker);
+    let SteeredChoice { choice, is_silent, trial } =
+        choose_and_steer(&cx, &leading, &mut selection, env, ranker);
     let counterfactual = selection.counterfactual.filter(|ix| cx.is_ghost(&playbook.offers[*ix]));
     let pinned = leading.pinned.filter(|_| selection.lead.is_some());
     // A repeated top recommendation keeps the terms it was presented with.
     let presented_terms =
         leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|repeated| repeated.plan.as_ref());
-    let writer = ItemWriter { case: &cx, way: ranker, voice: Voice::of(&cx.facts) };
+    let writer = ItemWriter { cx: &cx, ranker, localiser: Voice::of(&cx.facts) };
     let item_at = |(position, listed)| {
-        let mut item = writer.item(listed, position, presented_terms.filter(|_| position == 0));
+        let mut item = writer.render(listed, position, presented_terms.filter(|_| position == 0));
         presented::present_again(
             leading.presented.filter(|_| position == 0),
-            &writer.voice,
+            &writer.localiser,
             &cx.facts,
             &mut item,
         );
@@ -388,8 +389,8 @@ fn explore_beyond_best(
         return None;
     }
     let best = &selection.list;
-    let sampler = Draw::new(cx, best, selection.candidate_count, explore_share(cx, env));
-    let sampled_ix = sampler.any(&env.decision_id, selection)?;
+    let sampler = ExplorationSampler::new(cx, best, selection.candidate_count, explore_share(cx, env));
+    let sampled_ix = sampler.sample_uniform(&env.decision_id, selection)?;
     if best.iter().any(|candidate| candidate.ix == sampled_ix) {
         return None;
     }
@@ -399,14 +400,14 @@ fn explore_beyond_best(
             .list
             .shared_sort_by_key(|candidate| best.first().is_none_or(|first| first.ix != candidate.ix));
     }
-    let first = ListedOffer { scored: reselected.lead?, shown_probability: sampler.beyond() };
+    let first = ListedOffer { scored: reselected.lead?, shown_probability: sampler.unlisted_probability() };
     let others = reselected.list.iter().zip(1..).map(|(scored, shown_at)| {
         let position = best.iter().position(|candidate| candidate.ix == scored.ix);
         let shown_probability = match position {
             Some(position) if position == shown_at || position + 1 == shown_at => {
                 sampler.shown_probability(position, shown_at)
             }
-            _ => sampler.beyond(),
+            _ => sampler.unlisted_probability(),
         };
         ListedOffer { scored: *scored, shown_probability }
     });
@@ -455,9 +456,13 @@ fn choose(
     }
     let pool_size = best.len();
     let share = if is_control { 0.0 } else { explore_share(cx, env) };
-    let sampler = Draw::new(cx, best, selection.candidate_count, share);
+    let sampler = ExplorationSampler::new(cx, best, selection.candidate_count, share);
     let exploration_seed = exploration_seed(leading, cx.facts.request, env);
-    let explored = sampler.place(&exploration_seed, sampler.any(&exploration_seed, selection), best);
+    let explored = sampler.sample_position(
+        &exploration_seed,
+        sampler.sample_uniform(&exploration_seed, selection),
+        best,
+    );
     let mut order: Vec<usize> = (0..pool_size).collect();
     if let Some(position) = explored {
         order[..=position].rotate_right(1);

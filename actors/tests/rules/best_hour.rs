@@ -171,9 +171,9 @@ fn the_explanation_says_that_the_number_one_waits_and_until_when() {
     waits_until(&mut ann).expect("it waits");
     let logged = ann.logged.last().expect("logged");
     let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
-    let fate = told.fates.iter().find(|fate| &*fate.offer == "data-s").expect("the best");
+    let fate = told.offer_results.iter().find(|fate| &*fate.offer == "data-s").expect("the best");
     assert_eq!((fate.code, fate.next_free_at), ("best_hour", Some(at("2026-11-10T17:00:00Z"))));
-    assert!(told.fates.iter().all(|fate| fate.code != "outranked"), "all of the list wait");
+    assert!(told.offer_results.iter().all(|fate| fate.code != "outranked"), "all of the list wait");
 }
 
 #[test]

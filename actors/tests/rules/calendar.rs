@@ -61,7 +61,7 @@ fn it_holds_outbound_as_well_and_the_answer_names_it() {
     assert!(decision.withheld.iter().any(|one| &*one.code == "calendar"));
     let logged = ann.logged.last().expect("logged");
     let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
-    let kept_away = told.fates.iter().find(|fate| fate.code == "calendar").expect("kept away");
+    let kept_away = told.offer_results.iter().find(|fate| fate.code == "calendar").expect("kept away");
     assert_eq!((kept_away.next_free_at, kept_away.actual.as_deref()), (Some(at(ENDS)), Some("xmas has it")));
 }
 

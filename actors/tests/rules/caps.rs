@@ -312,7 +312,7 @@ fn every_full_cap_is_named_and_the_last_to_end_says_when() {
     assert_eq!(refused.next_free_at, free_at, "the month ends before the week does");
     let logged = ann.logged.last().expect("logged");
     let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
-    let capped: Vec<_> = told.fates.iter().filter(|fate| fate.code == "cap").collect();
+    let capped: Vec<_> = told.offer_results.iter().filter(|fate| fate.code == "cap").collect();
     assert!(!capped.is_empty() && capped.iter().all(|fate| fate.next_free_at == free_at), "{capped:?}");
 }
 

@@ -89,7 +89,7 @@ fn who_tires_is_left_in_peace_and_buys_more() {
     let explained = subject.logged[20]
         .explain_exactly(&subject.id, &central.playbook, &central.priors)
         .expect("readable");
-    assert_eq!((explained.replay_matches, explained.fates[0].code), (true, "better_later"));
+    assert_eq!((explained.replay_matches, explained.offer_results[0].code), (true, "better_later"));
 }
 
 #[test]

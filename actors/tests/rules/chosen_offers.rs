@@ -48,7 +48,7 @@ fn only_the_offers_that_are_asked_for_are_sent_and_no_slot_is_taken_for_another(
     assert_eq!(main_reason(&decision.withheld, decision.basis), "not_eligible");
     let told = old.logged.last().expect("logged");
     let told = told.explain_exactly(&old.id, &old.active.playbook, &old.active.priors).expect("explained");
-    let best = told.fates.iter().find(|fate| &*fate.offer == "best").expect("told of");
+    let best = told.offer_results.iter().find(|fate| &*fate.offer == "best").expect("told of");
     assert_eq!((best.code, best.needed.as_deref()), ("not_asked_for", Some("one of small")));
     assert!(told.replay_matches);
 }

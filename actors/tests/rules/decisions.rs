@@ -72,7 +72,7 @@ fn every_drop_has_its_code_and_words() {
     let explanation =
         ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     let fate = |offer: &str| {
-        explanation.fates.iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
+        explanation.offer_results.iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
     };
     let minor = fate("data-xl");
     assert_eq!((minor.stage, minor.code), (DecisionStage::Eligible, "not_eligible"));
@@ -80,7 +80,7 @@ fn every_drop_has_its_code_and_words() {
     assert!(minor.actual.as_ref().is_some_and(|actual| actual.contains("16")), "{:?}", minor.actual);
     assert_eq!(fate("phone").code, "channel");
     assert_eq!(fate("coupon").rank, Some(1));
-    assert_eq!(explanation.fates.len(), 5);
+    assert_eq!(explanation.offer_results.len(), 5);
     assert_eq!(explanation.decision, decision);
 
     let check = |subject: &mut Subject, code: &str| {
@@ -89,7 +89,7 @@ fn every_drop_has_its_code_and_words() {
         let explanation = logged
             .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
             .expect("readable");
-        let fate = explanation.fates.iter().find(|fate| &*fate.offer == "data-xl").expect("there");
+        let fate = explanation.offer_results.iter().find(|fate| &*fate.offer == "data-xl").expect("there");
         assert_eq!(fate.code, code);
         assert!(decision.withheld.iter().any(|withheld| &*withheld.code == code), "{code}");
     };
@@ -114,7 +114,7 @@ fn contributions_add_up_to_the_log_odds() {
     let explanation =
         ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     let mut scored = 0;
-    for score in explanation.fates.iter().filter_map(|fate| fate.score.as_ref()) {
+    for score in explanation.offer_results.iter().filter_map(|fate| fate.score.as_ref()) {
         let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
         let logit = (score.propensity / (1.0 - score.propensity)).ln();
         assert!((sum - logit).abs() < 1e-6, "{score:?}");

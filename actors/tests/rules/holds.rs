@@ -137,7 +137,7 @@ fn outbound_decisions_report_holds_and_inbound_ones_are_unaffected() {
         let explained =
             ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("read");
         assert!(explained.replay_matches, "replayed when it is released long since");
-        let told = explained.fates.iter().filter(|fate| fate.code == "held");
+        let told = explained.offer_results.iter().filter(|fate| fate.code == "held");
         assert!(
             told.clone()
                 .all(|fate| fate.actual.as_ref().is_some_and(|text| text.contains("by ops: wrong price")))

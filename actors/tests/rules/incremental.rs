@@ -93,7 +93,7 @@ fn marketing_is_ranked_by_effect_less_cost_and_service_is_untouched() {
         assert_eq!(*logged.decision, decision);
         let explained =
             logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
-        let harmful = explained.fates.iter().filter(|fate| fate.code == "negative_effect").count();
+        let harmful = explained.offer_results.iter().filter(|fate| fate.code == "negative_effect").count();
         assert_eq!((explained.replay_matches, harmful), (true, 2 * usize::from(is_dormant)));
     };
     check(false, "sms", Direction::Outbound, &[("bundle", Some(5.5)), ("discount", Some(2.5))]);

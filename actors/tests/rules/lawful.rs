@@ -177,7 +177,7 @@ fn the_explanation_names_the_basis_and_what_is_missing_without_it() {
     let explanation = explained(&ann);
     assert!(explanation.replay_matches);
     let grounds: Vec<_> =
-        explanation.grounds.iter().map(|one| (&*one.tag, one.basis.as_str(), one.in_force)).collect();
+        explanation.lawful_bases.iter().map(|one| (&*one.tag, one.basis.as_str(), one.applies)).collect();
     assert_eq!(
         grounds,
         [("club_posts", "consent to enrichment", true), ("follows_club", "consent to enrichment", true)]
@@ -186,8 +186,8 @@ fn the_explanation_names_the_basis_and_what_is_missing_without_it() {
     ann.consent("enrichment", "any", ConsentState::Withdrawn);
     offers(&mut ann);
     let explanation = explained(&ann);
-    assert!(explanation.replay_matches && explanation.grounds.iter().all(|one| !one.in_force));
-    let fate = explanation.fates.iter().find(|fate| &*fate.offer == "data-s").expect("a fate");
+    assert!(explanation.replay_matches && explanation.lawful_bases.iter().all(|one| !one.applies));
+    let fate = explanation.offer_results.iter().find(|fate| &*fate.offer == "data-s").expect("a fate");
     assert_eq!(fate.code, "missing_tag");
     assert_eq!(fate.actual.as_deref(), Some("t.follows_club may not be used without consent to enrichment"));
 }

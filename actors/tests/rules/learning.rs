@@ -257,7 +257,7 @@ fn who_likes_what_decides_replays_and_adds_up() {
             explained.models,
             ["interactions-1".to_owned(), format!("interactions:{}", taught().id())]
         );
-        for score in explained.fates.iter().filter_map(|fate| fate.score.as_ref()) {
+        for score in explained.offer_results.iter().filter_map(|fate| fate.score.as_ref()) {
             let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
             assert!((sum - logit(score.propensity)).abs() < 1e-6, "{score:?}");
         }

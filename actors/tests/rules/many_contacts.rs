@@ -86,7 +86,7 @@ fn the_row_of_a_decision_is_as_large_with_thousands_of_contacts_as_with_few() {
         let told =
             logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         assert!(told.replay_matches);
-        let caps = &told.fates.iter().find(|fate| &*fate.offer == "plan").expect("its fate").caps;
+        let caps = &told.offer_results.iter().find(|fate| &*fate.offer == "plan").expect("its fate").caps;
         assert_eq!(caps[0].used, contacts as u32);
         logged.encode().len()
     };
@@ -132,7 +132,7 @@ fn a_contact_too_many_is_refused_by_name_until_an_older_one_is_needed_no_more() 
     let logged = ann.logged.last().expect("a decision").clone();
     let told = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     assert!(told.replay_matches);
-    assert!(told.fates.iter().any(|fate| fate.code == "contacts_full"), "{:?}", told.fates);
+    assert!(told.offer_results.iter().any(|fate| fate.code == "contacts_full"), "{:?}", told.offer_results);
 
     let contacts = view(&mut ann).contacts;
     assert_eq!(contacts.len(), FEW - 13 + 1, "none was dropped");

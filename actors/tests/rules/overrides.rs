@@ -140,7 +140,7 @@ fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
     let logged = subject.logged.last().expect("logged");
     let told =
         logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors).expect("told");
-    let fate = told.fates.iter().find(|fate| &*fate.offer == "data-xl").expect("its fate");
+    let fate = told.offer_results.iter().find(|fate| &*fate.offer == "data-xl").expect("its fate");
     assert_eq!((fate.code, fate.next_free_at), ("blocked", Some(until)));
     let actual = fate.actual.as_deref().unwrap_or_default();
     assert!(actual.contains("desk-7: asked for it on the phone"), "{actual}");

@@ -165,7 +165,7 @@ fn without_the_usage_of_one_month_there_is_no_plan() {
     assert!(why_not(&mut gap).contains(&"missing_tag".to_owned()));
     let logged = gap.logged.last().expect("logged").clone();
     let told = logged.explain_exactly(&gap.id, &gap.active.playbook, &gap.active.priors).expect("explained");
-    let fate = told.fates.iter().find(|fate| &*fate.offer == "own-size").expect("an offer");
+    let fate = told.offer_results.iter().find(|fate| &*fate.offer == "own-size").expect("an offer");
     assert!(fate.actual.as_ref().is_some_and(|text| text.contains("a month of it")), "{fate:?}");
     assert!(told.replay_matches);
     let mut none = heard(&[(3, 2.4), (2, 0.0), (1, 2.4)]);
@@ -236,7 +236,7 @@ fn no_plan_is_made_of_what_is_not_known_or_out_of_bounds() {
             .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
             .expect("explained");
         assert!(told.replay_matches);
-        let fate = told.fates.iter().find(|fate| &*fate.offer == "own-size").expect("its fate");
+        let fate = told.offer_results.iter().find(|fate| &*fate.offer == "own-size").expect("its fate");
         assert_eq!(fate.code, code);
         assert!(fate.needed.is_some() && fate.actual.is_some(), "{fate:?}");
     };

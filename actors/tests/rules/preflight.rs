@@ -129,7 +129,7 @@ fn a_changed_rule_gains_some_customers_and_loses_others() {
             impact.count(&subject.customer(), subject.now);
         }
         assert_eq!(impact.customers, 10);
-        impact.offers.iter().map(|one| (one.gains, one.loses)).collect::<Vec<_>>()
+        impact.offers.iter().map(|one| (one.gains, one.losses)).collect::<Vec<_>>()
     };
     assert_eq!(count(&mut subject, [&before, &after]), [(2, 0), (0, 0), (0, 0)]);
     assert_eq!(count(&mut subject, [&after, &before]), [(0, 2), (0, 0), (0, 0)]);

@@ -136,8 +136,8 @@ fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
     let explanation =
         logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
     assert!(explanation.replay_matches, "{:?}", logged.decision);
-    assert_eq!(explanation.fates.len(), active.playbook.offers.len(), "every offer has one fate");
-    for score in explanation.fates.iter().filter_map(|fate| fate.score.as_ref()) {
+    assert_eq!(explanation.offer_results.len(), active.playbook.offers.len(), "every offer has one fate");
+    for score in explanation.offer_results.iter().filter_map(|fate| fate.score.as_ref()) {
         let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
         let logit = (score.propensity / (1.0 - score.propensity)).ln();
         assert!((sum - logit).abs() < 1e-6, "{score:?}");

@@ -249,7 +249,7 @@ proptest! {
                     let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
                     let explained = explained.expect("readable");
                     prop_assert!(explained.replay_matches);
-                    let fates = explained.fates.iter().filter(|fate| *fate.offer == *"data-xl");
+                    let fates = explained.offer_results.iter().filter(|fate| *fate.offer == *"data-xl");
                     prop_assert_eq!(fates.map(|fate| fate.code).collect::<Vec<_>>(), ["shown"]);
                 }
             }

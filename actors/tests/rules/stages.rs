@@ -2,7 +2,7 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_of, request};
-use engine::decision::explanation::{DecisionStage, Fate};
+use engine::decision::explanation::{DecisionStage, OfferExplanation};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
@@ -39,14 +39,14 @@ fn owner_of(playbook: &Arc<Playbook>, products: &[&str]) -> Subject {
     ann
 }
 
-fn fate(subject: &mut Subject, ask: DecisionRequest, offer: &str) -> Fate {
+fn fate(subject: &mut Subject, ask: DecisionRequest, offer: &str) -> OfferExplanation {
     subject.ask(ask);
     let logged = subject.logged.last().expect("logged");
     let explanation = logged
         .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
         .expect("readable");
     assert!(explanation.replay_matches);
-    explanation.fates.into_iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
+    explanation.offer_results.into_iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
 }
 
 fn inbound() -> DecisionRequest {

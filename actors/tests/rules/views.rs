@@ -112,7 +112,7 @@ fn an_offer_is_explained_by_its_reasons_then_by_its_rule_matches() {
         let logged = ann.logged.last().expect("logged");
         let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         assert_eq!(
-            (&*told.fates[0].title, &*told.fates[0].why),
+            (&*told.offer_results[0].title, &*told.offer_results[0].reasons),
             ("More data", &expected.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>()[..]),
             "{offer}"
         );

@@ -6,7 +6,7 @@ use crate::time::Time;
 use crate::value;
 use crate::words::{StageWord, Word};
 use engine::decision::CapUse;
-use engine::decision::explanation::{Explanation, Fate, Score, TagGround};
+use engine::decision::explanation::{Explanation, OfferExplanation, Score, TagBasisStatus};
 use engine::decision::log::LoggedDecision;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
@@ -158,14 +158,15 @@ impl ExplanationAnswer {
         explanation: &Explanation,
         offer: Option<&str>,
     ) -> Option<Self> {
-        let asked = |fate: &&Fate| offer.is_none_or(|offer| *fate.offer == *offer);
-        let candidates: Vec<_> = explanation.fates.iter().filter(asked).map(CandidateAnswer::of).collect();
+        let asked = |fate: &&OfferExplanation| offer.is_none_or(|offer| *fate.offer == *offer);
+        let candidates: Vec<_> =
+            explanation.offer_results.iter().filter(asked).map(CandidateAnswer::of).collect();
         let mut decision = DecisionAnswer::of(customer, &explanation.decision);
         for item in &mut decision.items {
-            let fate = explanation.fates.iter().find(|fate| fate.offer == item.offer);
+            let fate = explanation.offer_results.iter().find(|fate| fate.offer == item.offer);
             item.title = fate.map(|fate| fate.title.clone());
         }
-        let speaking = explanation.fates.iter().filter(|fate| !fate.why.is_empty());
+        let speaking = explanation.offer_results.iter().filter(|fate| !fate.reasons.is_empty());
         (offer.is_none() || !candidates.is_empty()).then(|| ExplanationAnswer {
             decision,
             placement: request.placement.clone(),
@@ -175,9 +176,9 @@ impl ExplanationAnswer {
             replay_matches: Some(explanation.replay_matches),
             inputs_expired: false,
             time_zones: None,
-            grounds: explanation.grounds.iter().map(GroundAnswer::of).collect(),
+            grounds: explanation.lawful_bases.iter().map(GroundAnswer::of).collect(),
             ghost: explanation.decision.counterfactual.clone(),
-            speaks_for: speaking.map(|fate| (fate.offer.clone(), fate.why.clone())).collect(),
+            speaks_for: speaking.map(|fate| (fate.offer.clone(), fate.reasons.clone())).collect(),
             candidates,
         })
     }
@@ -202,7 +203,7 @@ impl ExplanationAnswer {
 }
 
 impl CandidateAnswer {
-    fn of(fate: &Fate) -> Self {
+    fn of(fate: &OfferExplanation) -> Self {
         CandidateAnswer {
             offer: fate.offer.clone(),
             title: fate.title.clone(),
@@ -232,8 +233,8 @@ impl CapAnswer {
 }
 
 impl GroundAnswer {
-    fn of(ground: &TagGround) -> Self {
-        GroundAnswer { tag: ground.tag.clone(), basis: ground.basis.clone(), in_force: ground.in_force }
+    fn of(ground: &TagBasisStatus) -> Self {
+        GroundAnswer { tag: ground.tag.clone(), basis: ground.basis.clone(), in_force: ground.applies }
     }
 }
 

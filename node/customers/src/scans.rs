@@ -9,7 +9,7 @@ use crate::message_index::{Index, IndexPage};
 use actix_web::{HttpRequest, web};
 use engine::command::waiting::{DelayReason, PendingDispatch, WaitReason};
 use engine::customer::Customer;
-use engine::decision::holds::holds_on;
+use engine::decision::holds::holds_for_customer;
 use node_api::journey::{JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery};
 use node_api::outbound::UnsentAnswer;
 use node_api::scan::{
@@ -133,7 +133,7 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
     }
     let (gateways, holds) = (core.state::<Gateway>().health.statuses(&playbook, now), core.node.holds());
     let found = page.read(&core, move |customer: Customer| {
-        let holds = holds_on(&customer, &playbook, &holds);
+        let holds = holds_for_customer(&customer, &playbook, &holds);
         let pending = customer.pending_dispatches(&playbook, now);
         let asked = |one: &PendingDispatch| query.channel.as_deref().is_none_or(|name| *one.channel == *name);
         let waiting: Vec<WaitingDispatch> = pending
@@ -152,7 +152,7 @@ pub(super) fn waiting_of(core: &Core, customer: &Customer) -> Vec<WaitingDispatc
     let Some(active) = core.node.playbook() else { return Vec::new() };
     let (playbook, now) = (&active.playbook, (core.clock)());
     let (gateways, holds) = (core.state::<Gateway>().health.statuses(playbook, now), core.node.holds());
-    let holds = holds_on(customer, playbook, &holds);
+    let holds = holds_for_customer(customer, playbook, &holds);
     let pending = customer.pending_dispatches(playbook, now).into_iter();
     pending.map(|one| waiting_answer(customer.id(), one.with_holds(&holds, playbook), &gateways)).collect()
 }

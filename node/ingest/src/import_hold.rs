@@ -3,7 +3,7 @@
 //! The hold first covers everybody, so that nothing slips through. All nodes then narrow it to the customers in the import.
 
 use crate::import_rows::ImportRows;
-use engine::decision::holds::keys_of_id;
+use engine::decision::holds::id_keys;
 use node_delivery::gateway::holds::{HeldPart, HoldRegistry, POLL_HOLDS_EVERY};
 use node_tables::words::bare_id;
 use node_web::Core;
@@ -63,7 +63,7 @@ pub async fn release_others(core: &Core, hold: &str, mut rows: ImportRows) -> Re
             let lines = part.lines.iter().filter_map(|line| line.text.as_ref().ok());
             let ids = lines.filter_map(|text| serde_json::from_slice::<Named>(text).ok());
             let ids: Vec<Name> = ids.map(|named| named.customer).collect();
-            let keys = ids.iter().flat_map(|id| keys_of_id(bare_id(id), &playbook)).collect();
+            let keys = ids.iter().flat_map(|id| id_keys(bare_id(id), &playbook)).collect();
             HeldPart { after, ids: ids.len() as u64, keys, is_last: part.is_last }
         });
         let named = named.await?;

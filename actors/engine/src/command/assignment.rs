@@ -15,8 +15,8 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::results::{
     AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, RUN_CONTROL, ReportKind, ReportOutcome, TEST,
 };
-use crate::decision::context::CaseFacts;
-use crate::decision::holdout::{Marketing, in_order, withholding_run};
+use crate::decision::context::DecisionInputs;
+use crate::decision::holdout::{MarketingAction, ordered_holdouts, withholding_run};
 use crate::decision::localiser::Voice;
 use crate::decision::reference::{History, best_offer, eligible_offers};
 use crate::decision::{Arm, Decision, DecisionEnv, Treatment};
@@ -69,7 +69,8 @@ impl Customer {
             counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(pending.request), env, turn));
         }
         if let Some(offer) = first {
-            let has_holdout = Marketing::offer(offer, playbook, turn.now).holdouts().next().is_some();
+            let has_holdout =
+                MarketingAction::from_offer(offer, playbook, turn.now).holdouts().next().is_some();
             let group = match decision.arm == Arm::Test || decision.counterfactual.is_some() {
                 true => Some(TEST),
                 false => has_holdout.then_some(FOLLOW_UP),
@@ -134,7 +135,7 @@ impl Customer {
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> bool {
-        let inputs = CaseFacts { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
+        let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
         let localiser = Voice::of(&inputs);
         let is_tested = |offer: &Offer| {
             experiment.arms.iter().any(|arm| {
@@ -160,7 +161,7 @@ impl Customer {
         });
         let Some((channel, offers)) = eligible else { return Vec::new() };
         let marketing: Vec<_> =
-            offers.iter().map(|offer| Marketing::offer(offer, playbook, turn.now)).collect();
+            offers.iter().map(|offer| MarketingAction::from_offer(offer, playbook, turn.now)).collect();
         let control_buckets = request.run.as_ref().map_or(0, |params| params.control_buckets);
         let group = self.group_in_run(run_round, control_buckets, &marketing, playbook);
         self.record_exposures(&[group], &channel, turn.now, turn)
@@ -187,7 +188,7 @@ impl Customer {
         &self,
         run_round: &RunRound,
         control_buckets: u16,
-        activities: &[Marketing<'_>],
+        activities: &[MarketingAction<'_>],
         playbook: &Playbook,
     ) -> AssignedGroup {
         let round = if run_round.round > 1 { run_round.round } else { 0 };
@@ -230,7 +231,7 @@ impl Customer {
             let find_best = |request: &DecisionRequest| best_offer(self, history, playbook, request, env);
             let found = is_needed.then(|| self.find_in_channels(request, playbook, &find_best)).flatten();
             let Some((channel, offer)) = found else { continue };
-            let marketing = Marketing::offer(offer, playbook, turn.now);
+            let marketing = MarketingAction::from_offer(offer, playbook, turn.now);
             let is_comparable = match history {
                 History::Whole => self.is_first_treatment(marketing),
                 History::Untreated => {
@@ -262,7 +263,7 @@ impl Customer {
     }
 
     /// Whether the customer's history is still comparable to the activity's control group: its own holdout, or else the universal one.
-    fn is_first_treatment(&self, marketing: Marketing<'_>) -> bool {
+    fn is_first_treatment(&self, marketing: MarketingAction<'_>) -> bool {
         let narrowest = marketing.holdouts().last();
         narrowest.is_some_and(|holdout| !self.experiments.results.has_diverged(&holdout.id))
     }
@@ -270,7 +271,7 @@ impl Customer {
     /// Records that the customer is treated or held out, which is the exposure for each partial holdout covering the activity.
     fn record_divergence(
         &mut self,
-        marketing: Marketing<'_>,
+        marketing: MarketingAction<'_>,
         channel: &Name,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
@@ -305,10 +306,10 @@ impl Customer {
             let use_case = playbook.results.use_case_of_journey.get(&journey.id);
             groups.extend(use_case.map(|id| self.assign_aggregate_group(ReportKind::UseCase, id, turn)));
         }
-        if let Some(marketing) = Marketing::of_action(journey, action, playbook, turn.now) {
+        if let Some(marketing) = MarketingAction::from_action(journey, action, playbook, turn.now) {
             if let Action::Offer(step) = action
                 && let Some(offer) = playbook.offer(&step.offer)
-                && self.is_first_treatment(Marketing::offer(offer, playbook, turn.now))
+                && self.is_first_treatment(MarketingAction::from_offer(offer, playbook, turn.now))
             {
                 groups.extend(self.offer_groups(offer, None, turn));
             }
@@ -384,9 +385,12 @@ impl Customer {
         let playbook = &*turn.active.playbook;
         let group = |(kind, id)| match fixed_group {
             Some(group) => AssignedGroup::new(kind, id, group.into(), 0.0),
-            None if kind == ReportKind::Offer => {
-                self.assign_group(kind, id, &[Marketing::offer(offer, playbook, turn.now)], playbook)
-            }
+            None if kind == ReportKind::Offer => self.assign_group(
+                kind,
+                id,
+                &[MarketingAction::from_offer(offer, playbook, turn.now)],
+                playbook,
+            ),
             None => self.assign_aggregate_group(kind, id, turn),
         };
         offer_reports(offer, playbook).map(group).collect()
@@ -402,7 +406,7 @@ impl Customer {
                 .offers
                 .iter()
                 .filter(|offer| offer_reports(offer, playbook).any(|report| report == (kind, id)));
-            activities.extend(offers.map(|offer| Marketing::offer(offer, playbook, turn.now)));
+            activities.extend(offers.map(|offer| MarketingAction::from_offer(offer, playbook, turn.now)));
             let use_cases = &playbook.results.use_case_of_journey;
             let is_in_use_case =
                 |journey: &Journey| kind == ReportKind::UseCase && use_cases.get(&journey.id) == Some(id);
@@ -417,11 +421,11 @@ impl Customer {
         &self,
         kind: ReportKind,
         id: &Name,
-        activities: &[Marketing<'_>],
+        activities: &[MarketingAction<'_>],
         playbook: &Playbook,
     ) -> AssignedGroup {
         let mut probability = 1.0;
-        for holdout in in_order(playbook)
+        for holdout in ordered_holdouts(playbook)
             .filter(|holdout| activities.iter().any(|activity| activity.is_covered_by(holdout)))
         {
             if is_in(holdout, self.id()) {
@@ -467,8 +471,11 @@ fn journey_activities<'a>(
     journey: &'a Journey,
     playbook: &'a Playbook,
     now: Timestamp,
-) -> impl Iterator<Item = Marketing<'a>> {
-    journey.steps.iter().filter_map(move |step| Marketing::of_action(journey, &step.action, playbook, now))
+) -> impl Iterator<Item = MarketingAction<'a>> {
+    journey
+        .steps
+        .iter()
+        .filter_map(move |step| MarketingAction::from_action(journey, &step.action, playbook, now))
 }
 
 fn exposure_context<'a>(

@@ -4,14 +4,15 @@ use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::decision::clearance::send_objections;
-use crate::decision::holds::{hold_against, objection};
+use crate::decision::holds::{find_blocking_hold, objection};
 
 impl Customer {
     pub(crate) fn on_clearance(&self, contact_id: &str, turn: Turn<'_>) -> Outcome {
         match self.contacts.get(contact_id) {
             Some(contact) => {
                 let playbook = &turn.active.playbook;
-                let hold_objection = hold_against(contact, self, playbook, &turn.active.holds).map(objection);
+                let hold_objection =
+                    find_blocking_hold(contact, self, playbook, &turn.active.holds).map(objection);
                 let mut objections = send_objections(contact, self, playbook, turn.now);
                 objections.extend(self.address_objection(contact, turn));
                 Outcome::unchanged(Reply::Clearance(hold_objection.into_iter().chain(objections).collect()))

@@ -2,7 +2,7 @@
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::propensity::affinities;
 use crate::decision::{Basis, Decision};
@@ -60,7 +60,7 @@ impl Customer {
         let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
         let basis = self.basis_at(channel, playbook, now);
         let request = DecisionRequest::plain(&**channel, Direction::Inbound);
-        let inputs = CaseFacts { customer: self, playbook, request: &request, basis, now, offer: None };
+        let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
         let mut log_odds = 0.0;
         affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
         log_odds
@@ -75,7 +75,7 @@ impl Customer {
         let request = DecisionRequest::plain("", Direction::Inbound);
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let inputs =
-            CaseFacts { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
+            DecisionInputs { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
         let units_left: Vec<_> =
             turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
         let Some(assignment) = assign(&inputs, &units_left) else { return };

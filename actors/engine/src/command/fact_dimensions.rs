@@ -8,7 +8,7 @@ use crate::command::results::REACHED;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact};
 use crate::customer::fact::{Fact, FactFields, FactKind};
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use learning::active::Active;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -55,7 +55,7 @@ impl Customer {
         let request = DecisionRequest::plain("", Direction::Inbound);
         // A customer without consent to profiling is in no segment.
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
-        let inputs = CaseFacts { basis, ..self.decision_rule_inputs(&request, turn) };
+        let inputs = DecisionInputs { basis, ..self.decision_rule_inputs(&request, turn) };
         let matching = rules.iter().filter(|segment| segment.matches.holds(&inputs) == Some(true));
         matching.map(|segment| Name::clone(&segment.id)).collect()
     }

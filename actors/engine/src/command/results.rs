@@ -13,8 +13,8 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact, MESSAGE};
 use crate::customer::fact::{Fact, FactFields};
 use crate::customer::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
-use crate::decision::context::CaseFacts;
-use crate::decision::holdout::Marketing;
+use crate::decision::context::DecisionInputs;
+use crate::decision::holdout::MarketingAction;
 use crate::decision::{Basis, arbitration};
 use playbook::Formula;
 use playbook::base::day::Day;
@@ -132,11 +132,11 @@ impl Customer {
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         let marketing = match context.contact {
-            Some(contact) => Marketing::of_contact(contact, playbook, turn.now),
-            None => context.offer.map(|offer| Marketing::offer(offer, playbook, turn.now)),
+            Some(contact) => MarketingAction::from_contact(contact, playbook, turn.now),
+            None => context.offer.map(|offer| MarketingAction::from_offer(offer, playbook, turn.now)),
         };
         let holdouts: Vec<&Name> =
-            marketing.into_iter().flat_map(Marketing::holdouts).map(|holdout| &holdout.id).collect();
+            marketing.into_iter().flat_map(MarketingAction::holdouts).map(|holdout| &holdout.id).collect();
         let journey = match (context.origin, context.offer) {
             (Some(origin), _) => origin.step().map(|(journey, _)| Name::clone(journey)),
             (None, Some(_)) => {
@@ -279,16 +279,17 @@ impl Customer {
     /// An offer's value in the active KPI.
     fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
         let request = DecisionRequest::plain(Name::clone(channel), Direction::Inbound);
-        arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with(offer), offer).ok()
+        arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with_offer(offer), offer)
+            .ok()
     }
 
     pub(super) fn decision_rule_inputs<'a>(
         &'a self,
         request: &'a DecisionRequest,
         turn: Turn<'a>,
-    ) -> CaseFacts<'a> {
+    ) -> DecisionInputs<'a> {
         let playbook = &turn.active.playbook;
-        CaseFacts { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
+        DecisionInputs { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
     }
 }
 

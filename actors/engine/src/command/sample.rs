@@ -42,11 +42,11 @@ impl Customer {
         let env = self.decision_env(turn);
         let mut cx = Case::new(self, playbook, request, &env);
         cx.dealt = arm.or(cx.dealt.filter(|_| self.is_known()));
-        let writer = ItemWriter { case: &cx, way: &FullScan, voice: Voice::of(&cx.facts) };
+        let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Voice::of(&cx.facts) };
         let scored =
             ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
-        let item = writer.item(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);
-        let preview = script::preview(&cx, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.voice);
+        let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);
+        let preview = script::preview(&cx, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.localiser);
         let (content, missing) =
             preview.filter(|(_, missing)| !missing.is_empty()).unwrap_or((item.content, Vec::new()));
         Some(MessageSample { content, script: item.script, missing })
@@ -69,7 +69,7 @@ impl Customer {
             DecisionEnv { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
         let decision = decide(self, playbook, &request, &env).decision;
         let lacks_profiling = decision.basis == Basis::ContextOnly;
-        let results = explain(self, playbook, &request, &env, decision, true).fates;
+        let results = explain(self, playbook, &request, &env, decision, true).offer_results;
         let result = results.into_iter().find(|result| result.offer == *subject && result.rank.is_none())?;
         Some(match (result.needed, result.actual) {
             (_, Some(actual))

@@ -28,7 +28,7 @@ use crate::decision::blocklists::retry_after_ms;
 use crate::decision::clearance::{
     Objection, arrival_deadline, caps_matched, send_objections, shared_cap_units,
 };
-use crate::decision::holds::{hold_against, keys_of, marks_of_contact};
+use crate::decision::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::decision::main_reason::main_reason;
 use crate::decision::reason::CONTACTS_FULL;
 use crate::decision::totals::{TakenUnit, UnitsLeft};
@@ -222,7 +222,7 @@ impl Customer {
             let quiet_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
             if objections.is_empty() || quiet_until.is_some() {
                 let fallback_channels = channels[ix + 1..].to_vec();
-                if let Some(hold) = hold_against(&contact, self, playbook, &turn.active.holds) {
+                if let Some(hold) = find_blocking_hold(&contact, self, playbook, &turn.active.holds) {
                     let next_evaluation_at =
                         hold.next_check_at(&id, turn.now).max(quiet_until.unwrap_or(turn.now));
                     held.get_or_insert((contact, adapter, next_evaluation_at, fallback_channels, taken));
@@ -374,7 +374,7 @@ impl Customer {
                 None => objections.extend(address_objection),
             }
         }
-        let hold = hold_against(contact, self, playbook, &turn.active.holds);
+        let hold = find_blocking_hold(contact, self, playbook, &turn.active.holds);
         if let Some(hold) = hold.filter(|_| objections.is_empty()) {
             let next_evaluation_at = hold.next_check_at(contact_id, turn.now);
             if let Some(message) = self.outbox.message_mut(contact_id) {
@@ -497,8 +497,8 @@ impl Customer {
         let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
         let (customer, to) = (self.id.clone(), self.use_address(&contact, turn, outcome));
         let playbook = &turn.active.playbook;
-        let hold_attributes = marks_of_contact(&contact, self, playbook);
-        let hold_attributes = HoldMarks { customer: keys_of(self, playbook), ..hold_attributes };
+        let hold_attributes = contact_hold_attributes(&contact, self, playbook);
+        let hold_attributes = HoldMarks { customer: customer_keys(self, playbook), ..hold_attributes };
         // An SMSC keeps a text until the phone is switched on, which may be at night.
         let is_store_and_forward = matches!(adapter.reach, Some(Destination::Smpp(_)));
         let expires_at = if is_store_and_forward {

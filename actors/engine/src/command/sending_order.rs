@@ -9,7 +9,7 @@ use crate::command::waiting::DelayReason;
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::outbox::{DeliveryState, WaitingMessage};
-use crate::decision::holds::hold_against;
+use crate::decision::holds::find_blocking_hold;
 use crate::decision::protection::is_service;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::timestamp::Timestamp;
@@ -97,7 +97,7 @@ impl Customer {
             DeliveryState::Doubtful | DeliveryState::NotSent => {
                 message.last_error.as_deref() != Some(DelayReason::Blocklist.as_str())
                     && !self.awaits_quiet_hours_end(contact, playbook, turn.now)
-                    && hold_against(contact, self, playbook, &turn.active.holds).is_none()
+                    && find_blocking_hold(contact, self, playbook, &turn.active.holds).is_none()
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::ReceiptEffect;
 use crate::decision::Basis;
 use crate::decision::contact_policy::{SendingSpan, is_capped};
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::totals::{TakenUnit, units_of};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
@@ -66,7 +66,7 @@ impl Customer {
         for cap in playbook.caps.iter().filter(|cap| is_stock(cap)) {
             let may_profile = self.consents.permits_profiling(&request.channel, &playbook.default_bases, now);
             let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
-            let inputs = CaseFacts {
+            let inputs = DecisionInputs {
                 customer: self,
                 playbook,
                 request,
@@ -94,7 +94,7 @@ fn is_stock(cap: &Cap) -> bool {
 
 /// Supplies the offer's id even after its removal from the playbook, since it can still be accepted.
 struct AcceptanceInputs<'a> {
-    inputs: CaseFacts<'a>,
+    inputs: DecisionInputs<'a>,
     offer: &'a Name,
 }
 

@@ -11,7 +11,7 @@ use crate::customer::Customer;
 use crate::customer::orders::OrderState;
 use crate::customer::targets::{Amount, Target, TargetState};
 use crate::decision::Decision;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::targets::{AMOUNT_MAX, target_of};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
@@ -38,7 +38,7 @@ impl Customer {
                 continue;
             }
             let inputs =
-                CaseFacts { customer: self, playbook, request, basis: decision.basis, now, offer: None };
+                DecisionInputs { customer: self, playbook, request, basis: decision.basis, now, offer: None };
             let Some(at_least) = target_of(&inputs, offer) else { continue };
             let is_shown = !is_sent
                 && item.rank == 1

@@ -3,7 +3,7 @@
 //! The order is exact and total; nothing is sampled.
 
 use crate::decision::contact_policy::{is_capped, protective_rule_applies};
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::offer_checks::{Case, reserves_last_slot};
 use crate::decision::price_plan::PlanFacts;
 use crate::decision::reason::ExclusionReason;
@@ -176,7 +176,7 @@ impl<'a> RankedListBuilder<'a> {
 
     /// Whether the caps have room for one more like this offer.
     pub fn has_room(&self, cx: &Case<'_>, offer: &Offer) -> bool {
-        let inputs = cx.facts.with(offer);
+        let inputs = cx.facts.with_offer(offer);
         let is_full = |(cap, _, remaining): &(&Cap, usize, u32)| {
             *remaining == 0 && protective_rule_applies(&cap.matches, &inputs)
         };
@@ -255,11 +255,11 @@ pub fn score(
 /// # Errors
 /// Fails if an input of the formula is missing, or the formula divides by zero or overflows.
 pub fn value(cx: &Case<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
-    value_from_inputs(&cx.facts.with(offer), offer)
+    value_from_inputs(&cx.facts.with_offer(offer), offer)
 }
 
 /// Like [`value`], for `inputs` that already refer to the offer.
-pub fn value_from_inputs(inputs: &CaseFacts<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
+pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     let Some(formula) = &offer.value else { return Ok(0.0) };
     let inputs = PlanFacts::of(offer, formula, inputs);
     let reason = || {
@@ -288,7 +288,7 @@ pub fn active_weights<'a>(cx: &Case<'a>) -> SmallVec<[&'a ContextWeight; INLINE_
 
 /// A fingerprint of the active weights that depend on the context rather than the channel. The top recommendation stays the same
 /// across channels while it is unchanged.
-pub fn context_fingerprint(inputs: &CaseFacts<'_>) -> u64 {
+pub fn context_fingerprint(inputs: &DecisionInputs<'_>) -> u64 {
     let reads_channel = |rule: &Rule| {
         rule.reads_context().iter().any(|path| matches!(&**path, "channel" | "placement" | "direction"))
     };
@@ -338,7 +338,7 @@ impl<'a> ImpressionCapacity<'a> {
         if self.caps.is_empty() || !is_capped(&offer.purpose) {
             return Ok(());
         }
-        let inputs = cx.facts.with(offer);
+        let inputs = cx.facts.with_offer(offer);
         let matching: SmallVec<[usize; INLINE_CAPS]> = (0..self.caps.len())
             .filter(|cap_ix| protective_rule_applies(&self.caps[*cap_ix].0.matches, &inputs))
             .collect();

@@ -24,7 +24,7 @@ const STEPS_MAX: i64 = 4 * 25;
 pub fn deferred_until(cx: &Case<'_>, first: &Offer) -> Option<Timestamp> {
     let inputs = &cx.facts;
     let rule = inputs.playbook.best_hour.as_ref().filter(|_| inputs.request.delivery == Delivery::Outbox)?;
-    if rule.matches.holds(&inputs.with(first)) != Some(true) {
+    if rule.matches.holds(&inputs.with_offer(first)) != Some(true) {
         return None;
     }
     let may_profile = inputs.basis == Basis::Full;

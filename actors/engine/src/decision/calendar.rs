@@ -2,7 +2,7 @@
 //!
 //! For enforcement, see [`super::protection`]; for static overlap checks, `compiler::compile`.
 
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
 use playbook::contact_rules::CalendarEntry;
@@ -65,7 +65,7 @@ impl CalendarOverlaps {
     }
 
     /// Counts a customer. `gets_other_marketing` is whether marketing outside any campaign could reach them.
-    pub fn count(&mut self, inputs: &CaseFacts<'_>, gets_other_marketing: bool) {
+    pub fn count(&mut self, inputs: &DecisionInputs<'_>, gets_other_marketing: bool) {
         if self.0.is_empty() {
             return;
         }

@@ -170,7 +170,7 @@ impl LoggedDecision {
                 net_value - first.map_or(0.0, |_| cost)
             }
         };
-        let mut features = self.tags_seen(&customer, playbook);
+        let mut features = self.tags_at_decision(&customer, playbook);
         features.extend((BESIDE_TAGS..).map(TagNumber).zip(extra_features(&cx, &options)));
         let (at, channel) = (self.decision.at, Name::clone(&self.decision.channel));
         Ok(Some(Occasion { at, channel, known: features, options, sent, probability, reward }))

@@ -10,7 +10,7 @@ use crate::customer::suppression::ResponseSubject;
 use crate::decision::contact_policy::{
     RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
-use crate::decision::context::ContactFacts;
+use crate::decision::context::ContactInputs;
 use crate::decision::holdout;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
@@ -265,8 +265,8 @@ struct SendingInputs<'a> {
 }
 
 impl<'a> SendingInputs<'a> {
-    fn contact_inputs(&self) -> ContactFacts<'a> {
-        ContactFacts::of(self.contact, &self.playbook.vocabulary)
+    fn contact_inputs(&self) -> ContactInputs<'a> {
+        ContactInputs::new(self.contact, &self.playbook.vocabulary)
     }
 
     /// Whether a rule that was true at decision time is now definitely false. Unavailable inputs never make it so.
@@ -282,8 +282,9 @@ impl<'a> SendingInputs<'a> {
     fn is_subject_to(&self, rule: &Rule) -> bool {
         let lacks_context = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
         let lacks_consent = || !self.tags_may_be_used && rule.is_profiling();
-        rule.holds(self)
-            .unwrap_or_else(|| lacks_consent() || lacks_context() || self.contact_inputs().is_unclear())
+        rule.holds(self).unwrap_or_else(|| {
+            lacks_consent() || lacks_context() || self.contact_inputs().has_unknown_fields()
+        })
     }
 }
 

@@ -4,7 +4,7 @@
 
 use crate::customer::Customer;
 use crate::decision::arbitration::value_from_inputs;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::coverage::Coverage;
 use crate::decision::preflight::channels;
 use crate::decision::{Decision, Item};
@@ -87,5 +87,5 @@ impl PlaybookComparison {
 fn value_in(playbook: &Playbook, item: &Item, customer: &Customer, decision: &Decision) -> Option<f64> {
     let request = &DecisionRequest::plain(Name::clone(&decision.channel), Direction::Inbound);
     let (basis, now, offer) = (decision.basis, decision.at, playbook.offer(&item.offer));
-    value_from_inputs(&CaseFacts { customer, playbook, request, basis, now, offer }, offer?).ok()
+    value_from_inputs(&DecisionInputs { customer, playbook, request, basis, now, offer }, offer?).ok()
 }

@@ -4,7 +4,7 @@
 //! just before the end of a month counts in both months until its send time is known.
 
 use crate::customer::contact_history::{Contact, ContactEntry, ContactHistory};
-use crate::decision::context::{CaseFacts, ContactFacts};
+use crate::decision::context::{ContactInputs, DecisionInputs};
 use crate::decision::totals::is_total;
 use crate::decision::windows::{calendar_window, next_calendar_windows};
 use crate::decision::{Basis, CapUse};
@@ -125,7 +125,7 @@ pub(crate) fn counts_against(cap: &Cap, entry: &ContactEntry<'_>, vocabulary: &V
     if is_evaluated_on_reservation(cap) {
         return contact.matched_caps.contains(&cap.id);
     }
-    ContactFacts::of_entry(entry, vocabulary).may_be_meant_by(&cap.matches)
+    ContactInputs::from_entry(entry, vocabulary).may_match(&cap.matches)
 }
 
 /// Whether the cap's rule must be evaluated when the contact is reserved.
@@ -142,7 +142,7 @@ pub fn is_capped(purpose: &str) -> bool {
 
 /// Whether a protective rule (of a cap or quiet hours) applies to this contact. A rule that needs a tag applies if tags may not be used, so
 /// that refusing profiling never leads to more contacts.
-pub fn protective_rule_applies(rule: &Rule, inputs: &CaseFacts<'_>) -> bool {
+pub fn protective_rule_applies(rule: &Rule, inputs: &DecisionInputs<'_>) -> bool {
     let lacks_consent = || inputs.basis == Basis::ContextOnly && rule.is_profiling();
     rule.holds(inputs).unwrap_or_else(lacks_consent)
 }

@@ -9,9 +9,9 @@ use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue, Vocabulary};
 
-/// What the rules of a decision may read.
+/// The data available to a decision's rules.
 #[derive(Clone, Copy)]
-pub struct CaseFacts<'a> {
+pub struct DecisionInputs<'a> {
     pub customer: &'a Customer,
     /// Declares the tags.
     pub playbook: &'a Playbook,
@@ -19,22 +19,21 @@ pub struct CaseFacts<'a> {
     /// Without consent to profiling every tag is missing.
     pub basis: Basis,
     pub now: Timestamp,
-    /// The offer at hand, if the rule is about one.
+    /// The offer being evaluated, if the rule belongs to one.
     pub offer: Option<&'a Offer>,
 }
 
-impl<'a> CaseFacts<'a> {
-    /// The same facts with an offer at hand.
+impl<'a> DecisionInputs<'a> {
     #[must_use]
-    pub fn with<'b>(self, offer: &'b Offer) -> CaseFacts<'b>
+    pub fn with_offer<'b>(self, offer: &'b Offer) -> DecisionInputs<'b>
     where
         'a: 'b,
     {
-        CaseFacts { offer: Some(offer), ..self }
+        DecisionInputs { offer: Some(offer), ..self }
     }
 }
 
-impl Facts for CaseFacts<'_> {
+impl Facts for DecisionInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         match self.basis {
             Basis::Full => self.customer.fresh_tag(tag, self.playbook, self.now),
@@ -43,25 +42,25 @@ impl Facts for CaseFacts<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let (text, word) = (|text| Some(Scalar::Text(text)), |word| Some(Scalar::Word(word)));
+        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Word(name)));
         match path {
-            "channel" => word(&self.request.channel),
+            "channel" => identifier(&self.request.channel),
             "placement" => self.request.placement.as_deref().and_then(text),
-            "direction" => word(self.request.direction.word()),
+            "direction" => identifier(self.request.direction.word()),
             "purpose" => self
                 .offer
                 .map(|offer| &offer.purpose)
                 .or(self.request.purpose.as_ref())
-                .and_then(|it| word(it)),
+                .and_then(|purpose| identifier(purpose)),
             "line" => self.request.line.as_deref().and_then(text),
             "provider" => {
-                word(self.playbook.provider(&self.request.channel).unwrap_or(&self.request.channel))
+                identifier(self.playbook.provider(&self.request.channel).unwrap_or(&self.request.channel))
             }
-            "owner" => self.offer.and_then(|offer| word(&offer.owner)),
-            "offer" => self.offer.and_then(|offer| word(&offer.id)),
-            "family" => self.offer.and_then(|offer| word(&offer.family)),
-            "group" => self.offer.and_then(|offer| word(&offer.group)),
-            "kind" => self.offer.and_then(|offer| word(offer.kind.word())),
+            "owner" => self.offer.and_then(|offer| identifier(&offer.owner)),
+            "offer" => self.offer.and_then(|offer| identifier(&offer.id)),
+            "family" => self.offer.and_then(|offer| identifier(&offer.family)),
+            "group" => self.offer.and_then(|offer| identifier(&offer.group)),
+            "kind" => self.offer.and_then(|offer| identifier(offer.kind.word())),
             _ => self.request.context.at(path).and_then(Scalar::of),
         }
     }
@@ -79,66 +78,65 @@ impl Facts for CaseFacts<'_> {
     }
 }
 
-/// What a rule may read of a contact made before: what it was, not whom it went to. Another tool may have named a channel or a
-/// purpose that the playbook does not have: which it was is not known then.
-pub struct ContactFacts<'a> {
+/// The data that a rule may read about an earlier contact: its attributes, but not its recipient. If an external tool reported a channel or
+/// purpose that the playbook does not declare, that field is unknown.
+pub struct ContactInputs<'a> {
     contact: &'a Contact,
-    words: &'a Vocabulary,
+    vocabulary: &'a Vocabulary,
     reserved_at: Timestamp,
 }
 
-impl<'a> ContactFacts<'a> {
-    /// The facts of a contact, in the words of a playbook.
-    pub fn of(contact: &'a Contact, words: &'a Vocabulary) -> Self {
-        ContactFacts::of_entry(&ContactEntry::from_contact(contact), words)
+impl<'a> ContactInputs<'a> {
+    pub fn new(contact: &'a Contact, vocabulary: &'a Vocabulary) -> Self {
+        ContactInputs::from_entry(&ContactEntry::from_contact(contact), vocabulary)
     }
 
-    /// The same of one that may be packed.
-    pub fn of_entry(one: &ContactEntry<'a>, words: &'a Vocabulary) -> Self {
-        ContactFacts { contact: one.subject, words, reserved_at: one.progress.reserved_at }
+    /// Like `new`, for a history entry, which may be packed.
+    pub fn from_entry(entry: &ContactEntry<'a>, vocabulary: &'a Vocabulary) -> Self {
+        ContactInputs { contact: entry.subject, vocabulary, reserved_at: entry.progress.reserved_at }
     }
 
-    /// Whether a protective rule is about the contact, or may be.
-    pub fn may_be_meant_by(&self, rule: &Rule) -> bool {
-        rule.holds(self).unwrap_or_else(|| self.is_unclear())
+    /// Whether a protective rule matches the contact, or might if its unknown fields were known.
+    pub fn may_match(&self, rule: &Rule) -> bool {
+        rule.holds(self).unwrap_or_else(|| self.has_unknown_fields())
     }
 
     /// Whether the contact's channel or purpose is not known.
-    pub fn is_unclear(&self) -> bool {
+    pub fn has_unknown_fields(&self) -> bool {
         self.lacks_channel() || self.lacks_purpose()
     }
 
     /// A field of the contact, by its name.
     pub fn field(&self, path: &str) -> Option<Scalar<'a>> {
-        let (text, word) = (|text| Some(Scalar::Text(text)), |word| Some(Scalar::Word(word)));
+        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Word(name)));
         let contact = self.contact;
         match path {
             "channel" | "provider" if self.lacks_channel() => None,
             "purpose" if self.lacks_purpose() => None,
-            "channel" => word(&contact.channel),
-            "direction" => word(contact.direction.word()),
-            "purpose" => word(&contact.purpose),
+            "channel" => identifier(&contact.channel),
+            "direction" => identifier(contact.direction.word()),
+            "purpose" => identifier(&contact.purpose),
             "line" => contact.line.as_deref().and_then(text),
-            "provider" => word(contact.provider()),
-            "owner" => word(&contact.owner),
-            "offer" => word(&contact.offer),
-            "family" => word(&contact.family),
-            "group" => word(&contact.group),
-            "kind" => word(&contact.kind),
+            "provider" => identifier(contact.provider()),
+            "owner" => identifier(&contact.owner),
+            "offer" => identifier(&contact.offer),
+            "family" => identifier(&contact.family),
+            "group" => identifier(&contact.group),
+            "kind" => identifier(&contact.kind),
             _ => None,
         }
     }
 
     fn lacks_channel(&self) -> bool {
-        *self.contact.kind == *EXTERNAL && self.words.channels.lacks(&self.contact.channel)
+        *self.contact.kind == *EXTERNAL && self.vocabulary.channels.lacks(&self.contact.channel)
     }
 
     fn lacks_purpose(&self) -> bool {
-        *self.contact.kind == *EXTERNAL && self.words.purposes.lacks(&self.contact.purpose)
+        *self.contact.kind == *EXTERNAL && self.vocabulary.purposes.lacks(&self.contact.purpose)
     }
 }
 
-impl Facts for ContactFacts<'_> {
+impl Facts for ContactInputs<'_> {
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         self.field(path)
     }

@@ -2,7 +2,7 @@
 
 use crate::customer::Customer;
 use crate::customer::tags::TagEntry;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::log::LoggedDecision;
 use crate::decision::propensity::{LearnedModel, OfferAtMoment, PropensityModel, affinities, probability};
 use crate::decision::{Basis, Item};
@@ -25,9 +25,9 @@ const TEXT_BYTES_MAX: usize = 64;
 pub struct ScoredExample {
     pub example: TrainingExample,
     /// The base tier's acceptance probability.
-    pub first: f64,
-    /// The same by each of the learned models.
-    pub learned: Vec<f64>,
+    pub base_prediction: f64,
+    /// Each learned model's acceptance probability.
+    pub learned_predictions: Vec<f64>,
 }
 
 impl LoggedDecision {
@@ -51,25 +51,28 @@ impl LoggedDecision {
         let (hash, customer) = (customer.hash64(), self.customer(customer, playbook)?);
         let (offer, now) = (&playbook.offers[offer_ix], decision.at);
         let (request, basis) = (&self.request, decision.basis);
-        let facts = CaseFacts { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
-        let mut lean = 0.0;
-        affinities(&playbook.index.affinity, offer_ix, &facts, |_, part| lean += part);
+        let inputs =
+            DecisionInputs { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
+        let mut affinity_logit = 0.0;
+        affinities(&playbook.index.affinity, offer_ix, &inputs, |_, contribution| {
+            affinity_logit += contribution
+        });
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {
-            let held = model.held(channel, |tag| facts.training_tag(tag));
-            let learned = LearnedModel { model, held: &held, affinity: &playbook.index.affinity };
-            let seen = OfferAtMoment { offer, offer_ix, channel, facts: &facts, seed: "" };
-            learned.propensity(&seen)
+            let features = model.held(channel, |tag| inputs.training_tag(tag));
+            let learned = LearnedModel { model, held: &features, affinity: &playbook.index.affinity };
+            let input = OfferAtMoment { offer, offer_ix, channel, facts: &inputs, seed: "" };
+            learned.propensity(&input)
         });
-        let learned = learned.collect();
+        let learned_predictions = learned.collect();
         let example = TrainingExample {
             customer: hash,
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
             channel: Name::clone(&decision.channel),
-            prior_logit: logit(offer.prior_in(channel)) + lean,
-            tags: self.tags_seen(&customer, playbook),
+            prior_logit: logit(offer.prior_in(channel)) + affinity_logit,
+            tags: self.tags_at_decision(&customer, playbook),
             predicted: shown.propensity,
             shown_probability: shown.shown_probability,
             value: shown.value,
@@ -78,29 +81,33 @@ impl LoggedDecision {
             oversampling: 0.0,
             at: now,
         };
-        let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
-        Ok(Some(ScoredExample { example, first, learned }))
+        let base_prediction = probability(active.priors.prior_logit(offer_ix, channel) + affinity_logit);
+        Ok(Some(ScoredExample { example, base_prediction, learned_predictions }))
     }
 
     /// The first item, if it counts as an impression. Repeats and decisions for later display do not.
     pub fn impression(&self) -> Option<&Item> {
-        let is_showing = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
-        self.decision.items.first().filter(|_| is_showing)
+        let is_impression = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
+        self.decision.items.first().filter(|_| is_impression)
     }
 
     /// The tags that may be learned from, as the decision saw them.
     ///
     /// # Errors
-    /// [`Unreadable`] when the remembered customer can't be read.
+    /// [`Unreadable`] if the logged customer state cannot be decoded.
     pub fn features(
         &self,
         id: &CustomerId,
         playbook: &Playbook,
     ) -> Result<Vec<(TagNumber, TagValue)>, Unreadable> {
-        Ok(self.tags_seen(&self.customer(id, playbook)?, playbook))
+        Ok(self.tags_at_decision(&self.customer(id, playbook)?, playbook))
     }
 
-    pub(super) fn tags_seen(&self, customer: &Customer, playbook: &Playbook) -> Vec<(TagNumber, TagValue)> {
+    pub(super) fn tags_at_decision(
+        &self,
+        customer: &Customer,
+        playbook: &Playbook,
+    ) -> Vec<(TagNumber, TagValue)> {
         match self.decision.basis {
             Basis::Full => training_tags(customer, playbook, self.decision.at),
             Basis::ContextOnly => Vec::new(),
@@ -108,7 +115,7 @@ impl LoggedDecision {
     }
 }
 
-/// The tags that may be learned from, of a customer who has consented to profiling; sorted by number.
+/// The tags usable for training, sorted by number. The customer must have consented to profiling.
 pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(TagNumber, TagValue)> {
     let tag = |entry: &TagEntry| {
         let value = customer.fresh_tag(entry.number, playbook, now)?;
@@ -118,8 +125,8 @@ pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
     customer.tags.iter().filter_map(tag).collect()
 }
 
-impl CaseFacts<'_> {
-    /// A tag as learned models see it. One used in training may have been excluded from learning since.
+impl DecisionInputs<'_> {
+    /// A tag's value for the learned models. Rechecks that the tag is learnable, since that may have changed after training.
     pub(super) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
         let tag =
             self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;

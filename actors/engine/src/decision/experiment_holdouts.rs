@@ -1,7 +1,7 @@
-//! Which control groups exclude their members from an experiment: those that can withhold an offer that its arms treat.
+//! Excludes a holdout's members from an experiment if the holdout can withhold an offer that the experiment's arms change.
 
 use crate::decision::arbitration::includes;
-use crate::decision::holdout::Marketing;
+use crate::decision::holdout::MarketingAction;
 use playbook::Playbook;
 use playbook::arms::is_in;
 use playbook::base::timestamp::Timestamp;
@@ -22,7 +22,7 @@ pub(super) fn is_excluded(
 
 /// For each holdout, when the last treated offer that it covers expires.
 fn exclusion_ends(experiment: &Experiment, playbook: &Playbook) -> Vec<Timestamp> {
-    let alone = playbook.offers.iter().map(|offer| (offer, None));
+    let standalone = playbook.offers.iter().map(|offer| (offer, None));
     let in_journeys = playbook.journeys.iter().flat_map(|journey| {
         journey.steps.iter().filter_map(move |step| match &step.action {
             Action::Offer(step) => Some((playbook.offer(&step.offer)?, Some(&journey.id))),
@@ -30,8 +30,10 @@ fn exclusion_ends(experiment: &Experiment, playbook: &Playbook) -> Vec<Timestamp
         })
     });
     let mut ends = vec![Timestamp::MIN; playbook.holdouts.len()];
-    for (offer, journey) in alone.chain(in_journeys).filter(|(offer, _)| treats(experiment, offer)) {
-        let marketing = Marketing::offer(offer, playbook, Timestamp::MIN);
+    for (offer, journey) in
+        standalone.chain(in_journeys).filter(|(offer, _)| affects_offer(experiment, offer))
+    {
+        let marketing = MarketingAction::from_offer(offer, playbook, Timestamp::MIN);
         let marketing = journey.map_or(marketing, |id| marketing.in_journey(id));
         for (holdout, end) in playbook.holdouts.iter().zip(&mut ends) {
             // A universal holdout does not end with an offer.
@@ -44,8 +46,8 @@ fn exclusion_ends(experiment: &Experiment, playbook: &Playbook) -> Vec<Timestamp
     ends
 }
 
-/// Exploration concerns every offer, and so does an A/A test.
-fn treats(experiment: &Experiment, offer: &Offer) -> bool {
+/// Whether the experiment affects the offer. Exploration settings and A/A tests affect every offer.
+fn affects_offer(experiment: &Experiment, offer: &Offer) -> bool {
     let is_plain =
         |arm: &ExperimentArm| arm.content.is_empty() && arm.list.is_empty() && arm.levers.is_empty();
     let changes_offer = |arm: &ExperimentArm| {
@@ -57,7 +59,7 @@ fn treats(experiment: &Experiment, offer: &Offer) -> bool {
     experiment.arms.iter().any(changes_offer) || experiment.arms.iter().all(is_plain)
 }
 
-/// Such a holdout may cover any offer at some time.
+/// A holdout whose rule reads the clock may cover any offer at some time.
 fn reads_clock(holdout: &Holdout) -> bool {
     holdout.matches.as_ref().is_some_and(|rule| rule.reads_clock())
 }

@@ -23,73 +23,68 @@ use playbook::offer::Offer;
 use playbook::rules::explain::PRIVATE_IS_OTHERWISE;
 use playbook::{Playbook, Tag, Verdict};
 
-/// A logged decision, replayed with the fate of each offer.
+/// A logged decision, replayed to give the result for each offer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Explanation {
     /// The decision as logged.
     pub decision: Decision,
-    /// The models that gave probabilities, and the evidence their priors were moved by: `affinity-1`,
-    /// `evidence:<id>`.
+    /// The models that produced the probabilities, and the evidence that updated their priors: `affinity-1`, `evidence:<id>`.
     pub models: Vec<String>,
-    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. False is an alarm.
+    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. A mismatch needs investigating.
     pub replay_matches: bool,
-    /// Tags that offers read and that name a lawful basis, by id: which, and whether they could be used.
-    pub grounds: Vec<TagGround>,
+    /// The lawful basis of each tag that offers read and that declares one, sorted by tag id.
+    pub lawful_bases: Vec<TagBasisStatus>,
     /// The model tier that was skipped, and its fault; `None`: no fallback.
     pub fallback: Option<Name>,
-    /// Every offer of the playbook, sorted by rank, then by how far it came, then by id.
-    pub fates: Vec<Fate>,
+    /// Every offer of the playbook, sorted by rank, then by the stage that it reached, then by id.
+    pub offer_results: Vec<OfferExplanation>,
 }
 
 /// The lawful basis of a tag in one decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TagGround {
+pub struct TagBasisStatus {
     /// The tag; `private` for a private one.
     pub tag: Name,
     /// Its basis, such as `consent to enrichment`.
     pub basis: String,
     /// Whether the basis applied. If not, the tag counted as missing.
-    pub in_force: bool,
+    pub applies: bool,
 }
 
-/// What became of one offer.
+/// The result of a decision for one offer.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Fate {
+pub struct OfferExplanation {
     pub offer: Name,
-    /// Its title, in the customer's language.
+    /// The offer's title, in the customer's language.
     pub title: Name,
-    /// What speaks for it, in plain words, the strongest first; only where it was shown.
-    pub why: Vec<String>,
-    /// The stage at which it left, or `shown`.
+    /// Readable reasons for the offer, strongest first. Empty unless it was shown.
+    pub reasons: Vec<String>,
+    /// The stage that excluded the offer, or `shown`.
     pub stage: DecisionStage,
-    /// The reason's code; `shown` when it was.
+    /// The code of the exclusion reason, or `shown`.
     pub code: &'static str,
     /// The failing predicate as its author wrote it.
     pub needed: Option<String>,
-    /// What was found instead.
+    /// The value found instead.
     pub actual: Option<String>,
-    /// The cap that held it back.
+    /// The cap that excluded the offer.
     pub cap: Option<CapUse>,
-    /// Every cap that is about it, and how far each is used.
+    /// The usage of every cap that matches the offer.
     pub caps: Vec<CapUse>,
-    /// When it becomes possible by itself.
+    /// When the exclusion expires, if it does.
     pub next_free_at: Option<Timestamp>,
-    /// Its score, when it came that far.
+    /// `None` if the offer was excluded before scoring.
     pub score: Option<Score>,
-    /// Its place in the list.
+    /// The offer's rank, if it was shown.
     pub rank: Option<usize>,
 }
 
-/// P x C x V x L, and what P is made of.
+/// The factors of an offer's priority (P x C x V x L), and the breakdown of its propensity.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Score {
-    /// P.
     pub propensity: f64,
-    /// C.
     pub context_weight: f64,
-    /// V.
     pub value: f64,
-    /// L.
     pub lever: f64,
     /// P x C x V x L, or effect x C x L.
     pub priority: f64,
@@ -112,11 +107,11 @@ playbook::word_enum! {
         Consent = "consent",
         /// The campaign calendar.
         Calendar = "calendar",
-        /// May have it.
+        /// Whether the customer may have the offer.
         Eligible = "eligible",
-        /// Makes sense now.
+        /// Whether the offer is relevant now.
         Applicable = "applicable",
-        /// Right for them.
+        /// Whether the offer is in the customer's interest.
         Suitable = "suitable",
         /// Refusals and suppression.
         Refusal = "refusal",
@@ -127,9 +122,9 @@ playbook::word_enum! {
         Holdout = "holdout",
         /// Value and priority.
         Score = "score",
-        /// At most so many of a family.
+        /// The limit on offers per family.
         Diversity = "diversity",
-        /// The best of the rest.
+        /// Selection of the best remaining offers.
         Top = "top",
         /// In the list.
         Shown = "shown",
@@ -137,99 +132,110 @@ playbook::word_enum! {
 }
 
 /// A larger gap between the contributions and the log-odds is not a rounding error.
-const BOUND_SEEN: f64 = 1e-7;
+const ROUNDING_TOLERANCE: f64 = 1e-7;
 
 /// Explains the result for every offer of a replayed decision.
 pub(crate) fn explain(
     customer: &Customer,
     playbook: &Playbook,
     request: &DecisionRequest,
-    moment: &DecisionEnv,
+    env: &DecisionEnv,
     decision: Decision,
     replay_matches: bool,
 ) -> Explanation {
-    let case = Case::new(customer, playbook, request, moment);
-    let screened = screen_all(&case);
-    let leading = LeadingOffer::new(&case, &recommendation_key(&case));
-    let ranking = rank(&case, &screened.survivors, ITEMS_MAX, leading.lead);
-    let ghost = decision.counterfactual.as_ref().and_then(|id| playbook.offer_ix(id));
+    let cx = Case::new(customer, playbook, request, env);
+    let screened = screen_all(&cx);
+    let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
+    let ranking = rank(&cx, &screened.survivors, ITEMS_MAX, leading.lead);
+    let counterfactual = decision.counterfactual.as_ref().and_then(|id| playbook.offer_ix(id));
     let selection = Selection {
         lead: ranking.lead,
         list: ranking.list.clone(),
         withheld: Withholding::default(),
-        counterfactual: ghost,
+        counterfactual,
         candidate_count: ranking.candidate_count,
         sampled_ix: ranking.sampled_ix,
     };
-    let choice = choose(&case, &leading, &selection, ghost, moment);
-    let waits_until = decision.withheld.iter().find(|one| &*one.code == best_hour::CODE);
-    let waits_until = waits_until.and_then(|one| one.next_free_at);
+    let choice = choose(&cx, &leading, &selection, counterfactual, env);
+    let deferral = decision.withheld.iter().find(|withheld| &*withheld.code == best_hour::CODE);
+    let deferred_until = deferral.and_then(|withheld| withheld.next_free_at);
     let silence =
         central::silence_reason(&decision).filter(|reason| *reason != ExclusionReason::NegativeEffect);
-    let why_not_shown = |one: &ScoredOffer| match waits_until {
-        Some(until) if choice.list.iter().any(|it| it.scored.ix == one.ix) => {
+    let exclusion_reason = |candidate: &ScoredOffer| match deferred_until {
+        Some(until) if choice.list.iter().any(|listed| listed.scored.ix == candidate.ix) => {
             ExclusionReason::BestHour(until)
         }
-        _ if silence.is_none() && incremental::is_harmful(&case, one) => ExclusionReason::NegativeEffect,
+        _ if silence.is_none() && incremental::is_harmful(&cx, candidate) => ExclusionReason::NegativeEffect,
         _ => silence.unwrap_or(ExclusionReason::Outranked),
     };
     let leads = |ix: usize| leading.presented.is_some() && ranking.lead.is_some_and(|lead| lead.ix == ix);
-    let place = |ix: usize| decision.items.iter().find(|item| item.offer == playbook.offers[ix].id);
-    let mut fates: Vec<Fate> = Vec::with_capacity(playbook.offers.len());
+    let listed_item = |ix: usize| decision.items.iter().find(|item| item.offer == playbook.offers[ix].id);
+    let mut offer_results: Vec<OfferExplanation> = Vec::with_capacity(playbook.offers.len());
     for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored).filter(|(ix, _)| !leads(*ix)) {
-        fates.push(dropped(&case, *ix, *reason));
+        offer_results.push(explain_exclusion(&cx, *ix, *reason));
     }
-    let scored = ranking.lead.iter().chain(&ranking.list).map(|one| (one, why_not_shown(one)));
-    for (one, reason) in scored.chain(ranking.unlisted.iter().map(|(one, reason)| (one, *reason))) {
-        let fate = dropped(&case, one.ix, reason);
-        let score = Some(score(&case, one));
-        fates.push(match place(one.ix) {
-            Some(item) => Fate {
+    let scored =
+        ranking.lead.iter().chain(&ranking.list).map(|candidate| (candidate, exclusion_reason(candidate)));
+    for (candidate, reason) in
+        scored.chain(ranking.unlisted.iter().map(|(candidate, reason)| (candidate, *reason)))
+    {
+        let result = explain_exclusion(&cx, candidate.ix, reason);
+        let score = Some(score(&cx, candidate));
+        offer_results.push(match listed_item(candidate.ix) {
+            Some(item) => OfferExplanation {
                 stage: DecisionStage::Shown,
                 code: "shown",
                 rank: Some(item.rank),
                 score,
-                why: why(&case, &playbook.offers[one.ix], item),
-                ..fate
+                reasons: why(&cx, &playbook.offers[candidate.ix], item),
+                ..result
             },
-            None => Fate { score, ..fate },
+            None => OfferExplanation { score, ..result },
         });
     }
-    fates.shared_sort_by(|a, b| {
-        let key = |fate: &Fate| (fate.rank.unwrap_or(usize::MAX), std::cmp::Reverse(fate.stage));
+    offer_results.shared_sort_by(|a, b| {
+        let key =
+            |result: &OfferExplanation| (result.rank.unwrap_or(usize::MAX), std::cmp::Reverse(result.stage));
         key(a).cmp(&key(b)).then_with(|| a.offer.cmp(&b.offer))
     });
-    let models = models(&case, moment);
-    Explanation { decision, models, replay_matches, grounds: grounds(&case), fallback: None, fates }
+    let models = models(&cx, env);
+    Explanation {
+        decision,
+        models,
+        replay_matches,
+        lawful_bases: lawful_bases(&cx),
+        fallback: None,
+        offer_results,
+    }
 }
 
-fn models(case: &Case<'_>, moment: &DecisionEnv) -> Vec<String> {
-    let evidence = moment.priors.evidence().map(|id| format!("evidence:{id}"));
-    let learned = moment.priors.learned_name().map(|name| format!("interactions:{name}"));
-    let policy = moment.priors.central().filter(|_| central::applies(case)).map(|_| "central-1".to_owned());
-    let effects = moment.priors.effects().map(|_| "incremental-1".to_owned());
-    std::iter::once(case.model().id()).chain(evidence).chain(learned).chain(effects).chain(policy).collect()
+fn models(cx: &Case<'_>, env: &DecisionEnv) -> Vec<String> {
+    let evidence = env.priors.evidence().map(|id| format!("evidence:{id}"));
+    let learned = env.priors.learned_name().map(|name| format!("interactions:{name}"));
+    let policy = env.priors.central().filter(|_| central::applies(cx)).map(|_| "central-1".to_owned());
+    let effects = env.priors.effects().map(|_| "incremental-1".to_owned());
+    std::iter::once(cx.model().id()).chain(evidence).chain(learned).chain(effects).chain(policy).collect()
 }
 
-fn grounds(case: &Case<'_>) -> Vec<TagGround> {
-    let playbook = case.facts.playbook;
-    let read = playbook.tags.values().filter(|tag| playbook.read_tags.contains(&tag.number));
-    let ground = |tag: &Tag| {
+fn lawful_bases(cx: &Case<'_>) -> Vec<TagBasisStatus> {
+    let playbook = cx.facts.playbook;
+    let read_tags = playbook.tags.values().filter(|tag| playbook.read_tags.contains(&tag.number));
+    let status = |tag: &Tag| {
         let tag_id = if tag.private { "private".into() } else { Name::clone(&tag.id) };
         let basis = tag.basis.as_ref()?.to_string();
-        Some(TagGround { tag: tag_id, basis, in_force: !case.is_barred(tag.number) })
+        Some(TagBasisStatus { tag: tag_id, basis, applies: !cx.is_barred(tag.number) })
     };
-    let mut grounds: Vec<TagGround> = read.filter_map(ground).collect();
-    grounds.shared_sort_by(|a, b| (&a.tag, &a.basis).cmp(&(&b.tag, &b.basis)));
-    grounds
+    let mut statuses: Vec<TagBasisStatus> = read_tags.filter_map(status).collect();
+    statuses.shared_sort_by(|a, b| (&a.tag, &a.basis).cmp(&(&b.tag, &b.basis)));
+    statuses
 }
 
-fn dropped(case: &Case<'_>, ix: usize, reason: ExclusionReason) -> Fate {
-    let offer = &case.facts.playbook.offers[ix];
+fn explain_exclusion(cx: &Case<'_>, ix: usize, reason: ExclusionReason) -> OfferExplanation {
+    let offer = &cx.facts.playbook.offers[ix];
     let (stage, code) = reason.code();
-    let (needed, actual) = words(case, offer, reason);
+    let (needed, actual) = describe_exclusion(cx, offer, reason);
     let cap = match reason {
-        ExclusionReason::Cap(ix) | ExclusionReason::ReservePrice(ix) => Some(case.full_cap(ix).clone()),
+        ExclusionReason::Cap(ix) | ExclusionReason::ReservePrice(ix) => Some(cx.full_cap(ix).clone()),
         _ => None,
     };
     let next_free_at = match reason {
@@ -237,193 +243,208 @@ fn dropped(case: &Case<'_>, ix: usize, reason: ExclusionReason) -> Fate {
         | ExclusionReason::Blocked(until)
         | ExclusionReason::OffLimits(until)
         | ExclusionReason::BestHour(until) => Some(until),
-        ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => case.free_at(offer),
+        ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => cx.free_at(offer),
         ExclusionReason::NotYetValid => offer.valid.from(),
-        ExclusionReason::Calendar => case.campaign_against(offer).map(|campaign| campaign.to),
+        ExclusionReason::Calendar => cx.campaign_against(offer).map(|campaign| campaign.to),
         ExclusionReason::Closed { opens_at } => opens_at,
         _ => cap.as_ref().and_then(|cap| cap.next_free_at),
     };
-    Fate {
+    OfferExplanation {
         offer: Name::clone(&offer.id),
-        title: Name::clone(Voice::of(&case.facts).title(offer).0),
-        why: Vec::new(),
+        title: Name::clone(Voice::of(&cx.facts).title(offer).0),
+        reasons: Vec::new(),
         stage,
         code,
         needed,
         actual,
         cap,
-        caps: case.caps_about(offer).cloned().collect(),
+        caps: cx.caps_about(offer).cloned().collect(),
         next_free_at,
         score: None,
         rank: None,
     }
 }
 
-/// What was needed and what was found, for people.
-fn words(case: &Case<'_>, offer: &Offer, reason: ExclusionReason) -> (Option<String>, Option<String>) {
-    let said = |needed: String, actual: String| (Some(needed), Some(actual));
-    let request = case.facts.request;
+/// Describes an exclusion as readable `(needed, actual)` texts.
+fn describe_exclusion(
+    cx: &Case<'_>,
+    offer: &Offer,
+    reason: ExclusionReason,
+) -> (Option<String>, Option<String>) {
+    let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
+    let request = cx.facts.request;
     match reason {
         ExclusionReason::NotAskedFor => match &request.about {
             Some(OfferChoice::Offers(ids)) => {
-                said(format!("one of {}", ids.join(", ")), offer.id.to_string())
+                mismatch(format!("one of {}", ids.join(", ")), offer.id.to_string())
             }
             Some(OfferChoice::UseCase(id)) => {
-                let its_own = offer.use_case().map_or("none", |it| &it.id);
-                said(format!("an offer of use case {id}"), format!("its use case is {its_own}"))
+                let actual_id = offer.use_case().map_or("none", |use_case| &use_case.id);
+                mismatch(format!("an offer of use case {id}"), format!("its use case is {actual_id}"))
             }
             None => (None, None),
         },
         ExclusionReason::Rule(layer) | ExclusionReason::MissingTag(layer) => {
-            let facts = case.facts.with(offer);
-            match layer.rule(offer).map(|rule| rule.check(&facts, &case.facts.playbook.dictionary)) {
-                Some(Verdict::Fail { needed, actual }) => said(needed, actual),
+            let inputs = cx.facts.with_offer(offer);
+            match layer.rule(offer).map(|rule| rule.check(&inputs, &cx.facts.playbook.dictionary)) {
+                Some(Verdict::Fail { needed, actual }) => mismatch(needed, actual),
                 Some(Verdict::Missing { name }) => {
-                    let barred = case.barred_in(layer.rule(offer));
-                    let actual = match barred {
+                    let unmet_basis = cx.barred_in(layer.rule(offer));
+                    let actual = match unmet_basis {
                         Some(basis) => format!("{name} may not be used without {basis}"),
                         None => format!("{name} is not known"),
                     };
-                    said(name, actual)
+                    mismatch(name, actual)
                 }
                 Some(Verdict::Pass) | None => (None, None),
             }
         }
         ExclusionReason::NoText => {
-            let untold = check_text(case, offer, &Voice::of(&case.facts)).err();
-            said(format!("a text for {}", request.channel), untold.map_or_else(String::new, |it| it.detail()))
+            let error = check_text(cx, offer, &Voice::of(&cx.facts)).err();
+            mismatch(
+                format!("a text for {}", request.channel),
+                error.map_or_else(String::new, |error| error.detail()),
+            )
         }
         ExclusionReason::Channel => {
-            said(format!("one of {}", offer.channels.join(", ")), request.channel.to_string())
+            mismatch(format!("one of {}", offer.channels.join(", ")), request.channel.to_string())
         }
-        ExclusionReason::NoConsent => said(
+        ExclusionReason::NoConsent => mismatch(
             format!("consent to {} by {}", offer.purpose, request.channel),
             "no consent in force".to_owned(),
         ),
-        ExclusionReason::Address(obstacle) => said(
+        ExclusionReason::Address(exclusion) => mismatch(
             format!("an address on {} that is on no blocklist", request.channel),
-            obstacle.detail(case.facts.playbook),
+            exclusion.detail(cx.facts.playbook),
         ),
-        ExclusionReason::NotYetValid => said(
+        ExclusionReason::NotYetValid => mismatch(
             format!("from {}", offer.valid.from().map_or_else(String::new, |from| from.to_string())),
-            case.facts.now.to_string(),
+            cx.facts.now.to_string(),
         ),
-        ExclusionReason::NoLongerValid => said(
+        ExclusionReason::NoLongerValid => mismatch(
             format!("before {}", offer.valid.to().map_or_else(String::new, |to| to.to_string())),
-            case.facts.now.to_string(),
+            cx.facts.now.to_string(),
         ),
-        ExclusionReason::Calendar => case.campaign_against(offer).map_or((None, None), |campaign| {
-            said("no exclusive campaign for the customer".into(), format!("{} has it", campaign.id))
+        ExclusionReason::Calendar => cx.campaign_against(offer).map_or((None, None), |campaign| {
+            mismatch("no exclusive campaign for the customer".into(), format!("{} has it", campaign.id))
         }),
-        ExclusionReason::BestHour(until) => said(
+        ExclusionReason::BestHour(until) => mismatch(
             "the customer's best send time".to_owned(),
             format!("it begins at {until}; then it is decided again"),
         ),
-        ExclusionReason::Paused => match case.pause_of(offer) {
+        ExclusionReason::Paused => match cx.pause_of(offer) {
             Some(pause) => {
-                said(format!("not {}", pause.when.public_text()), format!("paused by {}", pause.id))
+                mismatch(format!("not {}", pause.when.public_text()), format!("paused by {}", pause.id))
             }
             None => (None, None),
         },
-        ExclusionReason::Holdout => said(
+        ExclusionReason::Holdout => mismatch(
             "not in a control group".to_owned(),
-            case.holdout_of(offer)
+            cx.holdout_of(offer)
                 .map(|holdout| format!("in control group {}", holdout.id))
-                .or_else(|| case.withholding_run.map(|run| format!("in the control group of campaign {run}")))
+                .or_else(|| cx.withholding_run.map(|run| format!("in the control group of campaign {run}")))
                 .unwrap_or_default(),
         ),
-        ExclusionReason::Blocked(until) => case.block_of(offer).map_or((None, None), |block| {
-            said(
+        ExclusionReason::Blocked(until) => cx.block_of(offer).map_or((None, None), |block| {
+            mismatch(
                 "not kept away by hand".to_owned(),
                 format!("blocked until {until} by {}: {}", block.by, block.reason),
             )
         }),
         ExclusionReason::Held => {
-            let told = case.hold_of(offer).map_or_else(String::new, |hold| hold.description());
-            said("not on hold".to_owned(), told)
+            let description = cx.hold_of(offer).map_or_else(String::new, |hold| hold.description());
+            mismatch("not on hold".to_owned(), description)
         }
-        ExclusionReason::NotFinite => said(
-            format!("a finite number for {}", case.facts.playbook.kpi),
+        ExclusionReason::NotFinite => mismatch(
+            format!("a finite number for {}", cx.facts.playbook.kpi),
             format!(
                 "{} divides by zero or overflows",
-                offer.value.as_ref().map_or("the priority", |it| it.public_text())
+                offer.value.as_ref().map_or("the priority", |formula| formula.public_text())
             ),
         ),
-        ExclusionReason::NoValue => said(
-            format!("a value above 0 for {}", case.facts.playbook.kpi),
-            match (&offer.value, value(case, offer)) {
+        ExclusionReason::NoValue => mismatch(
+            format!("a value above 0 for {}", cx.facts.playbook.kpi),
+            match (&offer.value, value(cx, offer)) {
                 (None, _) => "no value formula".to_owned(),
                 (Some(_), Err(_)) => "a tag of the formula is missing".to_owned(),
                 (Some(formula), Ok(_)) if formula.reads_private() => PRIVATE_IS_OTHERWISE.to_owned(),
                 (Some(_), Ok(value)) => value.to_string(),
             },
         ),
-        _ => extras_words(case, offer, reason),
+        _ => describe_extras_exclusion(cx, offer, reason),
     }
 }
 
-/// The same for what few offers declare.
-fn extras_words(case: &Case<'_>, offer: &Offer, reason: ExclusionReason) -> (Option<String>, Option<String>) {
-    let Some(extras) = offer.extras.as_deref() else { return priority_words(case, reason) };
-    let said = |needed: String, actual: String| (Some(needed), Some(actual));
+/// Describes an exclusion caused by an offer's optional constraints.
+fn describe_extras_exclusion(
+    cx: &Case<'_>,
+    offer: &Offer,
+    reason: ExclusionReason,
+) -> (Option<String>, Option<String>) {
+    let Some(extras) = offer.extras.as_deref() else { return describe_ranking_exclusion(cx, reason) };
+    let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
     let relations = &extras.relations;
-    let named =
-        |ids: &[Name], place: u16| ids.get(usize::from(place)).map_or_else(String::new, |id| id.to_string());
+    let id_at =
+        |ids: &[Name], ix: u16| ids.get(usize::from(ix)).map_or_else(String::new, |id| id.to_string());
     match reason {
-        ExclusionReason::NotInJourney => said("a journey offers it".into(), "none does now".into()),
+        ExclusionReason::NotInJourney => mismatch("a journey offers it".into(), "none does now".into()),
         ExclusionReason::NotRolledOut => match &extras.use_case {
-            Some(it) => said(
-                format!("in the rollout of use case {}", it.id),
-                format!("it is at stage {} and includes {} of 10000", it.wave.word(), it.upto_bucket),
+            Some(use_case) => mismatch(
+                format!("in the rollout of use case {}", use_case.id),
+                format!(
+                    "it is at stage {} and includes {} of 10000",
+                    use_case.wave.word(),
+                    use_case.upto_bucket
+                ),
             ),
             None => (None, None),
         },
-        ExclusionReason::NoTrigger => said("its trigger has occurred".into(), "it has not".into()),
-        ExclusionReason::Expired(ended) => said(format!("before {ended}"), case.facts.now.to_string()),
-        ExclusionReason::Requires(place) => {
-            let id = named(&relations.requires, place);
-            said(format!("owns {id}"), format!("{id} is not owned"))
+        ExclusionReason::NoTrigger => mismatch("its trigger has occurred".into(), "it has not".into()),
+        ExclusionReason::Expired(ended) => mismatch(format!("before {ended}"), cx.facts.now.to_string()),
+        ExclusionReason::Requires(ix) => {
+            let id = id_at(&relations.requires, ix);
+            mismatch(format!("owns {id}"), format!("{id} is not owned"))
         }
         ExclusionReason::Follows => {
             let ids = relations.follows.join(", ");
-            said(format!("took one of {ids}"), "none of them was taken".into())
+            mismatch(format!("took one of {ids}"), "none of them was taken".into())
         }
-        ExclusionReason::Excluded(place) => {
-            let id = named(&relations.excludes, place);
-            said(format!("does not own {id}"), format!("{id} is owned"))
+        ExclusionReason::Excluded(ix) => {
+            let id = id_at(&relations.excludes, ix);
+            mismatch(format!("does not own {id}"), format!("{id} is owned"))
         }
-        ExclusionReason::ComponentOwned(place) => {
-            let id = named(&relations.components, place);
-            said(format!("does not own the component {id}"), format!("{id} is owned"))
+        ExclusionReason::ComponentOwned(ix) => {
+            let id = id_at(&relations.components, ix);
+            mismatch(format!("does not own the component {id}"), format!("{id} is owned"))
         }
-        ExclusionReason::InOwnedBundle(place) => {
-            let id = named(&relations.bundles, place);
-            said(format!("does not own a bundle that holds it, such as {id}"), format!("{id} is owned"))
+        ExclusionReason::InOwnedBundle(ix) => {
+            let id = id_at(&relations.bundles, ix);
+            mismatch(format!("does not own a bundle that holds it, such as {id}"), format!("{id} is owned"))
         }
         ExclusionReason::PlaceUnknown => {
-            said("context.place with lat and lon".into(), "the request has no location".into())
+            mismatch("context.place with lat and lon".into(), "the request has no location".into())
         }
         ExclusionReason::OutOfReach { far_m } => {
             let within_m = extras.place.map_or(0.0, |place| place.within_m);
-            said(format!("within {within_m} m"), format!("{far_m} m away"))
+            mismatch(format!("within {within_m} m"), format!("{far_m} m away"))
         }
         ExclusionReason::Closed { opens_at } => {
             let opens = opens_at.map_or_else(String::new, |at| format!(", opens {at}"));
-            said("open now".into(), format!("closed{opens}"))
+            mismatch("open now".into(), format!("closed{opens}"))
         }
         ExclusionReason::UsageUnknown | ExclusionReason::Oversized | ExclusionReason::Undersized => {
             let Some(fit) = &extras.fit else { return (None, None) };
-            let facts = case.facts.with(offer);
-            let usage = fit.usage.value(&price_plan::UsageFacts { facts: &facts, volume: None });
-            let about = fit.usage.public_text();
-            let plan = extras.price_plan.as_ref().and_then(|plan| price_plan::quote(plan, &facts).ok());
+            let inputs = cx.facts.with_offer(offer);
+            let usage = fit.usage.value(&price_plan::UsageFacts { facts: &inputs, volume: None });
+            let formula = fit.usage.public_text();
+            let plan = extras.price_plan.as_ref().and_then(|plan| price_plan::quote(plan, &inputs).ok());
             let volume = plan.map(|quote| quote.volume).or(fit.volume).unwrap_or(0.0);
-            said(
-                format!("{volume} from {} to {} times {about}", fit.times_min, fit.times_max),
+            mismatch(
+                format!("{volume} from {} to {} times {formula}", fit.times_min, fit.times_max),
                 match usage {
-                    None => format!("{about} is not known"),
+                    None => format!("{formula} is not known"),
                     Some(_) if fit.usage.reads_private() => PRIVATE_IS_OTHERWISE.to_owned(),
-                    Some(usage) => format!("{about} is {usage}"),
+                    Some(usage) => format!("{formula} is {usage}"),
                 },
             )
         }
@@ -431,39 +452,39 @@ fn extras_words(case: &Case<'_>, offer: &Offer, reason: ExclusionReason) -> (Opt
         | ExclusionReason::PlanNotFinite
         | ExclusionReason::PlanVolume
         | ExclusionReason::PlanPrice => extras.price_plan.as_ref().map_or((None, None), |plan| {
-            let (needed, actual) = price_plan::refusal_words(plan, reason, &case.facts.with(offer));
-            said(needed, actual)
+            let (needed, actual) = price_plan::refusal_words(plan, reason, &cx.facts.with_offer(offer));
+            mismatch(needed, actual)
         }),
-        _ => priority_words(case, reason),
+        _ => describe_ranking_exclusion(cx, reason),
     }
 }
 
-/// The same for what is decided among offers.
-fn priority_words(case: &Case<'_>, reason: ExclusionReason) -> (Option<String>, Option<String>) {
-    let said = |needed: String, actual: String| (Some(needed), Some(actual));
+/// Describes an exclusion caused by competition between offers.
+fn describe_ranking_exclusion(cx: &Case<'_>, reason: ExclusionReason) -> (Option<String>, Option<String>) {
+    let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
     match reason {
         ExclusionReason::Rival(other) => {
-            let id = case.facts.playbook.offers.get(other).map_or("", |offer| &*offer.id);
-            said(format!("not in one list with {id}"), format!("{id} is in the list"))
+            let id = cx.facts.playbook.offers.get(other).map_or("", |offer| &*offer.id);
+            mismatch(format!("not in one list with {id}"), format!("{id} is in the list"))
         }
         ExclusionReason::ReservePrice(cap) => {
-            let (cap, used) = &case.caps[cap];
-            said(
+            let (cap, usage) = &cx.caps[cap];
+            mismatch(
                 format!("a priority of {} for the last place in {}", cap.reserve.unwrap_or(0.0), cap.id),
-                format!("{} of {} are used", used.used, used.limit),
+                format!("{} of {} are used", usage.used, usage.limit),
             )
         }
         _ => (None, None),
     }
 }
 
-fn score(case: &Case<'_>, scored: &ScoredOffer) -> Score {
-    let playbook = case.facts.playbook;
+fn score(cx: &Case<'_>, scored: &ScoredOffer) -> Score {
+    let playbook = cx.facts.playbook;
     let offer = &playbook.offers[scored.ix];
     let mut contributions = Vec::new();
-    let facts = case.facts.with(offer);
-    let (model, seen) = (case.model(), case.seen(scored.ix, &facts));
-    model.contributions(&seen, |term, contribution| {
+    let inputs = cx.facts.with_offer(offer);
+    let (model, input) = (cx.model(), cx.seen(scored.ix, &inputs));
+    model.contributions(&input, |term, contribution| {
         let name = match term {
             Term::Tag(tag) => match playbook.tags.get(&tag).filter(|tag| !tag.private) {
                 Some(tag) => Name::clone(&tag.id),
@@ -473,12 +494,13 @@ fn score(case: &Case<'_>, scored: &ScoredOffer) -> Score {
         };
         contributions.push((name, contribution));
     });
-    let prior_logit = model.prior_logit(&seen);
-    // Where the probability would be beyond its bounds, they are a part of it as well: the parts add up to it.
-    let beyond =
-        logit(scored.propensity) - prior_logit - contributions.iter().map(|(_, part)| part).sum::<f64>();
-    if beyond.abs() > BOUND_SEEN {
-        contributions.push(("bounds".into(), beyond));
+    let prior_logit = model.prior_logit(&input);
+    // If the probability was clamped, report the difference as a contribution, so that the contributions add up.
+    let residual = logit(scored.propensity)
+        - prior_logit
+        - contributions.iter().map(|(_, contribution)| contribution).sum::<f64>();
+    if residual.abs() > ROUNDING_TOLERANCE {
+        contributions.push(("bounds".into(), residual));
     }
     Score {
         propensity: scored.propensity,
@@ -486,7 +508,7 @@ fn score(case: &Case<'_>, scored: &ScoredOffer) -> Score {
         value: scored.value,
         lever: scored.lever,
         priority: scored.priority,
-        effect: incremental::effect(case, scored),
+        effect: incremental::effect(cx, scored),
         prior_logit,
         contributions,
     }

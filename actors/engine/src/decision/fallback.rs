@@ -24,74 +24,79 @@ use playbook::base::value::Name;
 use playbook::layers::Layer;
 use playbook::offer::Offer;
 
-/// How the id of such a decision begins; those of turns begin with `d-`.
+/// The prefix of a fallback decision's id. Regular decisions use `d-`.
 pub const FALLBACK_ID_PREFIX: &str = "f-";
-/// Under this code the answer counts the offers that were not considered.
+/// The withholding code for offers that were not considered.
 const CODE: &str = "fallback";
 
-/// Decides for a customer as it was saved last; `None`: not even that could be read, so only what holds for anybody is shown.
+/// Decides from the customer's last saved state. If that could not be read, `saved` is `None` and only offers that are valid for every
+/// customer are shown.
 pub fn decide_without_turn(
     id: &CustomerId,
     saved: Option<&Customer>,
     playbook: &Playbook,
     request: &DecisionRequest,
-    moment: &DecisionEnv,
+    env: &DecisionEnv,
 ) -> Decision {
-    let stranger = Customer::new(id);
-    let case = Case::new(saved.unwrap_or(&stranger), playbook, request, moment);
-    let leading = find_presented(&case);
-    let told = leading.as_ref().and_then(|leading| leading.repeated);
-    let kept = leading.as_ref().and_then(|leading| leading.presented);
+    let blank_customer = Customer::new(id);
+    let cx = Case::new(saved.unwrap_or(&blank_customer), playbook, request, env);
+    let leading = find_presented(&cx);
+    let recommendation = leading.as_ref().and_then(|leading| leading.repeated);
+    let presented = leading.as_ref().and_then(|leading| leading.presented);
     let is_considered = |offer: &Offer| {
-        let is_reported = told.is_some_and(|told| told.offer == offer.id);
-        let is_help = is_service(&offer.purpose) && offer.price_plan().is_none();
-        is_reported || (is_help && (saved.is_some() || holds_for_anybody(offer, playbook)))
+        let is_recommended = recommendation.is_some_and(|recommendation| recommendation.offer == offer.id);
+        let is_service_offer = is_service(&offer.purpose) && offer.price_plan().is_none();
+        is_recommended || (is_service_offer && (saved.is_some() || is_valid_for_everyone(offer, playbook)))
     };
     let considered: Vec<usize> =
         (0..playbook.offers.len()).filter(|ix| is_considered(&playbook.offers[*ix])).collect();
     let may_be_shown = |ix: &usize| {
         let offer = &playbook.offers[*ix];
-        case.caps_about(offer).next().is_none() && case.screen(offer).is_ok()
+        cx.caps_about(offer).next().is_none() && cx.screen(offer).is_ok()
     };
     let shown: Vec<usize> = considered.iter().copied().filter(may_be_shown).collect();
     let lead = leading.as_ref().and_then(|leading| match leading.lead {
-        Some(Lead::Presented(one)) => Some(Lead::Presented(one)),
-        _ => leading.repeated.map(|one| Lead::Chosen(&one.offer)),
+        Some(Lead::Presented(scored)) => Some(Lead::Presented(scored)),
+        _ => leading.repeated.map(|repeated| Lead::Chosen(&repeated.offer)),
     });
-    let ranking = rank(&case, &shown, request.limit, lead);
-    let repeated = told.filter(|_| ranking.lead.is_some());
-    let writer = ItemWriter { case: &case, way: &FullScan, voice: Voice::of(&case.facts) };
-    let item = |(place, scored)| {
-        let repeated = repeated.filter(|_| place == 0);
-        let shown_probability = repeated.map_or(1.0, |told| told.shown_probability);
+    let ranking = rank(&cx, &shown, request.limit, lead);
+    let repeated = recommendation.filter(|_| ranking.lead.is_some());
+    let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Voice::of(&cx.facts) };
+    let item = |(position, scored)| {
+        let repeated = repeated.filter(|_| position == 0);
+        let shown_probability = repeated.map_or(1.0, |recommendation| recommendation.shown_probability);
         let listed = ListedOffer { scored, shown_probability };
-        let mut item = writer.item(&listed, place, repeated.and_then(|told| told.plan.as_ref()));
-        present_again(kept.filter(|_| place == 0), &writer.voice, &case.facts, &mut item);
+        let mut item = writer.render(
+            &listed,
+            position,
+            repeated.and_then(|recommendation| recommendation.plan.as_ref()),
+        );
+        present_again(presented.filter(|_| position == 0), &writer.localiser, &cx.facts, &mut item);
         item
     };
     let list: Vec<_> = ranking.lead.into_iter().chain(ranking.list).collect();
-    let ends = list.iter().filter_map(|one| ends_at(&case, &playbook.offers[one.ix]));
-    let ends = ends.chain(repeated.map(|told| told.expires_at));
-    let expires_at = ends.fold(moment.now.plus_ms(FALLBACK_STANDS_MS), Timestamp::min);
+    let ends = list.iter().filter_map(|scored| ends_at(&cx, &playbook.offers[scored.ix]));
+    let ends = ends.chain(repeated.map(|recommendation| recommendation.expires_at));
+    let expires_at = ends.fold(env.now.plus_ms(FALLBACK_STANDS_MS), Timestamp::min);
     let items: Vec<Item> = list.into_iter().enumerate().map(item).collect();
-    let passed_over = playbook.offers.len() - considered.len();
-    let withheld = Withheld { code: CODE.into(), offers: passed_over, cap: None, next_free_at: None };
+    let skipped = playbook.offers.len() - considered.len();
+    let withheld = Withheld { code: CODE.into(), offers: skipped, cap: None, next_free_at: None };
     Decision {
-        decision_id: moment.decision_id.clone(),
-        at: moment.now,
+        decision_id: env.decision_id.clone(),
+        at: env.now,
         expires_at,
         playbook: Name::clone(&playbook.id),
         channel: Name::clone(&request.channel),
         direction: request.direction,
-        arm: match case.holdout {
+        arm: match cx.holdout {
             Some(_) => Arm::Control,
-            None => repeated.map_or(Arm::Optimised, |told| told.arm),
+            None => repeated.map_or(Arm::Optimised, |recommendation| recommendation.arm),
         },
-        basis: case.facts.basis,
+        basis: cx.facts.basis,
         items,
-        withheld: if passed_over > 0 { vec![withheld] } else { Vec::new() },
+        withheld: if skipped > 0 { vec![withheld] } else { Vec::new() },
         next_free_at: None,
-        lineage: repeated.map(|told| lineage(&case, told, kept)),
+        lineage: repeated.map(|recommendation| lineage(&cx, recommendation, presented)),
         counterfactual: None,
         line: request.line.clone(),
         experiment: None,
@@ -100,27 +105,27 @@ pub fn decide_without_turn(
     }
 }
 
-/// The top recommendation that stands and may be shown here. What we send needs a slot, which nobody takes now; a plan made now
-/// could not be accepted, as nobody would remember its terms.
-fn find_presented<'a>(case: &Case<'a>) -> Option<LeadingOffer<'a>> {
-    if case.facts.request.direction == Direction::Outbound {
+/// The current top recommendation, if a fallback may show it. Outbound messages are excluded because no slot can be reserved. New price
+/// plans are excluded because their terms would not be stored, so they could not be accepted.
+fn find_presented<'a>(cx: &Case<'a>) -> Option<LeadingOffer<'a>> {
+    if cx.facts.request.direction == Direction::Outbound {
         return None;
     }
-    let leading = LeadingOffer::new(case, &recommendation_key(case));
-    let told = leading.repeated?;
-    let offer = case.facts.playbook.offer(&told.offer)?;
-    (told.plan.is_some() || offer.price_plan().is_none()).then_some(leading)
+    let leading = LeadingOffer::new(cx, &recommendation_key(cx));
+    let recommendation = leading.repeated?;
+    let offer = cx.facts.playbook.offer(&recommendation.offer)?;
+    (recommendation.plan.is_some() || offer.price_plan().is_none()).then_some(leading)
 }
 
-/// Whether an offer that passes all stages for a customer without a past passes them for any other as well: it does not ask
-/// what the customer lacks, and no pause may be on that keeps it away.
-fn holds_for_anybody(offer: &Offer, playbook: &Playbook) -> bool {
+/// Whether an offer that passes all stages for a blank customer passes them for every customer: it does not test for absent data or
+/// products, and no pause can apply to it.
+fn is_valid_for_everyone(offer: &Offer, playbook: &Playbook) -> bool {
     let tests_for_absence = |layer: &Layer| layer.rule(offer).is_some_and(|rule| rule.tests_for_absence());
-    let asks_what_is_owned = offer.extras.as_ref().is_some_and(|extras| {
+    let depends_on_ownership = offer.extras.as_ref().is_some_and(|extras| {
         let relations = &extras.relations;
         [&relations.excludes, &relations.components, &relations.bundles].iter().any(|ids| !ids.is_empty())
     });
     !Layer::ALL.iter().any(tests_for_absence)
-        && !asks_what_is_owned
+        && !depends_on_ownership
         && !playbook.pauses.iter().any(|pause| pause.rests(&offer.purpose))
 }

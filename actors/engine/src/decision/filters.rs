@@ -7,13 +7,13 @@ use playbook::{Timestamp, Value};
 
 /// The value of a placeholder.
 pub(crate) struct Operand {
-    /// How it is written without a filter.
+    /// The value as rendered without a filter.
     pub text: String,
     pub number: Option<f64>,
     pub time: Option<TimeValue>,
 }
 
-/// A time, with the day that a text calls it by.
+/// A timestamp with the calendar date to display for it.
 #[derive(Clone, Copy)]
 pub(crate) struct TimeValue {
     pub at: Timestamp,
@@ -34,14 +34,16 @@ impl Operand {
     }
 
     /// An event's field. Integers have no digit grouping: most are order, trip or ticket numbers.
-    pub fn of_event(value: &Value, voice: &Voice<'_>) -> Option<Self> {
+    pub fn from_event_field(value: &Value, localiser: &Voice<'_>) -> Option<Self> {
         Some(match value {
-            Value::Text(text) if Timestamp::parse(text).is_some() => Operand::time(parse_time(text, voice)?),
+            Value::Text(text) if Timestamp::parse(text).is_some() => {
+                Operand::time(parse_time(text, localiser)?)
+            }
             Value::Text(text) => Operand::text(text),
             Value::Int(int) => Operand::number(*int as f64, int.to_string()),
-            Value::Number(number) => Operand::number(*number, voice.number(*number)),
-            Value::Bool(true) => Operand::text(&*voice.words.yes),
-            Value::Bool(false) => Operand::text(&*voice.words.no),
+            Value::Number(number) => Operand::number(*number, localiser.number(*number)),
+            Value::Bool(true) => Operand::text(&*localiser.words.yes),
+            Value::Bool(false) => Operand::text(&*localiser.words.no),
             Value::Null | Value::List(_) | Value::Map(_) => return None,
         })
     }
@@ -52,13 +54,13 @@ impl Operand {
 pub(crate) fn apply_filters(
     placeholder: Placeholder<'_>,
     value: Option<Operand>,
-    voice: &Voice<'_>,
+    localiser: &Voice<'_>,
     language: Option<&str>,
 ) -> Option<String> {
     let mut value = value.filter(|value| !value.text.trim().is_empty());
     for filter in placeholder.filters() {
         value = match (value, filter) {
-            (Some(value), _) => Some(apply(filter, &value, voice, language).unwrap_or(value)),
+            (Some(value), _) => Some(apply(filter, &value, localiser, language).unwrap_or(value)),
             (None, Filter::Default(text)) => {
                 Some(Operand { number: text.parse().ok(), ..Operand::text(text) })
             }
@@ -68,44 +70,50 @@ pub(crate) fn apply_filters(
     value.map(|value| value.text)
 }
 
-fn apply(filter: Filter<'_>, value: &Operand, voice: &Voice<'_>, language: Option<&str>) -> Option<Operand> {
+fn apply(
+    filter: Filter<'_>,
+    value: &Operand,
+    localiser: &Voice<'_>,
+    language: Option<&str>,
+) -> Option<Operand> {
     Some(match filter {
         Filter::Default(_) | Filter::Phone(_) => return None,
         Filter::Date(format) => {
             let (time, locale) =
-                (value.time.or_else(|| parse_time(&value.text, voice))?, voice.locale(language));
+                (value.time.or_else(|| parse_time(&value.text, localiser))?, localiser.locale(language));
             let format = format.unwrap_or(locale.date);
             let local = match has_only_directives(format, &[DAY_DIRECTIVES]) {
                 true => time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?,
-                false => time.at.to_jiff().to_zoned(voice.zone()),
+                false => time.at.to_jiff().to_zoned(localiser.zone()),
             };
             Operand::text(locale.format_date(&local, format)?)
         }
-        Filter::Money => {
-            Operand::text(voice.locale(language).money(value.number?, &voice.playbook.tenant.currency)?)
-        }
+        Filter::Money => Operand::text(
+            localiser.locale(language).money(value.number?, &localiser.playbook.tenant.currency)?,
+        ),
         Filter::Round(decimals) => {
             let (number, factor) = (value.number?, 10f64.powi(decimals.into()));
             Operand::number(
                 (number * factor).round() / factor,
-                voice.locale(language).number(number, decimals),
+                localiser.locale(language).number(number, decimals),
             )
         }
         Filter::Upcase => Operand::text(value.text.to_uppercase()),
         Filter::Downcase => Operand::text(value.text.to_lowercase()),
         Filter::Capitalize => {
-            let mut letters = value.text.chars();
-            Operand::text(format!("{}{}", letters.next()?.to_uppercase(), letters.as_str().to_lowercase()))
+            let mut chars = value.text.chars();
+            Operand::text(format!("{}{}", chars.next()?.to_uppercase(), chars.as_str().to_lowercase()))
         }
     })
 }
 
-/// A time with a local offset, or with none, shows by itself whether it is a date. One in UTC may have been converted.
-fn parse_time(text: &str, voice: &Voice<'_>) -> Option<TimeValue> {
-    let at = Timestamp::parse_in(text, &voice.zone())?;
+/// Parses a time. With a local offset or none, midnight means a plain date. A UTC time may have been converted, so it needs a separate
+/// check.
+fn parse_time(text: &str, localiser: &Voice<'_>) -> Option<TimeValue> {
+    let at = Timestamp::parse_in(text, &localiser.zone())?;
     Some(match text.parse::<jiff::civil::DateTime>() {
         Ok(local) if local.time() == jiff::civil::Time::midnight() => TimeValue { at, day: local.date() },
-        Ok(_) => voice.instant(at),
-        Err(_) => voice.date_or_instant(at),
+        Ok(_) => localiser.instant(at),
+        Err(_) => localiser.date_or_instant(at),
     })
 }

@@ -1,16 +1,20 @@
 //! Checks that an offer's volume matches the customer's usage.
 
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::price_plan::UsageFacts;
 use crate::decision::reason::ExclusionReason;
 use playbook::extras::Fit;
 
-/// Whether the volume fits: the offer's own, or `plan_volume` where a plan says it.
+/// Checks `plan_volume` if a price plan supplies one, and otherwise the offer's own volume.
 ///
 /// # Errors
-/// [`ExclusionReason::UsageUnknown`] when nothing is known of the usage, else [`ExclusionReason::Oversized`] or [`ExclusionReason::Undersized`].
-pub fn check(fit: &Fit, plan_volume: Option<f64>, facts: &CaseFacts<'_>) -> Result<(), ExclusionReason> {
-    let Some(usage) = fit.usage.value(&UsageFacts { facts, volume: None }) else {
+/// [`ExclusionReason::UsageUnknown`], [`ExclusionReason::Oversized`] or [`ExclusionReason::Undersized`].
+pub fn check(
+    fit: &Fit,
+    plan_volume: Option<f64>,
+    inputs: &DecisionInputs<'_>,
+) -> Result<(), ExclusionReason> {
+    let Some(usage) = fit.usage.value(&UsageFacts { facts: inputs, volume: None }) else {
         return Err(ExclusionReason::UsageUnknown);
     };
     let Some(volume) = plan_volume.or(fit.volume) else { return Ok(()) };

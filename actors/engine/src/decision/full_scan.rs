@@ -5,7 +5,7 @@
 use crate::decision::arbitration::{
     Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, sample_candidate, score,
 };
-use crate::decision::incremental::rescored;
+use crate::decision::incremental::rescore_by_effect;
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::{PropensityModel, Term};
 use crate::decision::reason::ExclusionReason;
@@ -20,49 +20,49 @@ use playbook::base::sort::SharedSort;
 pub struct FullScan;
 
 impl Ranker for FullScan {
-    fn select(&mut self, case: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
-        let screened = screen_all(case);
-        let ranking = rank(case, &screened.survivors, ITEMS_MAX, lead);
+    fn select(&mut self, cx: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
+        let screened = screen_all(cx);
+        let ranking = rank(cx, &screened.survivors, ITEMS_MAX, lead);
         let mut withheld = Withholding::default();
         for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored) {
-            withheld.note(case, &case.facts.playbook.offers[*ix], *reason, 1);
+            withheld.note(cx, &cx.facts.playbook.offers[*ix], *reason, 1);
         }
-        for (one, reason) in ranking.unlisted.iter().filter(|(_, reason)| reason.is_reported()) {
-            withheld.note(case, &case.facts.playbook.offers[one.ix], *reason, 1);
+        for (candidate, reason) in ranking.unlisted.iter().filter(|(_, reason)| reason.is_reported()) {
+            withheld.note(cx, &cx.facts.playbook.offers[candidate.ix], *reason, 1);
         }
         let Ranking { lead, list, candidate_count, sampled_ix, .. } = ranking;
         Selection {
             lead,
             list,
             withheld,
-            counterfactual: ghost(case, &screened),
+            counterfactual: counterfactual_offer(cx, &screened),
             candidate_count,
             sampled_ix,
         }
     }
 
-    fn contributions(&self, case: &Case<'_>, offer_ix: usize, mut each: impl FnMut(TagNumber, f64)) {
-        let playbook = case.facts.playbook;
-        let facts = case.facts.with(&playbook.offers[offer_ix]);
-        case.model().contributions(&case.seen(offer_ix, &facts), |term, part| {
+    fn contributions(&self, cx: &Case<'_>, offer_ix: usize, mut visit: impl FnMut(TagNumber, f64)) {
+        let playbook = cx.facts.playbook;
+        let inputs = cx.facts.with_offer(&playbook.offers[offer_ix]);
+        cx.model().contributions(&cx.seen(offer_ix, &inputs), |term, contribution| {
             if let Term::Tag(tag) = term {
-                each(tag, part);
+                visit(tag, contribution);
             }
         });
     }
 }
 
-/// All offers after the stages before the score.
+/// All offers, grouped by the result of the stages that precede scoring.
 pub(crate) struct ScreenedOffers {
     pub survivors: Vec<usize>,
     pub held_out: Vec<usize>,
     pub dropped: Vec<(usize, ExclusionReason)>,
 }
 
-pub(crate) fn screen_all(case: &Case<'_>) -> ScreenedOffers {
+pub(crate) fn screen_all(cx: &Case<'_>) -> ScreenedOffers {
     let mut screened = ScreenedOffers { survivors: Vec::new(), held_out: Vec::new(), dropped: Vec::new() };
-    for (ix, offer) in case.facts.playbook.offers.iter().enumerate() {
-        match case.screen(offer) {
+    for (ix, offer) in cx.facts.playbook.offers.iter().enumerate() {
+        match cx.screen(offer) {
             Ok(()) => screened.survivors.push(ix),
             Err(reason) => {
                 if reason == ExclusionReason::Holdout {
@@ -75,43 +75,41 @@ pub(crate) fn screen_all(case: &Case<'_>) -> ScreenedOffers {
     screened
 }
 
-/// Scores these offers of the case and lists the best `limit`, the leading one included.
-pub(crate) fn rank(case: &Case<'_>, survivors: &[usize], limit: usize, lead: Option<Lead<'_>>) -> Ranking {
-    let weights = active_weights(case);
+/// Scores the `survivors` and lists the best `limit`, including the lead.
+pub(crate) fn rank(cx: &Case<'_>, survivors: &[usize], limit: usize, lead: Option<Lead<'_>>) -> Ranking {
+    let weights = active_weights(cx);
     let mut scored = Vec::with_capacity(survivors.len());
-    let mut worthless = Vec::new();
+    let mut unscored = Vec::new();
     for ix in survivors {
-        let offer = &case.facts.playbook.offers[*ix];
-        let facts = case.facts.with(offer);
-        let propensity = case.base_tier().propensity(&case.seen(*ix, &facts));
-        match score(case, *ix, propensity, &weights) {
-            Ok(one) => scored.push(one),
-            Err(reason) => worthless.push((*ix, reason)),
+        let offer = &cx.facts.playbook.offers[*ix];
+        let inputs = cx.facts.with_offer(offer);
+        let propensity = cx.base_tier().propensity(&cx.seen(*ix, &inputs));
+        match score(cx, *ix, propensity, &weights) {
+            Ok(candidate) => scored.push(candidate),
+            Err(reason) => unscored.push((*ix, reason)),
         }
     }
-    let may_be_shown = scored.len();
-    let any = sample_candidate(case, may_be_shown).map(|place| scored[place].ix);
-    scored.shared_sort_by(|a, b| by_priority(case, a, b));
-    let again = |one: &ScoredOffer| match case.learned() {
+    let candidate_count = scored.len();
+    let sampled_ix = sample_candidate(cx, candidate_count).map(|position| scored[position].ix);
+    scored.shared_sort_by(|a, b| by_priority(cx, a, b));
+    let model_score = |candidate: &ScoredOffer| match cx.learned() {
         Some(model) => {
-            let facts = case.facts.with(&case.facts.playbook.offers[one.ix]);
-            rescored(case, one.with_propensity(model.propensity(&case.seen(one.ix, &facts))))
+            let inputs = cx.facts.with_offer(&cx.facts.playbook.offers[candidate.ix]);
+            rescore_by_effect(
+                cx,
+                candidate.with_propensity(model.propensity(&cx.seen(candidate.ix, &inputs))),
+            )
         }
-        None => rescored(case, *one),
+        None => rescore_by_effect(cx, *candidate),
     };
-    Ranking {
-        unscored: worthless,
-        candidate_count: may_be_shown,
-        sampled_ix: any,
-        ..arrange(case, scored, limit, lead, again)
-    }
+    Ranking { unscored, candidate_count, sampled_ix, ..arrange(cx, scored, limit, lead, model_score) }
 }
 
 /// For a control group: the offer the customer would have got.
-fn ghost(case: &Case<'_>, screened: &ScreenedOffers) -> Option<usize> {
+fn counterfactual_offer(cx: &Case<'_>, screened: &ScreenedOffers) -> Option<usize> {
     if screened.held_out.is_empty() {
         return None;
     }
-    let would_be: Vec<usize> = screened.survivors.iter().chain(&screened.held_out).copied().collect();
-    rank(case, &would_be, 1, None).list.first().map(|best| best.ix)
+    let candidates: Vec<usize> = screened.survivors.iter().chain(&screened.held_out).copied().collect();
+    rank(cx, &candidates, 1, None).list.first().map(|best| best.ix)
 }

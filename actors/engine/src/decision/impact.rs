@@ -2,7 +2,7 @@
 
 use crate::customer::Customer;
 use crate::decision::Basis;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::preflight::rules_let_through;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -10,36 +10,36 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::sync::Arc;
 
-/// Counts the customers whom a change touches.
+/// Counts the customers affected by a change.
 pub struct Impact {
     before: Arc<Playbook>,
     after: Arc<Playbook>,
     request: DecisionRequest,
-    /// Customers looked at.
+    /// The number of customers evaluated.
     pub customers: u64,
-    /// What becomes of each changed offer.
+    /// The impact on each changed offer.
     pub offers: Vec<OfferImpact>,
-    /// Who stands at each changed step.
+    /// The impact on each changed journey step.
     pub steps: Vec<StepImpact>,
 }
 
-/// An offer whose rules may let in others than before.
+/// An offer whose audience may have changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OfferImpact {
     pub offer: Name,
-    /// Customers who may have it from then on, and may not now.
+    /// The number of customers who become eligible.
     pub gains: u64,
-    /// Customers who may have it now, and no longer from then on.
-    pub loses: u64,
+    /// The number of customers who stop being eligible.
+    pub losses: u64,
 }
 
-/// A step of a journey that is changed or gone.
+/// A journey step that was changed or removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepImpact {
     pub journey: Name,
     pub step: Name,
-    /// Customers who stand there now.
-    pub people: u64,
+    /// The number of customers currently at the step.
+    pub customers: u64,
 }
 
 impl Impact {
@@ -51,28 +51,33 @@ impl Impact {
             request: DecisionRequest::plain("", Direction::Outbound),
             customers: 0,
             offers: offers.into_iter().map(|offer| OfferImpact { offer, ..OfferImpact::default() }).collect(),
-            steps: steps.into_iter().map(|(journey, step)| StepImpact { journey, step, people: 0 }).collect(),
+            steps: steps
+                .into_iter()
+                .map(|(journey, step)| StepImpact { journey, step, customers: 0 })
+                .collect(),
         }
     }
 
-    /// Counts a customer, brought up to `now`.
+    /// Counts a customer, who must be refreshed to `now`.
     pub fn count(&mut self, customer: &Customer, now: Timestamp) {
         self.customers += 1;
-        let may_have = |playbook: &Playbook, id: &Name| {
+        let is_eligible = |playbook: &Playbook, id: &Name| {
             let request = &self.request;
-            let facts = CaseFacts { customer, playbook, request, basis: Basis::Full, now, offer: None };
+            let inputs = DecisionInputs { customer, playbook, request, basis: Basis::Full, now, offer: None };
             let offer = playbook.offer(id).filter(|offer| offer.valid.to().is_none_or(|end| now < end));
-            offer.is_some_and(|offer| rules_let_through(offer, &facts.with(offer)))
+            offer.is_some_and(|offer| rules_let_through(offer, &inputs.with_offer(offer)))
         };
-        for one in &mut self.offers {
-            let (now_too, from_then_on) =
-                (may_have(&self.before, &one.offer), may_have(&self.after, &one.offer));
-            one.gains += u64::from(from_then_on && !now_too);
-            one.loses += u64::from(now_too && !from_then_on);
+        for impact in &mut self.offers {
+            let (eligible_before, eligible_after) =
+                (is_eligible(&self.before, &impact.offer), is_eligible(&self.after, &impact.offer));
+            impact.gains += u64::from(eligible_after && !eligible_before);
+            impact.losses += u64::from(eligible_before && !eligible_after);
         }
-        for one in &mut self.steps {
-            let mut under_way = customer.journeys.running();
-            one.people += u64::from(under_way.any(|it| it.journey == one.journey && it.step == one.step));
+        for impact in &mut self.steps {
+            let mut instances = customer.journeys.running();
+            impact.customers += u64::from(
+                instances.any(|instance| instance.journey == impact.journey && instance.step == impact.step),
+            );
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use crate::decision::arbitration::{Lead, ScoredOffer};
 use crate::decision::central::{self, Steering};
-use crate::decision::holdout::Marketing;
+use crate::decision::holdout::MarketingAction;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
@@ -24,118 +24,123 @@ use playbook::offer::{Offer, OfferKind};
 const EXPLORED_SHARE: f64 = 0.5;
 
 /// A decision's list after the central policy and this objective.
-pub(super) struct Steered {
+pub(super) struct SteeredChoice {
     pub choice: Choice,
-    /// Whether one of them withheld the first offer.
+    /// Whether the policy or the objective withheld the first offer.
     pub is_silent: bool,
     /// The randomisation, before control groups and earlier trials are considered.
     pub trial: Option<Trial>,
 }
 
 /// The expected incremental value of an offer less the cost of the contact; `None`: it is ranked by propensity and value.
-pub(crate) fn effect(case: &Case<'_>, one: &ScoredOffer) -> Option<f64> {
-    let (rules, matching) = case.effect_rules()?;
-    let (playbook, request) = (case.facts.playbook, case.facts.request);
-    let offer = governed(case, one)?;
-    let gross = rules.effect(matching, [&offer.group, &offer.family, &offer.id], one.propensity * one.value);
+pub(crate) fn effect(cx: &Case<'_>, scored: &ScoredOffer) -> Option<f64> {
+    let (rules, matching) = cx.effect_rules()?;
+    let (playbook, request) = (cx.facts.playbook, cx.facts.request);
+    let offer = non_exempt_offer(cx, scored)?;
+    let gross =
+        rules.effect(matching, [&offer.group, &offer.family, &offer.id], scored.propensity * scored.value);
     Some(gross - playbook.results.contact_cost(&request.channel, request.direction))
 }
 
-/// The score with the effect, where there is one, in the place of propensity times value.
+/// Recomputes the priority with the effect, if there is one, instead of propensity times value.
 #[inline]
-pub(crate) fn rescored(case: &Case<'_>, one: ScoredOffer) -> ScoredOffer {
-    match effect(case, &one) {
-        Some(effect) => ScoredOffer { priority: effect * one.context_weight * one.lever, ..one },
-        None => one,
+pub(crate) fn rescore_by_effect(cx: &Case<'_>, scored: ScoredOffer) -> ScoredOffer {
+    match effect(cx, &scored) {
+        Some(effect) => ScoredOffer { priority: effect * scored.context_weight * scored.lever, ..scored },
+        None => scored,
     }
 }
 
-/// Whether the model expects nothing good of an offer.
-pub(crate) fn is_harmful(case: &Case<'_>, one: &ScoredOffer) -> bool {
-    effect(case, one).is_some_and(|effect| effect <= 0.0)
+/// Whether the offer's expected effect is zero or negative.
+pub(crate) fn is_harmful(cx: &Case<'_>, scored: &ScoredOffer) -> bool {
+    effect(cx, scored).is_some_and(|effect| effect <= 0.0)
 }
 
-/// Chooses the list, and withholds from it.
+/// Builds the list, then removes the offers that the policy or the objective withholds.
 pub(super) fn choose_and_steer(
-    case: &Case<'_>,
+    cx: &Case<'_>,
     leading: &LeadingOffer<'_>,
     selection: &mut Selection,
-    moment: &DecisionEnv,
-    way: &mut impl Ranker,
-) -> Steered {
-    let of_policy = central::steer(case, selection, moment);
-    let mut choice = explore_or_choose(case, leading, selection, moment, way);
-    if case.facts.playbook.objective.window_ms().is_none() {
-        choice.apply_steering(of_policy.unwrap_or(Steering::Send(1.0)), &mut selection.withheld);
-        return Steered { choice, is_silent: matches!(of_policy, Some(Steering::Silent(..))), trial: None };
+    env: &DecisionEnv,
+    ranker: &mut impl Ranker,
+) -> SteeredChoice {
+    let policy_steering = central::steer(cx, selection, env);
+    let mut choice = explore_or_choose(cx, leading, selection, env, ranker);
+    if cx.facts.playbook.objective.window_ms().is_none() {
+        choice.apply_steering(policy_steering.unwrap_or(Steering::Send(1.0)), &mut selection.withheld);
+        return SteeredChoice {
+            choice,
+            is_silent: matches!(policy_steering, Some(Steering::Silent(..))),
+            trial: None,
+        };
     }
-    let Some(first) = choice.list.first().map(|one| one.scored) else {
-        let trial = explore_under_nothing(case, selection, &mut choice, way);
-        return Steered { choice, is_silent: false, trial };
+    let Some(first) = choice.list.first().map(|listed| listed.scored) else {
+        let trial = explore_below_silence(cx, selection, &mut choice, ranker);
+        return SteeredChoice { choice, is_silent: false, trial };
     };
-    let steering = of_policy.or_else(|| steering(case, leading, selection, &first));
+    let steering = policy_steering.or_else(|| steering(cx, leading, selection, &first));
     let is_silent = matches!(steering, Some(Steering::Silent(..)));
     match steering {
         // The rest of a displayed list stays, or its gains would be credited to the first offer.
-        Some(Steering::Silent(reason, _)) if has_useful_rest(case, &choice) => {
+        Some(Steering::Silent(reason, _)) if has_useful_runner_up(cx, &choice) => {
             choice.list.remove(0);
             selection.withheld.record_lasting(reason, 1);
         }
         Some(Steering::Silent(reason, _)) => {
-            silence(case, selection, reason);
-            choice = explore_or_choose(case, leading, selection, moment, way);
+            withhold_marketing(cx, selection, reason);
+            choice = explore_or_choose(cx, leading, selection, env, ranker);
         }
-        Some(speaks) => choice.apply_steering(speaks, &mut selection.withheld),
+        Some(send) => choice.apply_steering(send, &mut selection.withheld),
         None => {}
     }
-    // A harmful offer that is first stands, or is explored.
-    let (before, mut is_first) = (choice.list.len(), !is_silent);
-    choice.list.retain(|one| std::mem::take(&mut is_first) || !is_harmful(case, &one.scored));
-    selection.withheld.record_lasting(ExclusionReason::NegativeEffect, before - choice.list.len());
+    // Keep a harmful offer in first position: it is either the current top recommendation or being explored.
+    let (len_before, mut is_first) = (choice.list.len(), !is_silent);
+    choice.list.retain(|listed| std::mem::take(&mut is_first) || !is_harmful(cx, &listed.scored));
+    selection.withheld.record_lasting(ExclusionReason::NegativeEffect, len_before - choice.list.len());
     let trial = steering.and_then(|(Steering::Send(probability) | Steering::Silent(_, probability))| {
-        Some(Trial::new(governed(case, &first)?, &first, probability, !is_silent))
+        Some(Trial::new(non_exempt_offer(cx, &first)?, &first, probability, !is_silent))
     });
-    Steered { choice, is_silent, trial }
+    SteeredChoice { choice, is_silent, trial }
 }
 
 /// Whether the first offer is presented; `None`: it is exempt.
 fn steering(
-    case: &Case<'_>,
+    cx: &Case<'_>,
     leading: &LeadingOffer<'_>,
     selection: &Selection,
     first: &ScoredOffer,
 ) -> Option<Steering> {
-    // What stands is shown again, but sending it again is another contact.
-    let is_resent = case.facts.request.direction == Direction::Outbound
+    // Showing the top recommendation again is exempt, but sending it again is another contact.
+    let is_resent = cx.facts.request.direction == Direction::Outbound
         && leading.repeated.is_some()
         && leading.pinned.is_none();
     let best = match &selection.lead {
         Some(lead) => Some(lead).filter(|_| is_resent)?,
         None => selection.list.first()?,
     };
-    if case.revision < Revision::R1 {
-        return steering_of_revision_0(case, best);
+    if cx.revision < Revision::R1 {
+        return steering_of_revision_0(cx, best);
     }
-    let (probability, reason) = match (is_harmful(case, first), is_harmful(case, best)) {
-        (false, _) => (1.0 - contrary_share(case), ExclusionReason::SilenceTried),
+    let (probability, reason) = match (is_harmful(cx, first), is_harmful(cx, best)) {
+        (false, _) => (1.0 - inversion_share(cx), ExclusionReason::SilenceTried),
         (true, false) => (EXPLORED_SHARE, ExclusionReason::NegativeEffect),
-        (true, true) => (contrary_share(case), ExclusionReason::NegativeEffect),
+        (true, true) => (inversion_share(cx), ExclusionReason::NegativeEffect),
     };
-    Some(match is_sampled(case, Some(governed(case, first)?), probability) {
+    Some(match is_sampled(cx, Some(non_exempt_offer(cx, first)?), probability) {
         true => Steering::Send(probability),
         false => Steering::Silent(reason, probability),
     })
 }
 
 /// For replays: one sample for all offers, from which control groups were deducted.
-fn steering_of_revision_0(case: &Case<'_>, best: &ScoredOffer) -> Option<Steering> {
-    let marketing = Marketing::offer(governed(case, best)?, case.facts.playbook, case.facts.now);
-    let share = contrary_share(case);
+fn steering_of_revision_0(cx: &Case<'_>, best: &ScoredOffer) -> Option<Steering> {
+    let marketing = MarketingAction::from_offer(non_exempt_offer(cx, best)?, cx.facts.playbook, cx.facts.now);
+    let share = inversion_share(cx);
     let withheld = (share - (1.0 - marketing.treated_share())).max(0.0);
-    Some(match is_harmful(case, best) {
-        true if is_sampled(case, None, share) => Steering::Send(share),
+    Some(match is_harmful(cx, best) {
+        true if is_sampled(cx, None, share) => Steering::Send(share),
         true => Steering::Silent(ExclusionReason::NegativeEffect, share),
-        false if is_sampled(case, None, withheld) => {
+        false if is_sampled(cx, None, withheld) => {
             Steering::Silent(ExclusionReason::SilenceTried, 1.0 - withheld)
         }
         false => Steering::Send(1.0 - withheld),
@@ -143,59 +148,59 @@ fn steering_of_revision_0(case: &Case<'_>, best: &ScoredOffer) -> Option<Steerin
 }
 
 /// Tries one of the offers that `kind: nothing` outranks, as if it were harmful.
-fn explore_under_nothing(
-    case: &Case<'_>,
+fn explore_below_silence(
+    cx: &Case<'_>,
     selection: &Selection,
     choice: &mut Choice,
-    way: &mut impl Ranker,
+    ranker: &mut impl Ranker,
 ) -> Option<Trial> {
-    let any = &case.facts.playbook.offers[selection.sampled_ix.filter(|_| case.revision >= Revision::R1)?];
-    let scored = way.select(case, Some(Lead::Chosen(&any.id))).lead?;
-    let probability = contrary_share(case);
-    let is_treated = is_sampled(case, Some(governed(case, &scored)?), probability);
+    let offer = &cx.facts.playbook.offers[selection.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
+    let scored = ranker.select(cx, Some(Lead::Chosen(&offer.id))).lead?;
+    let probability = inversion_share(cx);
+    let is_treated = is_sampled(cx, Some(non_exempt_offer(cx, &scored)?), probability);
     if is_treated {
         choice
             .list
             .push(ListedOffer { scored, shown_probability: probability / selection.candidate_count as f64 });
         choice.arm = if choice.arm == Arm::Control { Arm::Control } else { Arm::Test };
     }
-    Some(Trial::new(any, &scored, probability, is_treated))
+    Some(Trial::new(offer, &scored, probability, is_treated))
 }
 
 /// Whether the customer is in a sample of this share, in the current period.
-fn is_sampled(case: &Case<'_>, offer: Option<&Offer>, share: f64) -> bool {
-    let Some(window_ms) = case.facts.playbook.objective.window_ms() else { return false };
-    let customer = case.facts.customer.id();
-    let period = arms::period(customer, window_ms, case.facts.now);
+fn is_sampled(cx: &Case<'_>, offer: Option<&Offer>, share: f64) -> bool {
+    let Some(window_ms) = cx.facts.playbook.objective.window_ms() else { return false };
+    let customer = cx.facts.customer.id();
+    let period = arms::period(customer, window_ms, cx.facts.now);
     match offer {
         Some(offer) => arms::is_contrary(&format!("{customer}/{period}/{}", offer.id), share),
         None => arms::is_contrary(&format!("{customer}/{period}"), share),
     }
 }
 
-fn contrary_share(case: &Case<'_>) -> f64 {
-    case.facts.playbook.explore.steady / 2.0
+fn inversion_share(cx: &Case<'_>) -> f64 {
+    cx.facts.playbook.explore.steady / 2.0
 }
 
-fn has_useful_rest(case: &Case<'_>, choice: &Choice) -> bool {
-    case.facts.request.direction == Direction::Inbound
-        && case.revision >= Revision::R1
-        && choice.list[1..].iter().any(|one| !is_harmful(case, &one.scored))
+fn has_useful_runner_up(cx: &Case<'_>, choice: &Choice) -> bool {
+    cx.facts.request.direction == Direction::Inbound
+        && cx.revision >= Revision::R1
+        && choice.list[1..].iter().any(|listed| !is_harmful(cx, &listed.scored))
 }
 
-/// Takes marketing out of a selection, and leaves the rest.
-fn silence(case: &Case<'_>, selection: &mut Selection, reason: ExclusionReason) {
-    let before = selection.list.len() + usize::from(selection.lead.take().is_some());
-    selection.list.retain(|one| governed(case, one).is_none());
-    // At least an offer that was explored from beyond the list.
-    selection.withheld.record_lasting(reason, (before - selection.list.len()).max(1));
+/// Removes the marketing offers from a selection.
+fn withhold_marketing(cx: &Case<'_>, selection: &mut Selection, reason: ExclusionReason) {
+    let len_before = selection.list.len() + usize::from(selection.lead.take().is_some());
+    selection.list.retain(|scored| non_exempt_offer(cx, scored).is_none());
+    // Count at least one, since the withheld offer may have been explored from outside the list.
+    selection.withheld.record_lasting(reason, (len_before - selection.list.len()).max(1));
     (selection.candidate_count, selection.sampled_ix) = (selection.list.len(), None);
 }
 
-/// The offer, unless it is exempt.
-fn governed<'a>(case: &Case<'a>, one: &ScoredOffer) -> Option<&'a Offer> {
-    let offer = &case.facts.playbook.offers[one.ix];
-    (is_marketing(offer) && !case.facts.customer.journeys.offers(&offer.id)).then_some(offer)
+/// The offer, unless it is exempt from the objective.
+fn non_exempt_offer<'a>(cx: &Case<'a>, scored: &ScoredOffer) -> Option<&'a Offer> {
+    let offer = &cx.facts.playbook.offers[scored.ix];
+    (is_marketing(offer) && !cx.facts.customer.journeys.offers(&offer.id)).then_some(offer)
 }
 
 pub(super) fn is_marketing(offer: &Offer) -> bool {

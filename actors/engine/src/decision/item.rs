@@ -10,22 +10,27 @@ use playbook::base::value::Name;
 use std::sync::LazyLock;
 
 pub(crate) struct ItemWriter<'a, 'b, W> {
-    pub(crate) case: &'a Case<'b>,
-    pub(crate) way: &'a W,
-    pub(crate) voice: Voice<'a>,
+    pub(crate) cx: &'a Case<'b>,
+    pub(crate) ranker: &'a W,
+    pub(crate) localiser: Voice<'a>,
 }
 
 impl<W: Ranker> ItemWriter<'_, '_, W> {
-    pub(crate) fn item(&self, listed: &ListedOffer, place: usize, told: Option<&PlanTerms>) -> Item {
-        let ItemWriter { case, way, voice } = self;
-        let offer = &case.facts.playbook.offers[listed.scored.ix];
-        let request = case.facts.request;
-        let reasons = script::reasons(case, listed.scored.ix, *way, voice);
-        let fresh = || price_plan::terms(offer, &case.facts.with(offer), case.decision_id());
-        let plan = told.cloned().or_else(fresh);
-        let rendered = script::content(case, offer, plan.as_ref(), voice);
+    pub(crate) fn render(
+        &self,
+        listed: &ListedOffer,
+        position: usize,
+        presented_terms: Option<&PlanTerms>,
+    ) -> Item {
+        let ItemWriter { cx, ranker, localiser } = self;
+        let offer = &cx.facts.playbook.offers[listed.scored.ix];
+        let request = cx.facts.request;
+        let reasons = script::reasons(cx, listed.scored.ix, *ranker, localiser);
+        let new_terms = || price_plan::terms(offer, &cx.facts.with_offer(offer), cx.decision_id());
+        let plan = presented_terms.cloned().or_else(new_terms);
+        let rendered = script::content(cx, offer, plan.as_ref(), localiser);
         Item {
-            rank: place + 1,
+            rank: position + 1,
             offer: Name::clone(&offer.id),
             kind: offer.kind.name(),
             action: action(request.direction, &request.channel),
@@ -39,19 +44,19 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
             price: plan.as_ref().map(PlanTerms::price).or(offer.price),
             content: rendered.content,
             reference: rendered.reference.map(Box::new),
-            script: script::script(case, offer, plan.as_ref(), &reasons, voice),
+            script: script::script(cx, offer, plan.as_ref(), &reasons, localiser),
             reasons,
             partner_pays: offer.extras.as_ref().and_then(|extras| extras.partner_pays),
             plan,
-            effect: incremental::effect(case, &listed.scored),
+            effect: incremental::effect(cx, &listed.scored),
         }
     }
 }
 
-/// The words of [`action`]: made once, not an item.
+/// The names that [`action`] returns, allocated once instead of per item.
 pub(crate) static ACTIONS: LazyLock<[Name; 3]> = LazyLock::new(|| ["say", "send", "show"].map(Name::from));
 
-/// What the channel does with an item.
+/// The channel's action for an item: say, send or show.
 pub(crate) fn action(direction: Direction, channel: &str) -> Name {
     let [say, send, show] = &*ACTIONS;
     Name::clone(match (direction, channel) {

@@ -4,7 +4,7 @@
 //! translation, its text, numbers and reasons all use the playbook's default.
 
 use crate::customer::Customer;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::filters::{Operand, TimeValue};
 use jiff::tz::TimeZone;
 use playbook::base::value::Name;
@@ -39,8 +39,8 @@ pub struct Voice<'a> {
 
 impl<'a> Voice<'a> {
     /// The voice for a customer at a moment.
-    pub fn of(facts: &'a CaseFacts<'_>) -> Voice<'a> {
-        let CaseFacts { customer, playbook, now, .. } = *facts;
+    pub fn of(facts: &'a DecisionInputs<'_>) -> Voice<'a> {
+        let DecisionInputs { customer, playbook, now, .. } = *facts;
         let languages = &playbook.languages;
         let spoken = match facts.context("language") {
             Some(Scalar::Text(text)) => Some(text),

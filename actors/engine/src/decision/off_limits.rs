@@ -1,7 +1,7 @@
 //! Suspends our marketing for a while after another campaign has contacted the customer.
 
 use crate::customer::contact_history::{ContactEntry, ContactHistory};
-use crate::decision::context::ContactFacts;
+use crate::decision::context::ContactInputs;
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
 
@@ -13,7 +13,7 @@ pub fn off_limits_until(playbook: &Playbook, contacts: &ContactHistory, now: Tim
     }
     let sent_at = |one: ContactEntry<'_>| one.progress.sent_at.filter(|_| one.progress.holds_slot());
     let opens = |one: &ContactEntry<'_>| {
-        ContactFacts::of_entry(one, &playbook.vocabulary).may_be_meant_by(&rule.matches)
+        ContactInputs::from_entry(one, &playbook.vocabulary).may_match(&rule.matches)
     };
     let last = match rule.matches.reads_clock() {
         true => contacts.entries().filter(opens).filter_map(sent_at).max(),

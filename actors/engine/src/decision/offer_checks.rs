@@ -11,9 +11,9 @@ use crate::decision::blocklists::{AddressCheck, AddressExclusion};
 use crate::decision::contact_policy::{
     RequestedSlot, SendingSpan, cap_use, is_capped, protective_rule_applies,
 };
-use crate::decision::context::CaseFacts;
-use crate::decision::holdout::{Marketing, withholding_run};
-use crate::decision::holds::marks_of_offer;
+use crate::decision::context::DecisionInputs;
+use crate::decision::holdout::{MarketingAction, withholding_run};
+use crate::decision::holds::offer_hold_attributes;
 use crate::decision::localiser::Voice;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
@@ -45,7 +45,7 @@ use std::sync::Arc;
 /// The context of one decision: its rule inputs, and precomputed state shared by all offers.
 pub struct Case<'a> {
     /// The facts, without an offer at hand.
-    pub facts: CaseFacts<'a>,
+    pub facts: DecisionInputs<'a>,
     /// When a contact reserved now may be sent.
     pub sending: SendingSpan,
     /// The customer's control group for everything but service.
@@ -107,7 +107,7 @@ impl<'a> Case<'a> {
             true => Basis::Full,
             false => Basis::ContextOnly,
         };
-        let facts = CaseFacts { customer, playbook, request, basis, now, offer: None };
+        let facts = DecisionInputs { customer, playbook, request, basis, now, offer: None };
         let outbound = request.direction == Direction::Outbound;
         // What is shown is shown now; what is sent may be sent until it expires.
         let sending =
@@ -137,7 +137,7 @@ impl<'a> Case<'a> {
             .filter(|_| outbound && withholding_run.is_none())
             .filter_map(|hours| Some((hours, quiet_until(hours, now, &zone)?)))
             .collect();
-        let known = CaseFacts { basis: Basis::Full, ..facts };
+        let known = DecisionInputs { basis: Basis::Full, ..facts };
         let holdout = held_out(&playbook.holdouts, customer.id());
         let by_hand = |action| customer.overrides.in_effect(now).filter(move |one| one.action == action);
         let mut pins: Vec<&Override> = by_hand(OverrideAction::Pin).collect();
@@ -286,7 +286,11 @@ impl<'a> Case<'a> {
     }
 
     /// The offer at `offer_ix` as a model sees it; `facts` are the case's with that offer at hand.
-    pub fn seen<'b>(&'b self, offer_ix: usize, facts: &'b CaseFacts<'b>) -> OfferAtMoment<'b, CaseFacts<'b>> {
+    pub fn seen<'b>(
+        &'b self,
+        offer_ix: usize,
+        facts: &'b DecisionInputs<'b>,
+    ) -> OfferAtMoment<'b, DecisionInputs<'b>> {
         OfferAtMoment {
             offer: &self.facts.playbook.offers[offer_ix],
             offer_ix,
@@ -368,7 +372,7 @@ impl<'a> Case<'a> {
     /// # Errors
     /// The first layer that says no or can't say.
     pub fn passes_rules(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         for layer in Layer::ALL {
             match layer.rule(offer).map(|rule| rule.holds(&facts)) {
                 None | Some(Some(true)) => {}
@@ -389,7 +393,7 @@ impl<'a> Case<'a> {
 
     /// How far each cap is used that is about this offer.
     pub fn caps_about<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = &'b CapUse> + use<'a, 'b> {
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         let about = move |(cap, _): &&(&Cap, CapUse)| {
             is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &facts)
         };
@@ -399,7 +403,7 @@ impl<'a> Case<'a> {
     /// Refusals, suppression, and what is kept away or held by hand. Reads of the offer its id, family, group and owner.
     pub fn refused(&self, offer: &Offer) -> Option<ExclusionReason> {
         let request = self.facts.request;
-        let CaseFacts { customer, playbook, now, .. } = self.facts;
+        let DecisionInputs { customer, playbook, now, .. } = self.facts;
         let suppressed = customer.refusals.find_for_offer(offer, playbook, &request.channel, now);
         let suppressed =
             suppressed.map(|one| one.until.map_or(ExclusionReason::Refused, ExclusionReason::Suppressed));
@@ -411,7 +415,7 @@ impl<'a> Case<'a> {
     /// The hold that stops the offer.
     pub fn hold_of(&self, offer: &Offer) -> Option<&Hold> {
         let facts = &self.facts;
-        self.holds.as_ref()?.against(&marks_of_offer(offer, &facts.request.channel, facts.customer))
+        self.holds.as_ref()?.against(&offer_hold_attributes(offer, &facts.request.channel, facts.customer))
     }
 
     /// The hold that stops everything, the channel or the offer's campaign. Reads of the offer its campaign and purpose.
@@ -431,7 +435,7 @@ impl<'a> Case<'a> {
         let stops = |hold: &&Hold| {
             let alone = Holds::of(vec![Hold::clone(hold)]);
             let is_meant = |offer: &Offer| {
-                let marks = marks_of_offer(offer, &self.facts.request.channel, self.facts.customer);
+                let marks = offer_hold_attributes(offer, &self.facts.request.channel, self.facts.customer);
                 self.valid(offer).is_ok() && alone.against(&marks).is_some()
             };
             match hold.scope {
@@ -468,7 +472,7 @@ impl<'a> Case<'a> {
     /// where a cap counts it.
     pub(crate) fn lacks_contact_capacity(&self, offer: &Offer) -> bool {
         let is_sent = self.facts.request.direction == Direction::Outbound;
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         let counts = |(cap, _): &(&Cap, CapUse)| {
             cap.counts == CountedContacts::Shown
                 && is_capped(&offer.purpose)
@@ -505,8 +509,8 @@ impl<'a> Case<'a> {
     /// The control group that holds the offer back. Reads of the offer its purpose, and what the rules of control groups read
     /// of it.
     pub fn holdout_of(&self, offer: &Offer) -> Option<&'a Holdout> {
-        let CaseFacts { customer, playbook, now, .. } = self.facts;
-        let marketing = self.is_in_control.then(|| Marketing::offer(offer, playbook, now))?;
+        let DecisionInputs { customer, playbook, now, .. } = self.facts;
+        let marketing = self.is_in_control.then(|| MarketingAction::from_offer(offer, playbook, now))?;
         let id = &marketing.holdout_of(customer.id())?.id;
         playbook.holdouts.iter().find(|holdout| holdout.id == *id)
     }
@@ -534,7 +538,7 @@ impl<'a> Case<'a> {
 
     /// The full caps that are about this offer, by their places among those that bind.
     pub fn full_caps_against<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = usize> + use<'a, 'b> {
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         let about = move |ix: &usize| {
             let (cap, used) = &self.caps[*ix];
             used.used >= used.limit
@@ -549,7 +553,7 @@ impl<'a> Case<'a> {
         if !is_capped(&offer.purpose) {
             return Vec::new();
         }
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         // An offer passes a full total only if the customer holds a unit of it already.
         let is_full =
             |cap: &Cap| self.caps.iter().any(|(_, used)| used.id == cap.id && used.used >= used.limit);
@@ -572,7 +576,7 @@ impl<'a> Case<'a> {
 
     /// When the quiet time for this offer ends; `None` when it is not quiet for it.
     pub fn quiet_for(&self, offer: &Offer) -> Option<Timestamp> {
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         let is_on = self.quiet.iter().any(|(hours, _)| protective_rule_applies(&hours.matches, &facts));
         if is_on { self.rests_until(offer, self.facts.now) } else { None }
     }
@@ -582,7 +586,7 @@ impl<'a> Case<'a> {
         if self.facts.request.direction == Direction::Inbound {
             return None;
         }
-        let facts = self.facts.with(offer);
+        let facts = self.facts.with_offer(offer);
         let is_bound = |hours: &&QuietHours| protective_rule_applies(&hours.matches, &facts);
         let bound: Vec<&QuietHours> = self.facts.playbook.quiet_hours.iter().filter(is_bound).collect();
         quiet_until_all(&bound, at, &self.zone)
@@ -595,7 +599,7 @@ impl<'a> Case<'a> {
         }
         let of_offer = |offer: &Offer| {
             self.valid(offer).and_then(|()| self.passes_choice(offer)).ok()?;
-            let facts = self.facts.with(offer);
+            let facts = self.facts.with_offer(offer);
             let bound =
                 self.quiet.iter().filter(|(hours, _)| protective_rule_applies(&hours.matches, &facts));
             let (hours, until) = bound.max_by_key(|(_, until)| *until)?;

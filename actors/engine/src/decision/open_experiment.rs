@@ -3,7 +3,7 @@
 //! For arm assignment, see [`playbook::arms`].
 
 use crate::customer::contact_history::Unit;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::experiment_holdouts::is_excluded;
 use crate::decision::totals::{TakenUnit, UnitsLeft};
 use learning::active::Active;
@@ -37,7 +37,7 @@ pub fn stopped(experiment: &Experiment) -> UnitsLeft {
 }
 
 /// The customer's experiment and arm.
-pub fn assign<'a>(facts: &CaseFacts<'a>, left: &[UnitsLeft]) -> Option<AssignedArm<'a>> {
+pub fn assign<'a>(facts: &DecisionInputs<'a>, left: &[UnitsLeft]) -> Option<AssignedArm<'a>> {
     dealt(&facts.playbook.experiments, facts.customer.id(), |experiment| is_open(experiment, facts, left))
 }
 
@@ -46,7 +46,7 @@ pub fn budget_phase(experiment: &Experiment, left: &[UnitsLeft]) -> u32 {
     left.iter().find(|one| one.name.strip_prefix(REUSED) == Some(&*experiment.id)).map_or(1, |one| one.units)
 }
 
-fn is_open(experiment: &Experiment, facts: &CaseFacts<'_>, left: &[UnitsLeft]) -> bool {
+fn is_open(experiment: &Experiment, facts: &DecisionInputs<'_>, left: &[UnitsLeft]) -> bool {
     let phase = budget_phase(experiment, left);
     let is_spent = |total: Option<(Name, u32)>| {
         let name = total.map(|(cap, _)| Unit { cap, from: None, to: None }.name());

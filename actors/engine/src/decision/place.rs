@@ -1,6 +1,6 @@
 //! Location checks: the distance to an offer's place, and its opening hours.
 
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::windows::{later, moment};
 use jiff::tz::TimeZone;
@@ -12,7 +12,7 @@ use playbook::{Extras, Facts};
 ///
 /// # Errors
 /// [`ExclusionReason::PlaceUnknown`], [`ExclusionReason::OutOfReach`] with the distance, [`ExclusionReason::Closed`] with the next opening.
-pub fn check(extras: &Extras, facts: &CaseFacts<'_>) -> Result<(), ExclusionReason> {
+pub fn check(extras: &Extras, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
     if let Some(place) = &extras.place {
         let (lat, lon) = here(facts).ok_or(ExclusionReason::PlaceUnknown)?;
         let far_m = place.distance_m(lat, lon);
@@ -28,7 +28,7 @@ pub fn check(extras: &Extras, facts: &CaseFacts<'_>) -> Result<(), ExclusionReas
 }
 
 /// Which of the playbook's placed offers can be reached now, as bytes: when they change, the moment has changed.
-pub fn marks<'a>(facts: &'a CaseFacts<'a>) -> impl Iterator<Item = u8> + 'a {
+pub fn marks<'a>(facts: &'a DecisionInputs<'a>) -> impl Iterator<Item = u8> + 'a {
     let reachable = |ix: &&usize| {
         let offer = &facts.playbook.offers[**ix];
         offer.extras.as_ref().is_some_and(|extras| check(extras, facts).is_ok())
@@ -37,7 +37,7 @@ pub fn marks<'a>(facts: &'a CaseFacts<'a>) -> impl Iterator<Item = u8> + 'a {
 }
 
 /// Where the customer is: `context.place` with `lat` and `lon` in degrees.
-fn here(facts: &CaseFacts<'_>) -> Option<(f64, f64)> {
+fn here(facts: &DecisionInputs<'_>) -> Option<(f64, f64)> {
     let degrees =
         |path: &str, max: f64| facts.context(path)?.as_number().filter(|degrees| degrees.abs() <= max);
     Some((degrees("place.lat", 90.0)?, degrees("place.lon", 180.0)?))

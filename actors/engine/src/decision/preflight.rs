@@ -5,7 +5,7 @@
 use crate::customer::Customer;
 use crate::decision::arbitration::value_from_inputs;
 use crate::decision::calendar::{CalendarOverlap, CalendarOverlaps};
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::coverage::{Coverage, CoverageReport};
 use crate::decision::protection::is_service;
 use crate::decision::reach::{OfferReach, Outlook, moment, request_for, sending_channels};
@@ -166,10 +166,11 @@ impl Preflight {
         self.now = now;
         let playbook = &self.active.playbook;
         let request = question(self.channels.first().cloned().unwrap_or_else(|| "app".into()));
-        let facts = CaseFacts { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
+        let facts =
+            DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
         self.fitting.clear();
         for (ix, (offer, count)) in playbook.offers.iter().zip(&mut self.counts).enumerate() {
-            let facts = facts.with(offer);
+            let facts = facts.with_offer(offer);
             let holds =
                 LAYERS.map(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(&facts) == Some(true)));
             for (count, holds) in count.holds.iter_mut().zip(holds) {
@@ -200,7 +201,7 @@ impl Preflight {
             true => Basis::Full,
             false => Basis::ContextOnly,
         };
-        self.meetings.count(&CaseFacts { basis, ..facts }, gets_others);
+        self.meetings.count(&DecisionInputs { basis, ..facts }, gets_others);
     }
 
     /// Counts whom messages with each offer would reach. To be called after [`Preflight::count_rules`] of the same customer.
@@ -382,12 +383,12 @@ impl Preflight {
 }
 
 /// Whether rules, relations and fit let the customer have the offer, whatever was consented to.
-pub(crate) fn rules_let_through(offer: &Offer, facts: &CaseFacts<'_>) -> bool {
+pub(crate) fn rules_let_through(offer: &Offer, facts: &DecisionInputs<'_>) -> bool {
     LAYERS.iter().all(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(facts) == Some(true)))
         && fits(offer, facts).is_ok()
 }
 
-fn fits(offer: &Offer, facts: &CaseFacts<'_>) -> Result<(), ExclusionReason> {
+fn fits(offer: &Offer, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
     offer.extras.as_deref().map_or(Ok(()), |extras| {
         relations::check(&extras.relations, facts)?;
         extras::check(Layer::Suitable, extras, facts)

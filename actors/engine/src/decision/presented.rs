@@ -6,8 +6,8 @@
 use crate::customer::Customer;
 use crate::customer::recommendations::PresentedOffer;
 use crate::decision::arbitration::{ScoredOffer, active_weights, score};
-use crate::decision::context::CaseFacts;
-use crate::decision::incremental::rescored;
+use crate::decision::context::DecisionInputs;
+use crate::decision::incremental::rescore_by_effect;
 use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::PropensityModel;
@@ -44,7 +44,7 @@ pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, S
 pub(crate) fn present_again(
     told: Option<&PresentedOffer>,
     voice: &Voice<'_>,
-    facts: &CaseFacts<'_>,
+    facts: &DecisionInputs<'_>,
     item: &mut Item,
 ) {
     let Some(told) = told else { return };
@@ -75,7 +75,7 @@ fn asks_for_others(customer: &Customer, offer: &str) -> bool {
 
 /// Whether the playbook has the offer for this question, and the customer may have it.
 fn may_still_have<'a>(case: &Case<'a>, offer: &'a Offer) -> bool {
-    let facts = case.facts.with(offer);
+    let facts = case.facts.with_offer(offer);
     let extras = offer.extras.as_ref();
     let use_case = extras.and_then(|extras| extras.use_case.as_ref());
     let is_draft = use_case.is_some_and(|it| it.wave == RolloutStage::Draft);
@@ -107,9 +107,9 @@ fn may_be_sent(case: &Case<'_>, offer: &Offer) -> bool {
 
 /// Its score as things are now; one that is worth nothing any more leads all the same.
 fn scored(case: &Case<'_>, ix: usize) -> ScoredOffer {
-    let facts = case.facts.with(&case.facts.playbook.offers[ix]);
+    let facts = case.facts.with_offer(&case.facts.playbook.offers[ix]);
     let propensity = case.model().propensity(&case.seen(ix, &facts));
     let worthless =
         ScoredOffer { ix, propensity, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
-    rescored(case, score(case, ix, propensity, &active_weights(case)).unwrap_or(worthless))
+    rescore_by_effect(case, score(case, ix, propensity, &active_weights(case)).unwrap_or(worthless))
 }

@@ -5,7 +5,7 @@
 
 use crate::customer::plans::PlanTerms;
 use crate::decision::arbitration::has_all_inputs;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -29,7 +29,7 @@ pub struct Quote {
 /// # Errors
 /// [`ExclusionReason::PlanUnknown`] when a tag that a formula reads is missing, or a month of it, [`ExclusionReason::PlanNotFinite`] when one gives no number,
 /// [`ExclusionReason::PlanVolume`] and [`ExclusionReason::PlanPrice`] when what it gives is out of bounds.
-pub fn quote(plan: &PricePlan, facts: &CaseFacts<'_>) -> Result<Quote, ExclusionReason> {
+pub fn quote(plan: &PricePlan, facts: &DecisionInputs<'_>) -> Result<Quote, ExclusionReason> {
     let exact = number(&plan.volume.formula, &UsageFacts { facts, volume: None })?;
     let volume = plan.volume.in_unit(plan.volume.parts_of(exact).ok_or(ExclusionReason::PlanVolume)?);
     let price = number(&plan.price.formula, &UsageFacts { facts, volume: Some(volume) })?;
@@ -38,7 +38,11 @@ pub fn quote(plan: &PricePlan, facts: &CaseFacts<'_>) -> Result<Quote, Exclusion
 }
 
 /// What was needed of a plan that can't be made, and what was found, for people.
-pub fn refusal_words(plan: &PricePlan, reason: ExclusionReason, facts: &CaseFacts<'_>) -> (String, String) {
+pub fn refusal_words(
+    plan: &PricePlan,
+    reason: ExclusionReason,
+    facts: &DecisionInputs<'_>,
+) -> (String, String) {
     let exact_volume = plan.volume.formula.value(&UsageFacts { facts, volume: None });
     let volume = exact_volume.and_then(|exact| plan.volume.parts_of(exact));
     // Where there is no volume yet, it is what went wrong.
@@ -75,7 +79,7 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
 
 /// The terms already presented for this plan, with any offer, or else new ones. `None`: the offer has no plan, or it can't be
 /// quoted.
-pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<PlanTerms> {
+pub fn terms(offer: &Offer, facts: &DecisionInputs<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
     let mut told =
         facts.customer.recommendations.presented(facts.now).filter_map(|told| told.original.plan.as_ref());
@@ -104,14 +108,14 @@ pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<
 /// What a formula that measures a customer's usage may read: a month without any usage is not known to be one of no usage. Of a plan
 /// its price may read the volume.
 pub struct UsageFacts<'a, 'b> {
-    pub facts: &'a CaseFacts<'b>,
+    pub facts: &'a DecisionInputs<'b>,
     /// What the plan holds, as soon as that is known.
     pub volume: Option<f64>,
 }
 
 impl Facts for UsageFacts<'_, '_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        let CaseFacts { customer, playbook, now, .. } = self.facts;
+        let DecisionInputs { customer, playbook, now, .. } = self.facts;
         self.facts.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
     }
 
@@ -131,14 +135,14 @@ impl Facts for UsageFacts<'_, '_> {
 
 /// The facts of a case and what is known of the plan at hand.
 pub struct PlanFacts<'a> {
-    facts: &'a CaseFacts<'a>,
+    facts: &'a DecisionInputs<'a>,
     volume: Option<f64>,
     price: Option<f64>,
 }
 
 impl<'a> PlanFacts<'a> {
     /// The inputs of an offer's formula. The plan is quoted only if the formula reads it.
-    pub fn of(offer: &Offer, formula: &Formula, facts: &'a CaseFacts<'a>) -> Self {
+    pub fn of(offer: &Offer, formula: &Formula, facts: &'a DecisionInputs<'a>) -> Self {
         let asked = offer.price_plan().filter(|_| reads_the_plan(formula, offer));
         let told = asked.and_then(|plan| Some((plan, quote(plan, facts).ok()?)));
         PlanFacts {

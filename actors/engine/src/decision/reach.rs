@@ -6,8 +6,8 @@
 use crate::customer::Customer;
 use crate::decision::arbitration::value;
 use crate::decision::contact_policy::{is_capped, protective_rule_applies};
-use crate::decision::context::CaseFacts;
-use crate::decision::holdout::Marketing;
+use crate::decision::context::DecisionInputs;
+use crate::decision::holdout::MarketingAction;
 use crate::decision::main_reason::main_reason;
 use crate::decision::offer_checks::Case;
 use crate::decision::preflight::rules_let_through;
@@ -164,12 +164,12 @@ impl<'a> Outlook<'a> {
         if self.told == Some(ix) {
             return (OfferReach { could_get: true, would_get: true, gets_now: true }, None);
         }
-        let known = CaseFacts { basis: Basis::Full, ..self.case.facts };
-        let could_get = rules_let_through(offer, &known.with(offer));
+        let known = DecisionInputs { basis: Basis::Full, ..self.case.facts };
+        let could_get = rules_let_through(offer, &known.with_offer(offer));
         let against = stands_against(&self.case, offer);
         let gets_now = could_get && against.is_none();
         let waits_for_rollout = || {
-            let CaseFacts { customer, playbook, request, .. } = self.case.facts;
+            let DecisionInputs { customer, playbook, request, .. } = self.case.facts;
             let later = || Case::new(customer, playbook, request, self.moment).rolled_out();
             against == Some(ExclusionReason::NotRolledOut)
                 && stands_against(self.rolled_out.get_or_init(later), offer).is_none()
@@ -214,8 +214,9 @@ pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: T
     };
     let mut sold =
         playbook.offers.iter().filter(is_asked_for).filter(|offer| !is_service(&offer.purpose)).peekable();
-    let is_held_out =
-        |offer: &Offer| Marketing::offer(offer, playbook, now).holdouts().any(|holdout| holdout.buckets > 0);
+    let is_held_out = |offer: &Offer| {
+        MarketingAction::from_offer(offer, playbook, now).holdouts().any(|holdout| holdout.buckets > 0)
+    };
     sold.peek().is_none() || sold.any(is_held_out)
 }
 
@@ -223,7 +224,8 @@ pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: T
 pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbook, now: Timestamp) -> bool {
     let customer = &Customer::new(&CustomerId::new("anybody").expect("a valid id"));
     let request = &request_for(Name::clone(channel));
-    let facts = CaseFacts { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
+    let facts =
+        DecisionInputs { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
     is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &facts)
 }
 

@@ -77,7 +77,7 @@ pub(crate) fn eligible_offers<'p>(
             && case.is_meant(offer).is_ok()
             && offer.use_case().is_none_or(|use_case| use_case.lets_in(customer.id()))
             && case.consented(offer)
-            && rule.is_none_or(|rule| rule.holds(&case.facts.with(offer)) == Some(true))
+            && rule.is_none_or(|rule| rule.holds(&case.facts.with_offer(offer)) == Some(true))
     };
     (0..playbook.offers.len()).filter(is_eligible).map(|ix| &playbook.offers[ix]).collect()
 }

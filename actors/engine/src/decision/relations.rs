@@ -3,7 +3,7 @@
 //! An owned component is never sold again, in a bundle or beside one. For how relations are declared, see [`playbook`].
 
 use crate::decision::Basis;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
 use playbook::extras::Relations;
 use playbook::offer::Offer;
@@ -12,7 +12,7 @@ use playbook::offer::Offer;
 ///
 /// # Errors
 /// The first relation that does not hold: requires, follows, excludes, components, bundles.
-pub fn check(relations: &Relations, facts: &CaseFacts<'_>) -> Result<(), ExclusionReason> {
+pub fn check(relations: &Relations, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
     let customer = facts.customer;
     let place_of = |ids: &[playbook::base::value::Name], wanted: &dyn Fn(&str) -> bool| {
         ids.iter().position(|id| wanted(id)).map(|place| place as u16)
@@ -37,7 +37,7 @@ pub fn check(relations: &Relations, facts: &CaseFacts<'_>) -> Result<(), Exclusi
 }
 
 /// Owned, or accepted in a contact that is remembered. Without consent to profiling only what is owned counts.
-fn was_taken(id: &str, facts: &CaseFacts<'_>) -> bool {
+fn was_taken(id: &str, facts: &DecisionInputs<'_>) -> bool {
     facts.customer.owns(id) || (facts.basis == Basis::Full && facts.customer.contacts.has_accepted(id))
 }
 

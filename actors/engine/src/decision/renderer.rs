@@ -1,6 +1,6 @@
 //! Renders the texts of an offer or a journey step for one customer: resolves their placeholders and conditions.
 
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::filters::{Operand, apply_filters};
 use crate::decision::localiser::{Localised, Voice};
 use crate::decision::template::{GapPolicy, Input, RenderError, fill_content, fill_text};
@@ -16,7 +16,7 @@ use playbook::{Facts, Name, Scalar, TagNumber, TagValue, Timestamp, Value};
 const GAPS_MAX: usize = 50;
 
 pub(crate) struct Renderer<'a, W> {
-    pub facts: CaseFacts<'a>,
+    pub facts: DecisionInputs<'a>,
     /// The event fields that a journey has saved.
     pub event: &'a [(Name, Value)],
     pub voice: Voice<'a>,

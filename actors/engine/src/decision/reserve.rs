@@ -28,7 +28,7 @@ pub(crate) fn reserve(
     for (item, listed) in decision.items.iter_mut().zip(list) {
         let offer = &playbook.offers[listed.scored.ix];
         let lives_until = decision.at.plus_ms(CONTACT_LIVES_MS);
-        let facts = case.facts.with(offer);
+        let facts = case.facts.with_offer(offer);
         let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &facts);
         let takes_slot = match outbound {
             true => item.rank == 1,

@@ -2,7 +2,7 @@
 //!
 //! Texts are localised by `super::localiser` and filled by `super::renderer`. A private tag is never named.
 
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::filters::Operand;
 use crate::decision::localiser::Voice;
 use crate::decision::offer_checks::Case;
@@ -25,7 +25,7 @@ const REASONS_MAX: usize = 3;
 /// and each of these tags have words in the customer's.
 pub fn reasons(case: &Case<'_>, offer_ix: usize, way: &impl Ranker, voice: &Voice<'_>) -> Vec<ReasonText> {
     let playbook = case.facts.playbook;
-    let facts = case.facts.with(&playbook.offers[offer_ix]);
+    let facts = case.facts.with_offer(&playbook.offers[offer_ix]);
     let mut found: Vec<(TagNumber, f64)> = Vec::with_capacity(32);
     way.contributions(case, offer_ix, |number, contribution| {
         match found.iter_mut().find(|(known, _)| *known == number) {
@@ -150,7 +150,7 @@ fn renderer<'a>(
     plan: Option<&'a PlanTerms>,
     voice: &Voice<'a>,
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let (facts, voice): (CaseFacts<'a>, _) = (case.facts.with(offer), voice.about(offer));
+    let (facts, voice): (DecisionInputs<'a>, _) = (case.facts.with_offer(offer), voice.about(offer));
     let fields = move |name: &str| {
         let number = |number: f64| Operand::number(number, voice.number(number));
         match name {

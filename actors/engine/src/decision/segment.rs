@@ -2,7 +2,7 @@
 
 use crate::customer::Customer;
 use crate::decision::Basis;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -27,6 +27,6 @@ pub fn is_in(rule: &Rule, customer: &Customer, playbook: &Playbook, channel: &Na
         false => Basis::ContextOnly,
     };
     let request = DecisionRequest::plain(Name::clone(channel), Direction::Outbound);
-    let facts = CaseFacts { customer, playbook, request: &request, basis, now, offer: None };
+    let facts = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
     rule.holds(&facts) == Some(true)
 }

@@ -16,7 +16,7 @@ const WHY_MAX: usize = 3;
 /// What speaks for an offer, the strongest first; empty where nothing is known that does.
 pub(crate) fn why(case: &Case<'_>, offer: &Offer, item: &Item) -> Vec<String> {
     let playbook = case.facts.playbook;
-    let facts = case.facts.with(offer);
+    let facts = case.facts.with_offer(offer);
     let voice = Voice::of(&case.facts);
     let given = item.reasons.iter().filter_map(|reason| Some(playbook.tag(reason.tag.as_deref()?)?.number));
     let mut told: Vec<TagNumber> = given.collect();

@@ -6,7 +6,7 @@
 
 use crate::customer::Customer;
 use crate::decision::arbitration::ScoredOffer;
-use crate::decision::holdout::{Marketing, withholding_run};
+use crate::decision::holdout::{MarketingAction, withholding_run};
 use crate::decision::incremental::{choose_and_steer, is_marketing};
 use crate::decision::kernel::Kernel;
 use crate::decision::log::LoggedDecision;
@@ -75,7 +75,7 @@ impl Trial {
             Some(Trial { is_treated: false, ..trial })
         };
         let mut trial = decided.trial.clone().or_else(of_control)?;
-        let marketing = Marketing::offer(playbook.offer(&trial.offer)?, playbook, moment.now);
+        let marketing = MarketingAction::from_offer(playbook.offer(&trial.offer)?, playbook, moment.now);
         if is_only_marketing {
             trial.probability *= marketing.treated_share();
         } else if marketing.holdout_of(customer.id()).is_some() {

@@ -1,6 +1,6 @@
 //! Triggered offers, which must be decided and sent within a time limit after their trigger.
 
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::timestamp::Timestamp;
 use playbook::extras::{Trigger, TriggerTime};
@@ -11,7 +11,7 @@ use playbook::{Facts, Scalar, TagValue};
 ///
 /// # Errors
 /// [`ExclusionReason::NoTrigger`] when it has not happened (yet), [`ExclusionReason::Expired`] when it came too long ago.
-pub fn check(trigger: &Trigger, facts: &CaseFacts<'_>) -> Result<(), ExclusionReason> {
+pub fn check(trigger: &Trigger, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
     let happened =
         happened_at(trigger, facts).filter(|at| *at <= facts.now).ok_or(ExclusionReason::NoTrigger)?;
     let ends = happened.plus_ms(trigger.lives_ms);
@@ -19,12 +19,12 @@ pub fn check(trigger: &Trigger, facts: &CaseFacts<'_>) -> Result<(), ExclusionRe
 }
 
 /// The first moment at which the offer makes no sense any more; `None`: it has no trigger.
-pub fn ends_at(offer: &Offer, facts: &CaseFacts<'_>) -> Option<Timestamp> {
+pub fn ends_at(offer: &Offer, facts: &DecisionInputs<'_>) -> Option<Timestamp> {
     let trigger = offer.extras.as_ref()?.trigger.as_ref()?;
     Some(happened_at(trigger, facts)?.plus_ms(trigger.lives_ms))
 }
 
-fn happened_at(trigger: &Trigger, facts: &CaseFacts<'_>) -> Option<Timestamp> {
+fn happened_at(trigger: &Trigger, facts: &DecisionInputs<'_>) -> Option<Timestamp> {
     match &trigger.at {
         TriggerTime::Tag(tag) => match facts.tag(*tag)? {
             TagValue::Time(at) => Some(*at),

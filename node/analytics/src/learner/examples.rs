@@ -144,7 +144,9 @@ impl Examples {
             tokio::task::yield_now().await;
         }
         judges.sort_by_key(|(ripe_at, _)| *ripe_at);
-        judges.iter().for_each(|(_, scored)| gates.judge(&scored.example, scored.first, &scored.learned));
+        judges.iter().for_each(|(_, scored)| {
+            gates.judge(&scored.example, scored.base_prediction, &scored.learned_predictions)
+        });
         let mean =
             training_examples.iter().map(|row| row.weight).sum::<f64>() / training_examples.len() as f64;
         training_examples.iter_mut().for_each(|row| row.weight /= mean);

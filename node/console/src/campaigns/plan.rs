@@ -7,7 +7,7 @@ use crate::formatting::{channel, grouped, many, percent, plain, sentence};
 use crate::visit::Visit;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
-use engine::decision::holdout::Marketing;
+use engine::decision::holdout::MarketingAction;
 use engine::decision::protection::is_service;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
@@ -155,8 +155,9 @@ impl Plan {
 /// The control groups that get nothing from a campaign.
 pub fn holdouts<'a>(body: &CampaignBody, playbook: &'a Playbook, now: Timestamp) -> Vec<&'a Holdout> {
     let covers = |holdout: &Holdout| match body.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
-        Some(one) => Marketing::step(&one.id, &one.purpose, playbook, now).is_covered_by(holdout),
-        None => offers(body, playbook).all(|one| Marketing::offer(one, playbook, now).is_covered_by(holdout)),
+        Some(one) => MarketingAction::from_step(&one.id, &one.purpose, playbook, now).is_covered_by(holdout),
+        None => offers(body, playbook)
+            .all(|one| MarketingAction::from_offer(one, playbook, now).is_covered_by(holdout)),
     };
     playbook.holdouts.iter().filter(|one| one.buckets > 0 && covers(one)).collect()
 }

@@ -3,7 +3,7 @@
 use crate::gateway::holds::{HeldPart, HoldError, HoldRegistry, run_key};
 use actix_web::{HttpRequest, web};
 use compiler::text::or_nearest;
-use engine::decision::holds::keys_of_id;
+use engine::decision::holds::id_keys;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
 use node_web::admission::note_change;
@@ -73,7 +73,7 @@ pub async fn name_customers(
     let part = core.long_work.run(move || HeldPart {
         after: body.after,
         ids: body.customers.len() as u64,
-        keys: body.customers.iter().flat_map(|id| keys_of_id(id, &playbook)).collect(),
+        keys: body.customers.iter().flat_map(|id| id_keys(id, &playbook)).collect(),
         is_last: body.last,
     });
     let customers =

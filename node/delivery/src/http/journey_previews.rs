@@ -235,7 +235,7 @@ impl DryRun {
         let Some(item) = logged.decision.items.iter().find(|item| item.offer == step.offer) else {
             let explained =
                 logged.explain(self.customer.customer_id(), &playbook, &self.active.priors).ok()?;
-            let fate = explained.fates.iter().find(|fate| fate.offer == step.offer)?;
+            let fate = explained.offer_results.iter().find(|fate| fate.offer == step.offer)?;
             self.answer.steps.last_mut()?.obstacle = Some(fate.code.to_owned());
             return None;
         };

@@ -85,11 +85,11 @@ fn answer(impact: Impact, share: Option<f64>, rounding: Rounding) -> ImpactAnswe
             .map(|one| OfferImpactAnswer {
                 offer: one.offer,
                 gains: rounding.apply(one.gains),
-                loses: rounding.apply(one.loses),
+                loses: rounding.apply(one.losses),
             })
             .collect(),
         steps: steps
-            .map(|one| StepImpactAnswer { journey: one.journey, step: one.step, people: one.people })
+            .map(|one| StepImpactAnswer { journey: one.journey, step: one.step, people: one.customers })
             .collect(),
     }
 }

@@ -10,7 +10,7 @@ use crate::command::send_and_retry::PendingRequest;
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::UnsentMessage;
-use crate::decision::holds::{self, marks_of_offer};
+use crate::decision::holds::{self, offer_hold_attributes};
 use crate::decision::main_reason::main_reason;
 use crate::decision::{Arm, DecisionEffects};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
@@ -118,7 +118,7 @@ impl Customer {
             outcome.absorb(sent);
             return (NextAttempt::Never, None);
         }
-        let hold_attributes = marks_of_offer(offer, &request.channel, self);
+        let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.against(&hold_attributes) {
             return (NextAttempt::At(hold.next_check_at(self.id(), turn.now)), Some(holds::CODE.into()));
         }

@@ -7,7 +7,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::orders::{JourneyRef, Order, OrderState};
-use crate::decision::holdout::Marketing;
+use crate::decision::holdout::MarketingAction;
 use crate::decision::protection::is_service;
 use playbook::Journey;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -33,7 +33,8 @@ impl Customer {
         };
         let mut same_type = self.orders().all().iter().filter(|order| order.order == step.order);
         let existing_key = same_type.find(is_reusable).map(|order| Name::clone(&order.key));
-        let marketing = Marketing::step(&journey.id, &journey.purpose, &turn.active.playbook, turn.now);
+        let marketing =
+            MarketingAction::from_step(&journey.id, &journey.purpose, &turn.active.playbook, turn.now);
         if existing_key.is_none()
             && marketing.holdout_of(self.id()).is_some()
             && !self.was_promised(instance, journey)

@@ -14,7 +14,7 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::OpenResponseWindow;
 use crate::customer::tags::TagWrite;
 use crate::decision::DecisionEnv;
-use crate::decision::holdout::Marketing;
+use crate::decision::holdout::MarketingAction;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
@@ -391,8 +391,8 @@ impl Customer {
         }
         instance.due_at = Some(ignored_at);
         // A control group of the journey's use case is held out of its offers, whatever use case those have.
-        let standalone = Marketing::offer(offer, playbook, turn.now);
-        let is_held_out = |marketing: Marketing<'_>| marketing.holdout_of(self.id()).is_some();
+        let standalone = MarketingAction::from_offer(offer, playbook, turn.now);
+        let is_held_out = |marketing: MarketingAction<'_>| marketing.holdout_of(self.id()).is_some();
         if is_held_out(standalone.in_journey(&instance.journey)) && !is_held_out(standalone) {
             withhold(self, instance, "holdout");
             return NextStep::Stay;

@@ -7,7 +7,7 @@ use crate::command::sample::{MessageSample, no_profiling};
 use crate::command::send_and_retry::MessageToSend;
 use crate::customer::Customer;
 use crate::customer::outbox::drafts::MessageStepRef;
-use crate::decision::context::CaseFacts;
+use crate::decision::context::DecisionInputs;
 use crate::decision::filters::Operand;
 use crate::decision::localiser::Voice;
 use crate::decision::open_experiment::{assign, experiment_states};
@@ -129,17 +129,17 @@ impl Customer {
         purpose: &str,
         request: &'a DecisionRequest,
         turn: Turn<'a>,
-    ) -> CaseFacts<'a> {
+    ) -> DecisionInputs<'a> {
         let purpose = if journey.is_service() { &*journey.purpose } else { purpose };
         let may_read_tags = JourneyInputs::for_purpose(purpose, self, None, turn).may_read_tags;
-        CaseFacts {
+        DecisionInputs {
             basis: if may_read_tags { Basis::Full } else { Basis::ContextOnly },
             ..self.decision_rule_inputs(request, turn)
         }
     }
 }
 
-fn check_only_while(message: &MessageStep, inputs: &CaseFacts<'_>) -> Result<(), StepTextError> {
+fn check_only_while(message: &MessageStep, inputs: &DecisionInputs<'_>) -> Result<(), StepTextError> {
     let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(inputs) != Some(true)) else {
         return Ok(());
     };
@@ -150,19 +150,19 @@ fn check_only_while(message: &MessageStep, inputs: &CaseFacts<'_>) -> Result<(),
     Err(StepTextError::Obsolete(if names_private_tag { "its condition holds" } else { text }.to_owned()))
 }
 
-fn assigned_arm<'a>(inputs: &CaseFacts<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
+fn assigned_arm<'a>(inputs: &DecisionInputs<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
     assign(inputs, &Vec::from_iter(turn.units_left.iter().cloned().chain(experiment_states(turn.active))))
 }
 
 fn renderer<'a>(
     message: &'a MessageStep,
-    inputs: &'a CaseFacts<'a>,
+    inputs: &'a DecisionInputs<'a>,
     event: &'a [(Name, Value)],
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
     let localiser = Voice::of(inputs);
     let fields = move |name: &str| {
         let field = name.strip_prefix("event.").unwrap_or(name);
-        Operand::of_event(&event.iter().find(|(key, _)| **key == *field)?.1, &localiser)
+        Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, &localiser)
     };
     Renderer {
         facts: *inputs,

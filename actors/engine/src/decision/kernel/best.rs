@@ -264,11 +264,11 @@ fn drop_blocked(
 
 /// The score by the learned models, if there are any.
 fn again(case: &Case<'_>, index: &OfferIndex, scratch: &Scratch, one: &ScoredOffer) -> ScoredOffer {
-    let Some(learned) = case.learned() else { return incremental::rescored(case, *one) };
+    let Some(learned) = case.learned() else { return incremental::rescore_by_effect(case, *one) };
     let offer = (&case.facts.playbook.offers[one.ix], one.ix, &*case.facts.request.channel);
     let row = index.affinity.exact_row(one.ix as u32);
     let terms = row.map(|(feature, weight)| weight * scratch.strengths[feature as usize]);
-    incremental::rescored(case, one.with_propensity(learned.propensity_with(offer, terms)))
+    incremental::rescore_by_effect(case, one.with_propensity(learned.propensity_with(offer, terms)))
 }
 
 /// The exact score, with the same additions in the same order as the full scan.

@@ -2,7 +2,7 @@
 
 use crate::learner::news::{logged, ripe_at};
 use actix_web::web;
-use engine::decision::holdout::Marketing;
+use engine::decision::holdout::MarketingAction;
 use engine::decision::script::outside_value;
 use node_api::fact::{FactAnswer, FactsQuery};
 use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
@@ -66,7 +66,9 @@ async fn impression(
         return Ok(None);
     };
     let treatment_probability = match playbook.objective {
-        Objective::Acceptance => Some(Marketing::offer(offer, &playbook, decision.at).treated_share()),
+        Objective::Acceptance => {
+            Some(MarketingAction::from_offer(offer, &playbook, decision.at).treated_share())
+        }
         Objective::Incremental { .. } => row.trial.as_ref().map(|trial| trial.probability),
     };
     let open = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| in_force.is_learnable(*tag));
