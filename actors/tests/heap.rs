@@ -116,7 +116,7 @@ fn taken<W: Ranker>(offers: usize, way: impl Fn() -> W) -> usize {
 #[test]
 fn a_decision_takes_no_more_memory_where_there_are_more_offers() {
     let _alone = alone();
-    let [few, many] = [200, 4_000].map(|offers| taken(offers, Kernel::in_this_thread));
+    let [few, many] = [200, 4_000].map(|offers| taken(offers, Kernel::for_current_thread));
     assert!(many.abs_diff(few) <= SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
     // The reference scan does grow with the number of offers, and the allocator detects it.
     let [few, many] = [200, 4_000].map(|offers| taken(offers, || FullScan));
@@ -137,7 +137,7 @@ fn choosing_among_all_offers_takes_no_memory_once_the_first_decision_has_made_ro
         assert_eq!(way(), 13);
         HEAP.peak_usage() - before
     };
-    assert_eq!(taken(&mut || Kernel::in_this_thread().select(&case, None).list.len()), 0);
+    assert_eq!(taken(&mut || Kernel::for_current_thread().select(&case, None).list.len()), 0);
     assert!(
         taken(&mut || FullScan.select(&case, None).list.len()) > 0,
         "the allocator sees what the plain walk takes"

@@ -27,7 +27,7 @@ use catalogue::{Catalogue, RuleWidth, TagLaw};
 use criterion::{BenchmarkId, Criterion};
 use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
-use engine::decision::kernel::{Kernel, SumForm};
+use engine::decision::kernel::{Kernel, SumStrategy};
 use engine::decision::{DecisionEnv, decide, decide_with};
 use learning::tiers::Scorer;
 use playbook::base::decision_request::Direction;
@@ -108,9 +108,9 @@ fn decided(catalogue: &Catalogue, mut customer: Customer) {
     black_box(decide(&customer, &catalogue.playbook, &catalogue.request, &catalogue.moment));
 }
 
-fn formed(catalogue: &Catalogue, customer: &Customer, form: SumForm) {
+fn formed(catalogue: &Catalogue, customer: &Customer, form: SumStrategy) {
     let Catalogue { playbook, request, moment, .. } = catalogue;
-    black_box(decide_with(&mut Kernel::of_form(form), customer, playbook, request, moment));
+    black_box(decide_with(&mut Kernel::with_strategy(form), customer, playbook, request, moment));
 }
 
 fn workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick: bool) {
@@ -121,9 +121,9 @@ fn workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick:
         ("baseline: rules first", &|who| drop(black_box(plain::rules_first(&known[who])))),
         ("baseline: score all", &|who| drop(black_box(plain::score_all(&known[who])))),
         ("whole decision", &|who| whole(catalogue, who)),
-        ("decide alone", &|who| formed(catalogue, &customers[who], SumForm::Cheaper)),
-        ("decide from rows", &|who| formed(catalogue, &customers[who], SumForm::Rows)),
-        ("decide from postings", &|who| formed(catalogue, &customers[who], SumForm::Postings)),
+        ("decide alone", &|who| formed(catalogue, &customers[who], SumStrategy::Cheaper)),
+        ("decide from rows", &|who| formed(catalogue, &customers[who], SumStrategy::Rows)),
+        ("decide from postings", &|who| formed(catalogue, &customers[who], SumStrategy::Postings)),
         ("whole, just read", &|who| whole_checked(catalogue, who)),
     ];
     let mut group = criterion.benchmark_group(name);

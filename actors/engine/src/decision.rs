@@ -190,7 +190,7 @@ pub fn decide(
     request: &DecisionRequest,
     env: &DecisionEnv,
 ) -> DecisionEffects {
-    decide_with(&mut Kernel::in_this_thread(), customer, playbook, request, env)
+    decide_with(&mut Kernel::for_current_thread(), customer, playbook, request, env)
 }
 
 /// Decides with the given ranker.
@@ -250,7 +250,7 @@ pub fn decide_with(
     };
     let lead_expiries =
         [leading.current.map(|recommendation| recommendation.expires_at), pinned.map(|pin| pin.expires_at)];
-    let contact_summary = log::found_in_contacts(&cx, choice.lineage.as_ref());
+    let contact_summary = log::contact_summary(&cx, choice.lineage.as_ref());
     let mut decision = Decision {
         decision_id: env.decision_id.clone(),
         at: env.now,

@@ -188,7 +188,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
         now: logged.decision.at,
         decision_id: logged.decision.decision_id.clone(),
         learning_since: logged.learning_since,
-        units_left: logged.left.clone(),
+        units_left: logged.units_left.clone(),
         priors: Arc::new(PriorTable::written(playbook)),
         holds: Arc::default(),
         address: None,

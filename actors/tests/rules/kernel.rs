@@ -3,7 +3,7 @@
 use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, question};
 use crate::fixture::{Subject, playbook_of, request};
 use engine::decision::full_scan::FullScan;
-use engine::decision::kernel::{Kernel, SumForm};
+use engine::decision::kernel::{Kernel, SumStrategy};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
 use learning::active::Active;
 use learning::binary_features::{BinaryFeature, TagTest};
@@ -51,8 +51,8 @@ fn decided(
 /// The first difference between the reference scan and any form of the kernel.
 fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
     let (bytes, rest, walked) = decided(&mut FullScan, subject, request);
-    for form in [SumForm::Rows, SumForm::Postings, SumForm::Cheaper] {
-        let (other_bytes, other_rest, other) = decided(&mut Kernel::of_form(form), subject, request);
+    for form in [SumStrategy::Rows, SumStrategy::Postings, SumStrategy::Cheaper] {
+        let (other_bytes, other_rest, other) = decided(&mut Kernel::with_strategy(form), subject, request);
         if bytes != other_bytes || rest != other_rest {
             return Err(format!("{form:?}\nwalk   {:#?}\nkernel {:#?}", walked.decision, other.decision));
         }
@@ -331,7 +331,7 @@ fn both_ways_know_which_offers_have_a_text_to_send() {
         let walked = decide_with(&mut FullScan, &customer, &playbook, &question, &moment).decision;
         assert_eq!(&*walked.withheld[0].code, "no_text");
         assert_eq!(
-            decide_with(&mut Kernel::in_this_thread(), &customer, &playbook, &question, &moment).decision,
+            decide_with(&mut Kernel::for_current_thread(), &customer, &playbook, &question, &moment).decision,
             walked
         );
     }

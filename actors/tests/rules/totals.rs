@@ -92,11 +92,15 @@ fn a_decision_replays_with_its_recorded_global_cap_units() {
         let playbook = &ann.active.playbook;
         let explained =
             logged.explain_exactly(&ann.id, playbook, &ann.active.priors).expect("a readable log");
-        assert!(explained.replay_matches, "{:?}", logged.left);
+        assert!(explained.replay_matches, "{:?}", logged.units_left);
         let mut forgetful = logged.clone();
-        forgetful.left.clear();
+        forgetful.units_left.clear();
         let explained = forgetful.explain(&ann.id, playbook, &ann.active.priors).expect("a readable log");
-        assert_eq!(explained.replay_matches, logged.left[0].units > 0, "the check sees what was not logged");
+        assert_eq!(
+            explained.replay_matches,
+            logged.units_left[0].units > 0,
+            "the check sees what was not logged"
+        );
     }
 }
 

@@ -194,7 +194,7 @@ impl Customer {
             snapshot: decision_inputs(before, contact_summary.as_ref()),
             learning_since: turn.active.learning_since,
             evidence: env.priors.evidence().cloned(),
-            left: env.units_left,
+            units_left: env.units_left,
             time_zones: Some(zones_in_use().into()),
             interactions: env.priors.learned_name().cloned(),
             fallback: env.priors.fallback_text(),

@@ -82,7 +82,7 @@ impl Backtest {
             return Ok(());
         }
         let [baseline, candidate] = &self.playbooks;
-        let replayed = [logged.retake(customer, baseline)?, logged.retake(customer, candidate)?];
+        let replayed = [logged.replay_under(customer, baseline)?, logged.replay_under(customer, candidate)?];
         let top_offer = |decision: &Decision| {
             decision.items.first().map_or_else(Name::default, |item| Name::clone(&item.offer))
         };

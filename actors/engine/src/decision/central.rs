@@ -130,10 +130,10 @@ impl LoggedDecision {
         net_value: f64,
     ) -> Result<Option<Occasion>, Unreadable> {
         let (playbook, first) = (&*active.playbook, self.decision.items.first());
-        let (customer, env) = self.before(id, playbook, &active.priors)?;
+        let (customer, env) = self.restore_inputs(id, playbook, &active.priors)?;
         let cx = Case::new(&customer, playbook, &self.request, &env);
         let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
-        let selection = Kernel::in_this_thread().select(&cx, leading.lead);
+        let selection = Kernel::for_current_thread().select(&cx, leading.lead);
         let has_pressure = customer.contacts.findings().is_none_or(|summary| summary.pressure.is_some());
         let Some(options) = options(&cx, &selection).filter(|_| has_pressure) else { return Ok(None) };
         // A service offer that replaced withheld marketing was not chosen by the policy.

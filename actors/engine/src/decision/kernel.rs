@@ -1,13 +1,13 @@
 //! The indexed ranker. It gives exactly the full scan's result, at a cost that depends on what the customer matches.
 //!
-//! 1. `look`: one pass over the customer's tags finds the failing rules and each feature's strength.
+//! 1. `tag_scan`: one pass over the customer's tags finds the failing rules and each feature's strength.
 //! 2. `screen`: runs the stages per class or set of offers, and counts exclusions by reason.
 //! 3. `sums`: approximates the survivors' log-odds from rows (lazily) or postings, whichever is cheaper.
 //! 4. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged.
 //!
 //! Rules are evaluated by the same functions as in the full scan. Buffers are reused, but carry no state between decisions.
 
-mod look;
+mod tag_scan;
 mod screen;
 mod sums;
 mod best;
@@ -31,49 +31,49 @@ thread_local! {
 
 /// How approximate log-odds are summed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum SumForm {
+pub enum SumStrategy {
     /// Whichever costs less for this customer.
     #[default]
     Cheaper,
-    /// Survivor by survivor, from what each looks at.
+    /// For each surviving offer, sum over its features.
     Rows,
-    /// Feature by feature, into sums of all offers.
+    /// For each of the customer's features, add to the sums of all offers that use it.
     Postings,
 }
 
-/// Chooses with the playbook's index. Holds this thread's memory until it is dropped.
+/// Ranks offers with the playbook's index. Borrows this thread's scratch buffers until it is dropped.
 #[derive(Debug, Default)]
 pub struct Kernel {
     scratch: Scratch,
-    form: SumForm,
+    strategy: SumStrategy,
 }
 
 /// Working buffers. Only their capacity outlives a decision.
 #[derive(Debug, Default)]
 struct Scratch {
-    /// By group of predicates: whether the customer has the tag they are about, fresh.
-    present: Vec<bool>,
+    /// Per predicate group: whether the customer has a fresh value for its tag.
+    has_value: Vec<bool>,
     /// By feature: its strength; zero for all but the active ones.
     strengths: Vec<f64>,
-    /// Features with a strength of their own.
+    /// The features whose strength is set.
     active: Vec<ActiveFeature>,
-    /// By feature: its strength, rounded: half as much memory to go through. Filled only when rows are added up.
-    short_strengths: Vec<f32>,
-    /// By layer: offers whose rule says no.
+    /// `strengths` as `f32`, which halves the memory traffic. Filled only when summing by rows.
+    strengths_f32: Vec<f32>,
+    /// Per layer: the offers whose rule is false.
     fail: [Bits; 3],
-    /// By layer: offers whose rule can't say.
+    /// Per layer: the offers whose rule cannot be evaluated.
     unknown: [Bits; 3],
     /// Offers that have passed the stages so far.
     survivors: Bits,
-    /// Offers that only a control group holds back.
+    /// Offers that only a holdout excludes.
     held_out: Bits,
     /// A temporary set.
     marked: Bits,
-    /// By formula: what is known of its value.
-    values: Vec<WorthBound>,
-    /// By offer: the short sum of its terms, without the prior.
+    /// The cached result of each value formula.
+    values: Vec<ValueBound>,
+    /// Per offer: the approximate sum of its terms, without the prior.
     sums: Vec<f32>,
-    /// Offers whose sum is known.
+    /// Offers whose sum has been computed.
     summed: Bits,
     /// By class of context weights: upper bound of the logarithm of C.
     context: Vec<f32>,
@@ -87,136 +87,134 @@ struct Scratch {
 #[derive(Clone, Copy, Debug)]
 struct ActiveFeature {
     feature: u32,
-    /// Rounded.
     strength: f32,
 }
 
-/// What is known of a formula's value in this decision.
+/// The cached result of a value formula in this decision.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum WorthBound {
-    /// Not evaluated yet.
-    Unasked,
-    /// It is above zero.
-    Some(Factor),
-    /// Offers with it leave.
-    None(ExclusionReason),
+enum ValueBound {
+    Unevaluated,
+    Positive(Factor),
+    /// Offers that use the formula are excluded for this reason.
+    Excluded(ExclusionReason),
 }
 
-impl WorthBound {
-    fn of(value: Result<f64, ExclusionReason>) -> WorthBound {
+impl ValueBound {
+    fn from_result(value: Result<f64, ExclusionReason>) -> ValueBound {
         match value {
-            Ok(value) if value > 0.0 => WorthBound::Some(Factor::of(value)),
-            Ok(_) => WorthBound::None(ExclusionReason::NoValue),
-            Err(reason) => WorthBound::None(reason),
+            Ok(value) if value > 0.0 => ValueBound::Positive(Factor::of(value)),
+            Ok(_) => ValueBound::Excluded(ExclusionReason::NoValue),
+            Err(reason) => ValueBound::Excluded(reason),
         }
     }
 
-    fn is_odd(self) -> bool {
-        self == WorthBound::Some(Factor::Odd)
+    fn is_extreme(self) -> bool {
+        self == ValueBound::Positive(Factor::Odd)
     }
 
     /// The logarithm of the value as an upper bound.
     fn ceiling(self) -> f32 {
         match self {
-            WorthBound::Some(factor) => factor.ceiling(),
-            WorthBound::Unasked | WorthBound::None(_) => f32::NEG_INFINITY,
+            ValueBound::Positive(factor) => factor.ceiling(),
+            ValueBound::Unevaluated | ValueBound::Excluded(_) => f32::NEG_INFINITY,
         }
     }
 }
 
 impl Kernel {
-    /// The kernel in this thread's memory.
-    pub fn in_this_thread() -> Kernel {
-        Kernel::of_form(SumForm::Cheaper)
+    /// Creates a kernel that uses this thread's scratch buffers.
+    pub fn for_current_thread() -> Kernel {
+        Kernel::with_strategy(SumStrategy::Cheaper)
     }
 
-    /// The same, with a form of its own: for comparing them.
-    pub fn of_form(form: SumForm) -> Kernel {
-        Kernel { scratch: SCRATCH.take(), form }
+    /// Creates a kernel with a fixed strategy, for comparing the strategies.
+    pub fn with_strategy(strategy: SumStrategy) -> Kernel {
+        Kernel { scratch: SCRATCH.take(), strategy }
     }
 }
 
-/// Gives the memory back to the thread.
+/// Returns the scratch buffers to the thread.
 impl Drop for Kernel {
     fn drop(&mut self) {
-        self.scratch.forget_strengths();
+        self.scratch.clear_strengths();
         SCRATCH.set(std::mem::take(&mut self.scratch));
     }
 }
 
 impl Ranker for Kernel {
-    fn select(&mut self, case: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
-        let index = &case.facts.playbook.index;
+    fn select(&mut self, cx: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
+        let index = &cx.facts.playbook.index;
         let scratch = &mut self.scratch;
         let mut withheld = Withholding::default();
-        look::look(case, index, scratch);
-        screen::screen(case, index, scratch, &mut withheld);
+        tag_scan::scan_tags(cx, index, scratch);
+        screen::screen(cx, index, scratch, &mut withheld);
         let is_control = !scratch.held_out.is_empty();
-        screen::drop_worthless(case, index, scratch, &mut withheld);
+        screen::drop_without_value(cx, index, scratch, &mut withheld);
         if is_control {
             scratch.held_out.add(&scratch.survivors);
         }
-        sums::prepare(index, scratch, self.form, is_control);
-        best::weigh_context(case, index, scratch);
-        best::drop_not_finite(case, index, scratch, &mut withheld);
+        sums::prepare(index, scratch, self.strategy, is_control);
+        best::compute_context_bounds(cx, index, scratch);
+        best::drop_not_finite(cx, index, scratch, &mut withheld);
         let mut survivors = std::mem::take(&mut scratch.survivors);
-        let may_be_shown = survivors.len();
-        let any = sample_candidate(case, may_be_shown).and_then(|place| survivors.iter().nth(place));
-        let any = any.map(|offer| offer as usize);
-        let arranged = best::best(case, index, scratch, &mut survivors, ITEMS_MAX, lead, &mut withheld);
+        let candidate_count = survivors.len();
+        let sampled_ix =
+            sample_candidate(cx, candidate_count).and_then(|position| survivors.iter().nth(position));
+        let sampled_ix = sampled_ix.map(|offer| offer as usize);
+        let ranked = best::select_best(cx, index, scratch, &mut survivors, ITEMS_MAX, lead, &mut withheld);
         scratch.survivors = survivors;
-        let ghost = is_control.then(|| {
-            let mut would_be = std::mem::take(&mut scratch.held_out);
-            let nobody = &mut Withholding::default();
-            let ghost = best::best(case, index, scratch, &mut would_be, 1, None, nobody);
-            scratch.held_out = would_be;
-            ghost.list.first().map(|best| best.ix)
+        let counterfactual = is_control.then(|| {
+            let mut candidates = std::mem::take(&mut scratch.held_out);
+            let ignored = &mut Withholding::default();
+            let counterfactual = best::select_best(cx, index, scratch, &mut candidates, 1, None, ignored);
+            scratch.held_out = candidates;
+            counterfactual.list.first().map(|best| best.ix)
         });
-        let (lead, list) = (arranged.lead, arranged.list);
+        let (lead, list) = (ranked.lead, ranked.list);
         Selection {
             lead,
             list,
             withheld,
-            counterfactual: ghost.flatten(),
-            candidate_count: may_be_shown,
-            sampled_ix: any,
+            counterfactual: counterfactual.flatten(),
+            candidate_count,
+            sampled_ix,
         }
     }
 
-    fn contributions(&self, case: &Case<'_>, offer_ix: usize, mut each: impl FnMut(TagNumber, f64)) {
-        let index = &case.facts.playbook.index;
+    fn contributions(&self, cx: &Case<'_>, offer_ix: usize, mut visit: impl FnMut(TagNumber, f64)) {
+        let index = &cx.facts.playbook.index;
         for (feature, weight) in index.affinity.exact_row(offer_ix as u32) {
             let strength = self.scratch.strengths[feature as usize];
             if strength != 0.0 {
-                each(index.affinity.features[feature as usize].tag, weight * strength);
+                visit(index.affinity.features[feature as usize].tag, weight * strength);
             }
         }
-        if let Some(learned) = case.learned() {
-            learned.model.contributions(offer_ix, learned.held, each);
+        if let Some(learned) = cx.learned() {
+            learned.model.contributions(offer_ix, learned.held, visit);
         }
     }
 }
 
 impl Scratch {
-    /// Ready for a decision over this catalogue. Allocates only when the catalogue is larger than any before.
-    fn begin(&mut self, index: &OfferIndex) {
+    /// Resets the buffers for this catalogue. Allocates only if it is larger than any before.
+    fn reset(&mut self, index: &OfferIndex) {
         let offers = index.offers;
-        self.present.clear();
-        self.present.resize(index.rules.groups.len(), false);
+        self.has_value.clear();
+        self.has_value.resize(index.rules.groups.len(), false);
         let features = index.affinity.features.len();
-        self.forget_strengths();
+        self.clear_strengths();
         self.strengths.resize(features, 0.0);
-        self.short_strengths.resize(index.affinity.rows.cut.numbers(), 0.0);
-        for (layer, _) in index.rules.asked.iter().enumerate().filter(|(_, asked)| **asked) {
+        self.strengths_f32.resize(index.affinity.rows.cut.numbers(), 0.0);
+        for (layer, _) in index.rules.asked.iter().enumerate().filter(|(_, is_used)| **is_used) {
             self.fail[layer].reset(offers);
             self.unknown[layer].reset(offers);
         }
         self.survivors.reset(offers);
         self.held_out.reset(offers);
         self.values.clear();
-        self.values.resize(index.worth.formulas as usize, WorthBound::Unasked);
+        self.values.resize(index.worth.formulas as usize, ValueBound::Unevaluated);
         self.context.clear();
-        // At worst every offer is a candidate: room for all, so that no customer makes it grow.
+        // Reserve for the worst case, in which every offer is a candidate, so that no customer causes a reallocation.
         self.candidates.clear();
         self.candidates.reserve(offers);
         self.scored.clear();
@@ -227,10 +225,10 @@ impl Scratch {
     }
 
     /// Clears only the entries that this decision set, while they are still in the cache.
-    fn forget_strengths(&mut self) {
+    fn clear_strengths(&mut self) {
         for ActiveFeature { feature, .. } in self.active.drain(..) {
             self.strengths[feature as usize] = 0.0;
-            self.short_strengths[feature as usize] = 0.0;
+            self.strengths_f32[feature as usize] = 0.0;
         }
     }
 }

@@ -34,25 +34,25 @@ use std::sync::Arc;
 /// Up to this many contacts (about 3 KB) are logged in full. Beyond that, only what the decision derived from them.
 const CONTACTS_LOGGED_MAX: usize = 16;
 
-/// Everything needed to take a decision again, but for the playbook and the evidence it names. With them it also holds
-/// what an estimate of another policy needs: the features as seen (snapshot and request), every item's probabilities and
-/// value, with which probability the first was put first, the arm, and the models.
+/// All inputs needed to replay a decision, apart from the playbook and evidence that it refers to. This also covers off-policy evaluation:
+/// the features (snapshot and request), each item's propensity and value, the probability that the first item ranked first, the arm, and
+/// the models.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LoggedDecision {
     /// The result, shared with the caller.
     pub decision: Arc<Decision>,
     pub request: DecisionRequest,
-    /// What the decision read of the customer as it was before (`crate::customer::snapshot::logged`); empty for one never seen.
+    /// The customer state that the decision read (`crate::customer::snapshot::logged`). Empty for a new customer.
     #[serde(with = "serde_bytes")]
     pub snapshot: Vec<u8>,
-    /// When learning began: places the decision on the exploration schedule.
+    /// When learning started, which positions the decision on the exploration schedule.
     pub learning_since: Timestamp,
-    /// The table of evidence that had moved the priors; `None`: they were as written.
+    /// The evidence table that updated the priors; `None` if the playbook's priors were used unchanged.
     #[serde(default)]
     pub evidence: Option<Name>,
     /// The remaining units of global caps, as given to the decision.
-    #[serde(default)]
-    pub left: Vec<UnitsLeft>,
+    #[serde(rename = "left", default)]
+    pub units_left: Vec<UnitsLeft>,
     /// The time zone database version; a replay with another may differ. `None`: not recorded. Encoded as a trailing field.
     #[serde(skip)]
     pub time_zones: Option<Name>,
@@ -77,11 +77,11 @@ pub struct LoggedDecision {
 }
 
 impl LoggedDecision {
-    /// The decision by itself, as the first releases stored it. The log holds [`Frame`]s.
+    /// Encodes the decision as a standalone row, the format of the first releases. The log now stores [`Frame`]s.
     pub fn encode(&self) -> Vec<u8> {
         let mut row = msgpack::to_vec(self);
-        for one in [&self.time_zones, &self.interactions, &self.fallback] {
-            msgpack::write(&mut row, one);
+        for field in [&self.time_zones, &self.interactions, &self.fallback] {
+            msgpack::write(&mut row, field);
         }
         msgpack::write(&mut row, &self.address);
         msgpack::write(&mut row, &self.trial);
@@ -96,11 +96,11 @@ impl LoggedDecision {
     pub fn decode(row: &[u8]) -> Result<Self, Unreadable> {
         match row {
             [frames::CHAIN_VERSION, frames @ ..] => frames::decode(frames),
-            _ => Self::decode_whole(row),
+            _ => Self::decode_standalone(row),
         }
     }
 
-    fn decode_whole(row: &[u8]) -> Result<Self, Unreadable> {
+    fn decode_standalone(row: &[u8]) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(row);
         let logged =
             Self::deserialize(&mut input).map_err(|error| Unreadable::new("logged decision", error))?;
@@ -123,23 +123,26 @@ impl LoggedDecision {
         priors: &Arc<PriorTable>,
     ) -> Result<Explanation, Unreadable> {
         if priors.evidence() != self.evidence.as_ref() {
-            let wanted = self.evidence.as_deref().unwrap_or("none");
-            return Err(Unreadable::new("priors", format!("the decision was taken with evidence {wanted}")));
+            let expected = self.evidence.as_deref().unwrap_or("none");
+            return Err(Unreadable::new(
+                "priors",
+                format!("the decision was taken with evidence {expected}"),
+            ));
         }
         if priors.learned_name() != self.interactions.as_ref() {
-            let wanted = self.interactions.as_deref().unwrap_or("none");
-            let detail = format!("the decision was taken with the interaction model {wanted}");
+            let expected = self.interactions.as_deref().unwrap_or("none");
+            let detail = format!("the decision was taken with the interaction model {expected}");
             return Err(Unreadable::new("priors", detail));
         }
-        let (customer, moment) = self.before(customer, playbook, priors)?;
-        let replayed = decide(&customer, playbook, &self.request, &moment).decision;
+        let (customer, env) = self.restore_inputs(customer, playbook, priors)?;
+        let replayed = decide(&customer, playbook, &self.request, &env).decision;
         let replay_matches = is_same_choice(&replayed, &self.decision);
-        let explained =
-            explain(&customer, playbook, &self.request, &moment, (*self.decision).clone(), replay_matches);
-        Ok(Explanation { fallback: self.fallback.clone(), ..explained })
+        let explanation =
+            explain(&customer, playbook, &self.request, &env, (*self.decision).clone(), replay_matches);
+        Ok(Explanation { fallback: self.fallback.clone(), ..explanation })
     }
 
-    /// Takes the decision again. The release that logged it gives the same bytes (I11).
+    /// Replays the decision. The release that logged it produces the same bytes (invariant I11).
     ///
     /// # Errors
     /// [`Unreadable`] when the logged customer can't be read.
@@ -149,8 +152,8 @@ impl LoggedDecision {
         playbook: &Playbook,
         priors: &Arc<PriorTable>,
     ) -> Result<Decision, Unreadable> {
-        let (customer, moment) = self.before(customer, playbook, priors)?;
-        Ok(decide(&customer, playbook, &self.request, &moment).decision)
+        let (customer, env) = self.restore_inputs(customer, playbook, priors)?;
+        Ok(decide(&customer, playbook, &self.request, &env).decision)
     }
 
     /// Replays the decision under another playbook, and returns all items however few were requested. A top recommendation is
@@ -158,39 +161,39 @@ impl LoggedDecision {
     ///
     /// # Errors
     /// [`Unreadable`] when the logged customer can't be read.
-    pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
-        let (mut customer, mut moment) = self.before(customer, &active.playbook, &active.priors)?;
-        moment.revision = Revision::active();
+    pub fn replay_under(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
+        let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
+        env.revision = Revision::active();
         customer.invalidate_recommendations();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
-        Ok(decide(&customer, &active.playbook, &request, &moment).decision)
+        Ok(decide(&customer, &active.playbook, &request, &env).decision)
     }
 
-    pub(super) fn before(
+    pub(super) fn restore_inputs(
         &self,
         id: &CustomerId,
         playbook: &Playbook,
         priors: &Arc<PriorTable>,
     ) -> Result<(Customer, DecisionEnv), Unreadable> {
-        let mut left = self.left.clone();
+        let mut units_left = self.units_left.clone();
         // Earlier releases excluded the members of any holdout from all experiments.
         if self.decision.experiment.is_none()
             && self.decision.playbook == playbook.id
             && playbook.holdouts.iter().any(|holdout| is_in(holdout, id.as_str()))
         {
-            left.extend(playbook.experiments.iter().map(stopped));
+            units_left.extend(playbook.experiments.iter().map(stopped));
         }
-        let moment = DecisionEnv {
+        let env = DecisionEnv {
             now: self.decision.at,
             decision_id: self.decision.decision_id.clone(),
             learning_since: self.learning_since,
-            units_left: left,
+            units_left,
             priors: Arc::clone(priors),
             holds: Arc::new(Holds::of(self.decision.holds.clone())),
             address: self.address.clone(),
             revision: Revision(self.revision),
         };
-        Ok((self.customer(id, playbook)?, moment))
+        Ok((self.customer(id, playbook)?, env))
     }
 
     pub(super) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
@@ -209,34 +212,38 @@ impl LoggedDecision {
 /// Whether two decisions agree in arm, offers, ranks, priorities, probabilities and prices.
 ///
 /// Texts, expiry and the list of withheld offers are left out: they may change between releases without changing the choice.
-fn is_same_choice(one: &Decision, other: &Decision) -> bool {
+fn is_same_choice(decision: &Decision, other: &Decision) -> bool {
     let figures = |item: &Item| {
         let scores = [item.priority, item.propensity, item.shown_probability].map(f64::to_bits);
         (item.rank, scores, item.price.map(f64::to_bits))
     };
-    one.arm == other.arm
-        && one.experiment == other.experiment
-        && one.items.len() == other.items.len()
-        && one.items.iter().zip(&other.items).all(|(a, b)| a.offer == b.offer && figures(a) == figures(b))
+    decision.arm == other.arm
+        && decision.experiment == other.experiment
+        && decision.items.len() == other.items.len()
+        && decision
+            .items
+            .iter()
+            .zip(&other.items)
+            .all(|(a, b)| a.offer == b.offer && figures(a) == figures(b))
 }
 
-/// What a decision found in the customer's contacts, where they are too many for the log.
-pub(crate) fn found_in_contacts(case: &Case<'_>, lineage: Option<&Lineage>) -> Option<ContactSummary> {
-    let contacts = &case.facts.customer.contacts;
+/// Summarises the values that a decision derived from the contact history, if the history is too long to log.
+pub(crate) fn contact_summary(cx: &Case<'_>, lineage: Option<&Lineage>) -> Option<ContactSummary> {
+    let contacts = &cx.facts.customer.contacts;
     if contacts.len() <= CONTACTS_LOGGED_MAX {
         return None;
     }
-    let counted = case.caps.iter().filter(|(cap, _)| !is_total(cap));
-    let finding = |used: &CapUse| CapSummary {
-        cap: Name::clone(&used.id),
-        used: used.used,
-        next_free_at: used.next_free_at,
+    let counted = cx.caps.iter().filter(|(cap, _)| !is_total(cap));
+    let summarize = |usage: &CapUse| CapSummary {
+        cap: Name::clone(&usage.id),
+        used: usage.used,
+        next_free_at: usage.next_free_at,
     };
     Some(ContactSummary {
-        caps: counted.map(|(_, used)| finding(used)).collect(),
-        off_limits: case.off_limits,
+        caps: counted.map(|(_, usage)| summarize(usage)).collect(),
+        off_limits: cx.off_limits,
         presented: lineage.and_then(|lineage| lineage.last_presented.clone()),
         accepted: contacts.accepted_offers().into_iter().cloned().collect(),
-        pressure: central::applies(case).then(|| central::pressure(case)),
+        pressure: central::applies(cx).then(|| central::pressure(cx)),
     })
 }

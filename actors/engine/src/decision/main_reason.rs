@@ -11,7 +11,7 @@ use playbook::layers::Layer;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-/// The customer has not consented to profiling, and the rules ask for tags.
+/// The rules need tags, but the customer has not consented to profiling.
 pub const PROFILING: &str = "profiling";
 /// No offer matches the request.
 pub const NO_OFFER: &str = "no_offer";
@@ -75,9 +75,13 @@ pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
         let stages = REASONS.iter().map(|reason| reason.code());
         stages.map(|(stage, code)| (code, stage)).collect()
     });
-    let asked = withheld.iter().filter(|one| *one.code != *ExclusionReason::NotAskedFor.code().1);
-    let stage = |one: &Withheld| STAGES.get(&*one.code).copied().unwrap_or(DecisionStage::Top);
-    match asked.max_by_key(|one| (stage(one), one.offers)).map(|one| &*one.code) {
+    let requested =
+        withheld.iter().filter(|exclusion| *exclusion.code != *ExclusionReason::NotAskedFor.code().1);
+    let stage = |exclusion: &Withheld| STAGES.get(&*exclusion.code).copied().unwrap_or(DecisionStage::Top);
+    match requested
+        .max_by_key(|exclusion| (stage(exclusion), exclusion.offers))
+        .map(|exclusion| &*exclusion.code)
+    {
         None => NO_OFFER,
         Some("missing_tag") if basis == Basis::ContextOnly => PROFILING,
         Some(code) => code,
@@ -89,15 +93,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reason_is_that_of_the_offers_that_came_furthest() {
+    fn main_reason_comes_from_the_latest_stage() {
         let check = |codes: &[(&str, usize)], basis: Basis, expected: &str| {
-            let one = |(code, offers): &(&str, usize)| Withheld {
+            let to_withheld = |(code, offers): &(&str, usize)| Withheld {
                 code: (*code).into(),
                 offers: *offers,
                 cap: None,
                 next_free_at: None,
             };
-            let withheld: Vec<Withheld> = codes.iter().map(one).collect();
+            let withheld: Vec<Withheld> = codes.iter().map(to_withheld).collect();
             assert_eq!(main_reason(&withheld, basis), expected, "{codes:?}");
         };
         check(&[], Basis::Full, NO_OFFER);

@@ -29,7 +29,7 @@ pub(crate) fn best_offer<'p>(
     moment: &DecisionEnv,
 ) -> Option<&'p Offer> {
     let best = |case: Case<'_>| {
-        Kernel::in_this_thread()
+        Kernel::for_current_thread()
             .select(&case.unassigned().undeferred(), None)
             .list
             .first()
@@ -57,7 +57,7 @@ pub(crate) fn best_priority(
     moment: &DecisionEnv,
 ) -> Option<f64> {
     let case = Case::new(customer, playbook, request, moment).unassigned();
-    Kernel::in_this_thread().select(&case, None).list.first().map(|best| best.priority.max(0.0))
+    Kernel::for_current_thread().select(&case, None).list.first().map(|best| best.priority.max(0.0))
 }
 
 /// The offers of a request that the customer is eligible for by what no treatment changes: the channel, the rollout, the rule

@@ -69,7 +69,7 @@ impl Trial {
             let case = (is_held_out && supplies_trials)
                 .then(|| Case::new(customer, playbook, request, moment).unassigned())?;
             let (leading, mut way) =
-                (LeadingOffer::new(&case, &recommendation_key(&case)), Kernel::in_this_thread());
+                (LeadingOffer::new(&case, &recommendation_key(&case)), Kernel::for_current_thread());
             let mut selection = way.select(&case, leading.lead);
             let trial = choose_and_steer(&case, &leading, &mut selection, moment, &mut way).trial?;
             Some(Trial { is_treated: false, ..trial })

@@ -4,7 +4,7 @@
 //! the top k. The rest are scored exactly; if family and cap limits exhaust them, the search widens.
 
 use super::Scratch;
-use super::sums::{ROWS_FETCHED, from_rows};
+use super::sums::{ROW_BATCH_SIZE, sum_rows};
 use crate::decision::arbitration::{
     Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
 };
@@ -19,10 +19,10 @@ use playbook::index::worth::Factor;
 use playbook::offer::{ContextWeight, Offer};
 use smallvec::SmallVec;
 
-/// Candidates beyond the list's length: some fall to limits of their family.
-const SPARE: usize = 6;
-/// How much further each round looks when limits use up the candidates of the one before.
-const GROWTH: usize = 4;
+/// Extra candidates beyond the list's length, since family limits exclude some.
+const SPARE_CANDIDATES: usize = 6;
+/// The factor by which the search widens when limits exhaust a round's candidates.
+const WIDENING_FACTOR: usize = 4;
 
 /// An offer that may be among the best.
 #[derive(Clone, Copy, Debug)]
@@ -33,28 +33,23 @@ pub struct Candidate {
 }
 
 /// Computes C for every class of offers, if any weight is active.
-pub fn weigh_context(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
-    let weights = active_weights(case);
+pub fn compute_context_bounds(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    let weights = active_weights(cx);
     if weights.is_empty() {
         return;
     }
-    for example in index.scopes.examples() {
-        let offer = &case.facts.playbook.offers[*example as usize];
+    for representative in index.scopes.examples() {
+        let offer = &cx.facts.playbook.offers[*representative as usize];
         scratch.context.push(Factor::of(context_weight(offer, &weights)).ceiling());
     }
 }
 
-/// Drops survivors whose score is not a number: whether they are looked at must not depend on how full the list is.
-pub fn drop_not_finite(
-    case: &Case<'_>,
-    index: &OfferIndex,
-    scratch: &mut Scratch,
-    withheld: &mut Withholding,
-) {
+/// Drops survivors whose score is not finite. This runs first so that reporting them does not depend on how full the list is.
+pub fn drop_not_finite(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld: &mut Withholding) {
     scratch.marked.copy_from(&index.worth.odd);
     if !index.worth.varying.is_empty() {
         for offer in index.worth.varying.iter() {
-            if scratch.values[index.worth.formula_of[&offer] as usize].is_odd() {
+            if scratch.values[index.worth.formula_of[&offer] as usize].is_extreme() {
                 scratch.marked.insert(offer);
             }
         }
@@ -63,10 +58,10 @@ pub fn drop_not_finite(
     if scratch.marked.is_empty() {
         return;
     }
-    let weights = active_weights(case);
+    let weights = active_weights(cx);
     let marked = std::mem::take(&mut scratch.marked);
     for offer in marked.iter() {
-        if let Err(reason) = exact(case, index, scratch, offer, &weights) {
+        if let Err(reason) = exact_score(cx, index, scratch, offer, &weights) {
             withheld.record_lasting(reason, 1);
             scratch.survivors.remove(offer);
         }
@@ -74,9 +69,9 @@ pub fn drop_not_finite(
     scratch.marked = marked;
 }
 
-/// Arranges the best `limit` of the remaining offers, and takes from them those it looked at.
-pub fn best<'a>(
-    case: &Case<'a>,
+/// Lists the best `limit` offers of `remaining`, and removes the examined offers from that set.
+pub fn select_best<'a>(
+    cx: &Case<'a>,
     index: &OfferIndex,
     scratch: &mut Scratch,
     remaining: &mut Bits,
@@ -84,96 +79,98 @@ pub fn best<'a>(
     lead: Option<Lead<'_>>,
     withheld: &mut Withholding,
 ) -> RankedListBuilder<'a> {
-    let weights = active_weights(case);
-    let mut arrangement = RankedListBuilder::new(case, limit);
+    let weights = active_weights(cx);
+    let mut builder = RankedListBuilder::new(cx, limit);
     let leading = lead.and_then(|lead| match lead {
-        Lead::Presented(one) => Some(one),
+        Lead::Presented(scored_offer) => Some(scored_offer),
         Lead::Chosen(id) => {
-            let place = case.facts.playbook.offer_ix(id)? as u32;
-            let one = remaining.contains(place).then(|| exact(case, index, scratch, place, &weights))?;
-            one.ok().map(|one| again(case, index, scratch, &one))
+            let offer_ix = cx.facts.playbook.offer_ix(id)? as u32;
+            let result =
+                remaining.contains(offer_ix).then(|| exact_score(cx, index, scratch, offer_ix, &weights))?;
+            result.ok().map(|scored_offer| model_score(cx, index, scratch, &scored_offer))
         }
     });
-    if let Some(leading) = leading.filter(|leading| arrangement.try_set_lead(case, *leading)) {
+    if let Some(leading) = leading.filter(|leading| builder.try_set_lead(cx, *leading)) {
         remaining.remove(leading.ix as u32);
     }
-    let mut wanted = if case.rescores() { RESCORED_MAX } else { limit + SPARE };
-    let mut is_first = true;
+    let mut top_k = if cx.rescores() { RESCORED_MAX } else { limit + SPARE_CANDIDATES };
+    let mut is_first_round = true;
     let mut scored = std::mem::take(&mut scratch.scored);
-    while !arrangement.is_full() && !remaining.is_empty() {
-        let is_last = find_candidates(case, index, scratch, remaining, wanted);
+    while !builder.is_full() && !remaining.is_empty() {
+        let is_exhaustive = find_candidates(cx, index, scratch, remaining, top_k);
         scored.clear();
         for candidate in &scratch.candidates {
-            match exact(case, index, scratch, candidate.offer, &weights) {
-                Ok(one) => scored.push(one),
-                // Only what a control group holds back: survivors without a score are gone already.
+            match exact_score(cx, index, scratch, candidate.offer, &weights) {
+                Ok(scored_offer) => scored.push(scored_offer),
+                // Only held-out offers get here: survivors without a score were dropped earlier.
                 Err(_) => remaining.remove(candidate.offer),
             }
         }
-        scored.sort_unstable_by(|a, b| by_priority(case, a, b));
-        // Only so many are known to be before everybody else.
-        scored.truncate(if is_last { scored.len() } else { wanted });
+        scored.sort_unstable_by(|a, b| by_priority(cx, a, b));
+        // Only the first `top_k` are guaranteed to outrank all other offers.
+        scored.truncate(if is_exhaustive { scored.len() } else { top_k });
         let mut rescored = 0;
-        if std::mem::take(&mut is_first) && case.rescores() {
-            rescore(case, &mut scored, |one| again(case, index, scratch, one));
+        if std::mem::take(&mut is_first_round) && cx.rescores() {
+            rescore(cx, &mut scored, |scored_offer| model_score(cx, index, scratch, scored_offer));
             rescored = RESCORED_MAX;
         }
-        for (place, one) in scored.iter().enumerate() {
-            if arrangement.is_full() {
+        for (position, scored_offer) in scored.iter().enumerate() {
+            if builder.is_full() {
                 break;
             }
-            remaining.remove(one.ix as u32);
-            let one = if place < rescored { *one } else { again(case, index, scratch, one) };
-            if let Some(reason) = arrangement.try_push(case, one).filter(|reason| reason.is_reported()) {
-                withheld.note(case, &case.facts.playbook.offers[one.ix], reason, 1);
+            remaining.remove(scored_offer.ix as u32);
+            let scored_offer = if position < rescored {
+                *scored_offer
+            } else {
+                model_score(cx, index, scratch, scored_offer)
+            };
+            if let Some(reason) = builder.try_push(cx, scored_offer).filter(|reason| reason.is_reported()) {
+                withheld.note(cx, &cx.facts.playbook.offers[scored_offer.ix], reason, 1);
             }
         }
-        if !arrangement.is_full() {
-            drop_blocked(case, index, &arrangement, remaining);
+        if !builder.is_full() {
+            drop_blocked(cx, index, &builder, remaining);
         }
-        wanted *= GROWTH;
+        top_k *= WIDENING_FACTOR;
     }
     scratch.scored = scored;
-    arrangement
+    builder
 }
 
-/// Leaves in `candidates` every remaining offer that may be among the best `wanted`. Whether these are all there are.
+/// Fills `candidates` with every remaining offer that may be among the best `top_k`. Returns whether that is all remaining offers.
 ///
-/// The most valuable offers come first and raise the floor. A probability is at most one, so an offer whose other factors stay below
-/// the floor is passed over without its sum.
+/// The most valuable offers come first and raise the floor. A probability is at most 1, so an offer whose other factors are below the floor
+/// is skipped without computing its sum.
 fn find_candidates(
-    case: &Case<'_>,
+    cx: &Case<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,
     remaining: &Bits,
-    wanted: usize,
+    top_k: usize,
 ) -> bool {
-    let priors = case.priors();
-    let is_worth_fixed = scratch.context.is_empty() && case.levers().is_empty() && index.worth.formulas == 0;
+    let priors = cx.priors();
+    let are_factors_static =
+        scratch.context.is_empty() && cx.levers().is_empty() && index.worth.formulas == 0;
     scratch.candidates.clear();
     scratch.floors.clear();
     let mut floor = f32::NEG_INFINITY;
-    let mut batch = SmallVec::<[(u32, f32, f32); ROWS_FETCHED]>::new();
+    let mut batch = SmallVec::<[(u32, f32, f32); ROW_BATCH_SIZE]>::new();
     for band in &index.worth.bands {
-        if is_worth_fixed && band.ceiling < floor {
+        if are_factors_static && band.ceiling < floor {
             break;
         }
         let mut offers = band.offers.iter_common(remaining).peekable();
         while offers.peek().is_some() {
             batch.clear();
             // No branch depends on these loads, so their cache misses overlap.
-            for offer in offers.by_ref().take(ROWS_FETCHED) {
-                batch.push((
-                    offer,
-                    factor_ceiling(case, index, scratch, offer),
-                    priors[offer as usize] as f32,
-                ));
+            for offer in offers.by_ref().take(ROW_BATCH_SIZE) {
+                batch.push((offer, factor_ceiling(cx, index, scratch, offer), priors[offer as usize] as f32));
             }
             batch.retain(|(_, factor, _)| *factor >= floor || factor.is_nan());
-            from_rows(index, scratch, batch.iter().map(|(offer, ..)| *offer));
+            sum_rows(index, scratch, batch.iter().map(|(offer, ..)| *offer));
             for &(offer, factor, prior) in &batch {
                 let logit = scratch.sums[offer as usize] + prior;
-                // A probability is at most e to its log-odds.
+                // p <= exp(logit), which gives a cheap upper bound.
                 if factor + logit.clamp(PROPENSITY_LOGARITHM_MIN, 0.0) < floor {
                     continue;
                 }
@@ -186,26 +183,26 @@ fn find_candidates(
                     floor = add_floor(
                         &mut scratch.floors,
                         ceiling - 2.0 * index.affinity.slack[offer as usize],
-                        wanted,
+                        top_k,
                     );
                 }
             }
         }
     }
-    // A bound that is not a number excludes nobody.
+    // A NaN bound must not prune its offer.
     scratch.candidates.retain(|candidate| candidate.ceiling >= floor || candidate.ceiling.is_nan());
     scratch.candidates.len() == remaining.len()
 }
 
 /// Upper bound of the logarithm of C x V x L.
-fn factor_ceiling(case: &Case<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
+fn factor_ceiling(cx: &Case<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
     let ix = offer as usize;
     let mut factor = index.worth.ceilings[ix];
     if !scratch.context.is_empty() {
         factor += scratch.context[index.scopes.class_of()[ix] as usize];
     }
-    if !case.levers().is_empty() {
-        factor += shift(case, &case.facts.playbook.offers[ix]);
+    if !cx.levers().is_empty() {
+        factor += lever_shift(cx, &cx.facts.playbook.offers[ix]);
     }
     if index.worth.formulas > 0 && index.worth.varying.contains(offer) {
         factor += scratch.values[index.worth.formula_of[&offer] as usize].ceiling();
@@ -213,48 +210,43 @@ fn factor_ceiling(case: &Case<'_>, index: &OfferIndex, scratch: &Scratch, offer:
     factor
 }
 
-/// Keeps the best `wanted` lower bounds, and returns the last of them once there are so many.
-fn add_floor(floors: &mut Vec<f32>, bound: f32, wanted: usize) -> f32 {
-    let place = floors.partition_point(|other| *other >= bound);
-    if place < wanted {
-        floors.truncate(wanted - 1);
-        floors.insert(place, bound);
+/// Keeps the best `top_k` lower bounds. Returns the smallest, or negative infinity while there are fewer.
+fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
+    let position = floors.partition_point(|other| *other >= bound);
+    if position < top_k {
+        floors.truncate(top_k - 1);
+        floors.insert(position, bound);
     }
-    floors.get(wanted - 1).copied().unwrap_or(f32::NEG_INFINITY)
+    floors.get(top_k - 1).copied().unwrap_or(f32::NEG_INFINITY)
 }
 
-/// What the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
-fn shift(case: &Case<'_>, offer: &Offer) -> f32 {
-    let (own, here) = (offer.lever_factor(), case.lever(offer));
-    if own == here {
+/// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
+fn lever_shift(cx: &Case<'_>, offer: &Offer) -> f32 {
+    let (base, effective) = (offer.lever_factor(), cx.lever(offer));
+    if base == effective {
         return 0.0;
     }
-    match (Factor::of(own), Factor::of(here)) {
-        (Factor::Ordinary(own), Factor::Ordinary(here)) => here - own,
+    match (Factor::of(base), Factor::of(effective)) {
+        (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
         (_, Factor::NotPositive) => f32::NEG_INFINITY,
         _ => f32::INFINITY,
     }
 }
 
-/// Takes out offers for which family or cap has no place left: no later one of theirs will get one. To say nothing needs no place,
-/// and ends the list.
-fn drop_blocked(
-    case: &Case<'_>,
-    index: &OfferIndex,
-    arrangement: &RankedListBuilder<'_>,
-    remaining: &mut Bits,
-) {
-    let offers = &case.facts.playbook.offers;
+/// Removes offers whose family or cap is full, since they can no longer be listed. Offers of `kind: nothing` stay: they need no slot, and
+/// end the list.
+fn drop_blocked(cx: &Case<'_>, index: &OfferIndex, builder: &RankedListBuilder<'_>, remaining: &mut Bits) {
+    let offers = &cx.facts.playbook.offers;
     let silences: SmallVec<[u32; 4]> =
         index.silences.iter().filter(|offer| remaining.contains(*offer)).collect();
-    for family in arrangement.full_families(case.facts.playbook.family_max) {
+    for family in builder.full_families(cx.facts.playbook.family_max) {
         for offer in index.families.all(offers, |offer| &offer.family, family) {
             remaining.remove(*offer);
         }
     }
-    if arrangement.has_full_caps() {
+    if builder.has_full_caps() {
         for class in index.contacts.iter() {
-            if !arrangement.has_room(case, &offers[class.example as usize]) {
+            if !builder.has_room(cx, &offers[class.example as usize]) {
                 class.members.take_from(remaining);
             }
         }
@@ -263,26 +255,31 @@ fn drop_blocked(
 }
 
 /// The score by the learned models, if there are any.
-fn again(case: &Case<'_>, index: &OfferIndex, scratch: &Scratch, one: &ScoredOffer) -> ScoredOffer {
-    let Some(learned) = case.learned() else { return incremental::rescore_by_effect(case, *one) };
-    let offer = (&case.facts.playbook.offers[one.ix], one.ix, &*case.facts.request.channel);
-    let row = index.affinity.exact_row(one.ix as u32);
+fn model_score(
+    cx: &Case<'_>,
+    index: &OfferIndex,
+    scratch: &Scratch,
+    scored_offer: &ScoredOffer,
+) -> ScoredOffer {
+    let Some(learned) = cx.learned() else { return incremental::rescore_by_effect(cx, *scored_offer) };
+    let offer = (&cx.facts.playbook.offers[scored_offer.ix], scored_offer.ix, &*cx.facts.request.channel);
+    let row = index.affinity.exact_row(scored_offer.ix as u32);
     let terms = row.map(|(feature, weight)| weight * scratch.strengths[feature as usize]);
-    incremental::rescore_by_effect(case, one.with_propensity(learned.propensity_with(offer, terms)))
+    incremental::rescore_by_effect(cx, scored_offer.with_propensity(learned.propensity_with(offer, terms)))
 }
 
 /// The exact score, with the same additions in the same order as the full scan.
-fn exact(
-    case: &Case<'_>,
+fn exact_score(
+    cx: &Case<'_>,
     index: &OfferIndex,
     scratch: &Scratch,
     offer: u32,
     weights: &[&ContextWeight],
 ) -> Result<ScoredOffer, crate::decision::reason::ExclusionReason> {
-    let mut logit = case.priors()[offer as usize];
+    let mut logit = cx.priors()[offer as usize];
     for (feature, weight) in index.affinity.exact_row(offer) {
-        // What the customer lacks has no strength, and adding zero changes no sum.
+        // A feature that the customer lacks has zero strength, so it does not change the sum.
         logit += weight * scratch.strengths[feature as usize];
     }
-    score(case, offer as usize, probability(logit), weights)
+    score(cx, offer as usize, probability(logit), weights)
 }

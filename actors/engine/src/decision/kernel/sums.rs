@@ -3,7 +3,7 @@
 //! By rows, each survivor sums over all its features. By postings, each of the customer's features adds to every offer that uses
 //! it. Few survivors favour rows; few matches favour postings.
 
-use super::{ActiveFeature, Scratch, SumForm};
+use super::{ActiveFeature, Scratch, SumStrategy};
 use playbook::index::OfferIndex;
 use playbook::index::affinity::PostingLists;
 use playbook::index::quantised::{BitSplit, PackedTerms};
@@ -14,76 +14,78 @@ const ROW_TERM_COST: f64 = 1.0;
 const POSTING_COST: f64 = 1.0;
 /// Independent accumulators: an addition has a latency of about four cycles, and two start per cycle.
 const LANES: usize = 8;
-/// Rows that are fetched together: some 12 KB, which the nearest cache keeps until they are added up.
-pub const ROWS_FETCHED: usize = 64;
-/// What clearing the sum of one offer costs before postings are added.
+/// Rows per prefetch batch: about 12 KB, which stays in the L1 cache until it is summed.
+pub const ROW_BATCH_SIZE: usize = 64;
+/// The cost of clearing one offer's sum before postings are added.
 const CLEAR_COST: f64 = 0.03;
 
-/// Chooses the form. Postings are added up at once, for all offers; rows are left to [`from_rows`].
-pub fn prepare(index: &OfferIndex, scratch: &mut Scratch, form: SumForm, is_control: bool) {
+/// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`sum_rows`].
+pub fn prepare(index: &OfferIndex, scratch: &mut Scratch, strategy: SumStrategy, is_control: bool) {
     scratch.sums.resize(index.offers, 0.0);
-    if form == SumForm::Rows || form == SumForm::Cheaper && is_cheaper_by_rows(index, scratch, is_control) {
+    if strategy == SumStrategy::Rows
+        || strategy == SumStrategy::Cheaper && is_cheaper_by_rows(index, scratch, is_control)
+    {
         scratch.summed.reset(index.offers);
         for ActiveFeature { feature, strength } in &scratch.active {
-            scratch.short_strengths[*feature as usize] = *strength;
+            scratch.strengths_f32[*feature as usize] = *strength;
         }
     } else {
         scratch.summed.fill(index.offers);
-        from_postings(index, scratch);
+        sum_postings(index, scratch);
     }
 }
 
 fn is_cheaper_by_rows(index: &OfferIndex, scratch: &Scratch, is_control: bool) -> bool {
-    let wanted = if is_control { scratch.held_out.len() } else { scratch.survivors.len() };
+    let row_count = if is_control { scratch.held_out.len() } else { scratch.survivors.len() };
     let row_length = index.affinity.rows.term_count() as f64 / index.offers.max(1) as f64;
-    let by_rows = wanted as f64 * row_length * ROW_TERM_COST;
+    let by_rows = row_count as f64 * row_length * ROW_TERM_COST;
     let mut by_postings = index.offers as f64 * CLEAR_COST;
-    // A few common features usually settle it, and each further one is a cache miss.
+    // Stop early: a few common features usually decide the comparison, and each further one is a cache miss.
     by_rows <= by_postings
-        || scratch.active.iter().any(|one| {
-            by_postings += index.affinity.postings.list(one.feature).words.len() as f64 * POSTING_COST;
+        || scratch.active.iter().any(|active| {
+            by_postings += index.affinity.postings.list(active.feature).words.len() as f64 * POSTING_COST;
             by_rows <= by_postings
         })
 }
 
-/// Makes sure that the sums of at most [`ROWS_FETCHED`] offers are known, without their priors.
-pub fn from_rows(index: &OfferIndex, scratch: &mut Scratch, offers: impl Iterator<Item = u32>) {
+/// Computes the missing sums, without priors, for at most [`ROW_BATCH_SIZE`] offers.
+pub fn sum_rows(index: &OfferIndex, scratch: &mut Scratch, offers: impl Iterator<Item = u32>) {
     let rows = &index.affinity.rows;
-    let missing: SmallVec<[u32; ROWS_FETCHED]> =
+    let missing: SmallVec<[u32; ROW_BATCH_SIZE]> =
         offers.filter(|offer| !scratch.summed.contains(*offer)).collect();
-    fetch_rows(rows, &missing);
+    prefetch_rows(rows, &missing);
     for &offer in &missing {
-        scratch.sums[offer as usize] = sum_of(rows.list(offer), rows.cut, &scratch.short_strengths);
+        scratch.sums[offer as usize] = sum_row(rows.list(offer), rows.cut, &scratch.strengths_f32);
         scratch.summed.insert(offer);
     }
 }
 
 /// Prefetches rows, which are mostly cold in a node, so that their cache misses overlap. The hardware prefetcher loads the rest
 /// of a long row.
-fn fetch_rows(rows: &PostingLists, offers: &[u32]) {
-    let some_words = |offer: &u32| match rows.list(*offer).words {
+fn prefetch_rows(rows: &PostingLists, offers: &[u32]) {
+    let touch_row = |offer: &u32| match rows.list(*offer).words {
         [] => 0,
         words => words[0] ^ words[words.len() / 2] ^ words[words.len() - 1],
     };
-    std::hint::black_box(offers.iter().map(some_words).fold(0, u32::wrapping_add));
+    std::hint::black_box(offers.iter().map(touch_row).fold(0, u32::wrapping_add));
 }
 
 /// Uses several accumulators to hide the latency of additions.
-fn sum_of(row: PackedTerms<'_>, cut: BitSplit, strengths: &[f32]) -> f32 {
+fn sum_row(row: PackedTerms<'_>, split: BitSplit, strengths: &[f32]) -> f32 {
     // One bounds check for the row instead of one for each term.
-    let strengths = &strengths[..cut.numbers()];
-    let term = |word: &u32| cut.steps(*word) * strengths[*word as usize & (strengths.len() - 1)];
+    let strengths = &strengths[..split.numbers()];
+    let term = |word: &u32| split.steps(*word) * strengths[*word as usize & (strengths.len() - 1)];
     let (blocks, rest) = row.words.as_chunks::<LANES>();
     let mut sums = [0.0; LANES];
     for block in blocks {
-        for (sum, one) in sums.iter_mut().zip(block) {
-            *sum += term(one);
+        for (sum, packed) in sums.iter_mut().zip(block) {
+            *sum += term(packed);
         }
     }
     (sums.iter().sum::<f32>() + rest.iter().map(term).sum::<f32>()) * row.step
 }
 
-fn from_postings(index: &OfferIndex, scratch: &mut Scratch) {
+fn sum_postings(index: &OfferIndex, scratch: &mut Scratch) {
     scratch.sums.fill(0.0);
     let postings = &index.affinity.postings;
     for ActiveFeature { feature, strength } in &scratch.active {

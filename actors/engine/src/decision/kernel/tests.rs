@@ -40,9 +40,9 @@ fn capacities() -> Vec<usize> {
         let sets = scratch.fail.iter().chain(&scratch.unknown);
         let sets = sets.chain([&scratch.survivors, &scratch.held_out, &scratch.marked, &scratch.summed]);
         let lists = [
-            scratch.present.capacity(),
+            scratch.has_value.capacity(),
             scratch.strengths.capacity(),
-            scratch.short_strengths.capacity(),
+            scratch.strengths_f32.capacity(),
             scratch.active.capacity(),
             scratch.values.capacity(),
             scratch.sums.capacity(),

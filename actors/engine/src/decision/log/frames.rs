@@ -21,15 +21,15 @@ use playbook::base::unreadable::Unreadable;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Bounds what is read and decoded for one decision.
+/// Limits the frames that are read and decoded for one decision.
 const CHAIN_FRAMES_MAX: u8 = 32;
 /// The first byte of a chain. A row of the first releases starts with a MessagePack list.
 pub(super) const CHAIN_VERSION: u8 = 1;
-/// A shorter part is repeated: its hash would take as much room in the customer.
+/// Shorter parts are repeated, since their hash would take as much space in the customer's state.
 const HASHED_BYTES_MIN: usize = 9;
-const WHAT: &str = "logged decision";
+const FORMAT_NAME: &str = "logged decision";
 
-/// Stands where frames of earlier releases, whose inputs precede their items, have the number of sections.
+/// Marks a frame whose inputs follow its items. Earlier releases, which wrote the inputs first, have the section count at this position.
 const INPUTS_LAST: usize = 127;
 /// The first byte of the inputs. The store replaces expired ones with a zero byte.
 const HAS_INPUTS: u8 = 1;
@@ -49,7 +49,7 @@ pub struct Frame {
     pub index: u8,
     /// The encoded frame.
     pub bytes: Vec<u8>,
-    /// Where in `bytes` the inputs begin.
+    /// The offset of the inputs in `bytes`.
     pub inputs_at: usize,
 }
 
@@ -80,7 +80,7 @@ impl Customer {
 fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     let (decision, at_ms) = (&*logged.decision, logged.decision.at.ms());
     let mut out = Vec::with_capacity(1024);
-    // Times never fall within a chain, so that the store finds its frames in a range.
+    // Timestamps never decrease within a chain, so the store can find its frames with a range query.
     let is_in_span = (chain.last_ms..=chain.first_ms + CHAIN_SPAN_MS).contains(&at_ms);
     if !(is_in_span && (1..CHAIN_FRAMES_MAX).contains(&chain.frames)) {
         *chain = LogChain { first_ms: at_ms, serial, tags: DirtyTags::all(), ..LogChain::default() };
@@ -90,10 +90,12 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_signed(&mut out, decision.expires_at.ms() - at_ms);
     put_text(&mut out, &decision.decision_id, "d-");
 
-    let (seed, known) = (chain.first_ms as u64, std::mem::take(&mut chain.part_hashes));
+    let (seed, previous_hashes) = (chain.first_ms as u64, std::mem::take(&mut chain.part_hashes));
     let mut put_part = |out: &mut Vec<u8>, part: &[u8], seed: u64| {
         let hash = (part.len() >= HASHED_BYTES_MIN).then(|| xxh3_64_with_seed(part, seed).to_le_bytes());
-        let slot = hash.and_then(|hash| known.as_chunks::<8>().0.iter().position(|known| *known == hash));
+        let slot = hash.and_then(|hash| {
+            previous_hashes.as_chunks::<8>().0.iter().position(|previous| *previous == hash)
+        });
         chain.part_hashes.extend(hash.into_iter().flatten());
         put_count(out, slot.map_or(0, |slot| slot + 1));
         if slot.is_none() {
@@ -115,7 +117,7 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_count(&mut out, sections.len());
     for (number, section) in sections {
         out.push(number);
-        // With another seed, so that no part of a result refers to inputs.
+        // Use a different seed, so that a part of the result never refers to the inputs.
         put_part(&mut out, section, !seed);
     }
 
@@ -139,7 +141,7 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     }
 }
 
-/// The decision without what a frame holds separately. This seldom differs between two decisions of a customer.
+/// The decision without the fields that a frame stores separately. It rarely differs between a customer's decisions.
 fn stable_part(logged: &LoggedDecision) -> LoggedDecision {
     let decision = &*logged.decision;
     let decision = Decision {
@@ -163,7 +165,7 @@ fn stable_part(logged: &LoggedDecision) -> LoggedDecision {
         request: DecisionRequest { request_id: None, ..logged.request.clone() },
         snapshot: Vec::new(),
         evidence: logged.evidence.as_ref().map(|_| Arc::default()),
-        left: logged.left.clone(),
+        units_left: logged.units_left.clone(),
         time_zones: logged.time_zones.clone(),
         interactions: logged.interactions.clone(),
         fallback: logged.fallback.clone(),
@@ -175,7 +177,7 @@ fn stable_part(logged: &LoggedDecision) -> LoggedDecision {
 
 /// The last frame read, with its references resolved.
 #[derive(Default)]
-struct Decoded {
+struct DecodedFrame {
     at_ms: i64,
     expires_at_ms: i64,
     decision_id: String,
@@ -190,16 +192,16 @@ struct Decoded {
 
 /// Decodes the last of the frames that follow [`CHAIN_VERSION`].
 pub(super) fn decode(frames: &[u8]) -> Result<LoggedDecision, Unreadable> {
-    let (mut input, mut last) = (Input::new(frames, WHAT), Decoded::default());
+    let (mut input, mut last) = (Input::new(frames, FORMAT_NAME), DecodedFrame::default());
     while !input.is_at_end() {
         last.advance(&mut input)?;
     }
     let [stable, playbook, evidence, lineage, varying, sections @ ..] = &last.parts[..] else {
         return Err(input.corrupt_error());
     };
-    let unreadable = |error| Unreadable::new(WHAT, error);
+    let unreadable = |error| Unreadable::new(FORMAT_NAME, error);
     let name = |bytes: &[u8]| str::from_utf8(bytes).map(Arc::<str>::from).map_err(|_| input.corrupt_error());
-    let mut logged = LoggedDecision::decode_whole(stable)?;
+    let mut logged = LoggedDecision::decode_standalone(stable)?;
     let decision = Arc::make_mut(&mut logged.decision);
     decision.decision_id = last.decision_id;
     decision.at = Timestamp::from_ms(last.at_ms);
@@ -218,16 +220,16 @@ pub(super) fn decode(frames: &[u8]) -> Result<LoggedDecision, Unreadable> {
     Ok(logged)
 }
 
-impl Decoded {
+impl DecodedFrame {
     fn advance(&mut self, input: &mut Input<'_>) -> Result<(), Unreadable> {
         self.at_ms = self.at_ms.wrapping_add(input.signed()?);
         self.expires_at_ms = self.at_ms.wrapping_add(input.signed()?);
         self.decision_id = input.text("d-")?;
-        let mut known = std::mem::take(&mut self.parts);
-        known.retain(|part| part.len() >= HASHED_BYTES_MIN);
+        let mut previous_parts = std::mem::take(&mut self.parts);
+        previous_parts.retain(|part| part.len() >= HASHED_BYTES_MIN);
         let take_part = |input: &mut Input<'_>| match input.index()?.checked_sub(1) {
             None => input.bytes(&[]),
-            Some(slot) => known.get(slot).cloned().ok_or_else(|| input.corrupt_error()),
+            Some(slot) => previous_parts.get(slot).cloned().ok_or_else(|| input.corrupt_error()),
         };
         for _ in 0..5 {
             self.parts.push(take_part(input)?);

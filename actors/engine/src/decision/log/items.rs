@@ -1,7 +1,7 @@
-//! The items of a frame, without loss: a byte of flags for each, then for each what the flags do not give.
+//! Lossless encoding of a frame's items: one flag byte per item, then the fields that the flags do not determine.
 //!
-//! An item whose offer, terms, words and reasons were in the frame before is a reference to it. Any other is coded against its
-//! neighbour, which usually has the same price, wording and reasons in part.
+//! An item whose offer, terms, texts and reasons appear in the previous frame is stored as a reference. Any other is delta-encoded against
+//! its neighbour, which usually shares part of its price, wording and reasons.
 
 use crate::compact::{Input, Trend, finite, put_bytes, put_count, put_number, put_text};
 use crate::decision::{Item, ReasonText};
@@ -18,36 +18,36 @@ const PROBABILITY_AS_PREDICTED: u8 = 0x20;
 const PRIORITY_AS_PREDICTED: u8 = 0x40;
 const RANK_IS_POSITION: u8 = 0x80;
 
-/// How a reason begins. Greater numbers refer to a reason of the same frame.
+/// The code that precedes each reason. Codes from `REASON_REFERENCE_BASE` up refer to another reason in the same frame.
 const NEW_REASON: usize = 0;
 const NEW_REASON_WITHOUT_TAG: usize = 1;
-const KNOWN_REASONS: usize = 2;
+const REASON_REFERENCE_BASE: usize = 2;
 
-/// Writes the items, and returns what the next call needs as `known`.
-pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], known: &[u8], seed: u64) -> Vec<u8> {
-    let known = known.as_chunks::<8>().0.as_chunks::<2>().0;
-    let (mut remembered, mut scratch) = (Vec::with_capacity(items.len() * 16), Vec::with_capacity(512));
+/// Writes the items. Returns their fingerprints, to be passed as `previous` to the next call.
+pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed: u64) -> Vec<u8> {
+    let previous = previous.as_chunks::<8>().0.as_chunks::<2>().0;
+    let (mut fingerprints, mut scratch) = (Vec::with_capacity(items.len() * 16), Vec::with_capacity(512));
     let (mut all_flags, mut trend) = (Vec::with_capacity(items.len()), Trend::default());
     for (position, item) in items.iter().enumerate() {
         scratch.clear();
-        put_terms(&mut scratch, item);
+        put_common_fields(&mut scratch, item);
         msgpack::write(
             &mut scratch,
             &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
         );
         let (hash, propensity) =
             (xxh3_64_with_seed(&scratch, seed).to_le_bytes(), item.propensity.to_le_bytes());
-        remembered.extend_from_slice([hash, propensity].as_flattened());
-        let slot = known.iter().take(SLOT.into()).position(|[known, _]| *known == hash);
+        fingerprints.extend_from_slice([hash, propensity].as_flattened());
+        let slot = previous.iter().take(SLOT.into()).position(|[previous_hash, _]| *previous_hash == hash);
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
         all_flags.push(
             slot.map_or(0, |slot| slot as u8 + 1)
-                | flag(SAME_PROPENSITY, slot.is_some_and(|slot| known[slot][1] == propensity))
+                | flag(SAME_PROPENSITY, slot.is_some_and(|slot| previous[slot][1] == propensity))
                 | flag(
                     PROBABILITY_AS_PREDICTED,
                     item.shown_probability.to_bits() == trend.predicted().to_bits(),
                 )
-                | flag(PRIORITY_AS_PREDICTED, item.priority.to_bits() == product(item).to_bits())
+                | flag(PRIORITY_AS_PREDICTED, item.priority.to_bits() == predicted_priority(item).to_bits())
                 | flag(RANK_IS_POSITION, item.rank == position + 1),
         );
         trend.record(item.shown_probability);
@@ -71,7 +71,7 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], known: &[u8], seed: u
             put_number(out, item.shown_probability, trend.predicted());
         }
         if flags & PRIORITY_AS_PREDICTED == 0 {
-            put_number(out, item.priority, product(item));
+            put_number(out, item.priority, predicted_priority(item));
         }
         if flags & RANK_IS_POSITION == 0 {
             put_count(out, item.rank);
@@ -79,27 +79,27 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], known: &[u8], seed: u
         trend.record(item.shown_probability);
         neighbour = item;
     }
-    remembered
+    fingerprints
 }
 
 /// Reads what [`put_items`] wrote, given the items of the frame before.
-pub(super) fn take_items(input: &mut Input<'_>, before: &[Item]) -> Result<Vec<Item>, Unreadable> {
+pub(super) fn take_items(input: &mut Input<'_>, previous: &[Item]) -> Result<Vec<Item>, Unreadable> {
     let mut flagged = Vec::new();
     for _ in 0..input.count()? {
         let flags = input.byte()?;
         let slot = usize::from(flags & SLOT).checked_sub(1);
         flagged.push((
-            slot.map(|slot| before.get(slot).ok_or_else(|| input.corrupt_error())).transpose()?,
+            slot.map(|slot| previous.get(slot).ok_or_else(|| input.corrupt_error())).transpose()?,
             flags,
         ));
     }
     let repeated = || flagged.iter().filter_map(|(item, _)| *item);
     let mut reasons: Vec<ReasonText> = repeated().flat_map(|item| item.reasons.iter().cloned()).collect();
     let (blank, mut trend, mut items) = (blank(), Trend::default(), Vec::<Item>::new());
-    for &(known, flags) in &flagged {
+    for &(referenced, flags) in &flagged {
         let neighbour = items.last().or_else(|| repeated().next()).unwrap_or(&blank);
-        let mut item = match known {
-            Some(known) => known.clone(),
+        let mut item = match referenced {
+            Some(referenced) => referenced.clone(),
             None => take_new(input, neighbour, &mut reasons)?,
         };
         let mut number =
@@ -108,7 +108,7 @@ pub(super) fn take_items(input: &mut Input<'_>, before: &[Item]) -> Result<Vec<I
             item.propensity = number(SAME_PROPENSITY, 0.0)?;
         }
         item.shown_probability = number(PROBABILITY_AS_PREDICTED, trend.predicted())?;
-        item.priority = number(PRIORITY_AS_PREDICTED, product(&item))?;
+        item.priority = number(PRIORITY_AS_PREDICTED, predicted_priority(&item))?;
         item.rank = if flags & RANK_IS_POSITION == 0 { input.index()? } else { items.len() + 1 };
         trend.record(item.shown_probability);
         items.push(item);
@@ -118,31 +118,33 @@ pub(super) fn take_items(input: &mut Input<'_>, before: &[Item]) -> Result<Vec<I
 
 fn put_new<'a>(out: &mut Vec<u8>, item: &'a Item, neighbour: &Item, reasons: &mut Vec<&'a ReasonText>) {
     put_text(out, &item.offer, &neighbour.offer);
-    put_bytes(out, &terms(item), &terms(neighbour));
+    put_bytes(out, &common_fields(item), &common_fields(neighbour));
     put_number(out, item.value, neighbour.value);
-    let fields = texts(item.stored_content()).zip(texts(neighbour.stored_content()));
-    let fields =
-        fields.filter(|(own, other)| own.iter().map(|field| field.0).eq(other.iter().map(|field| field.0)));
-    let lead = script_lead(item);
+    let fields = text_fields(item.stored_content()).zip(text_fields(neighbour.stored_content()));
+    let fields = fields
+        .filter(|(current, other)| current.iter().map(|field| field.0).eq(other.iter().map(|field| field.0)));
+    let prefix = script_prefix(item);
     put_count(
         out,
-        item.reasons.len() << 2 | usize::from(lead.is_some()) << 1 | usize::from(fields.is_some()),
+        item.reasons.len() << 2 | usize::from(prefix.is_some()) << 1 | usize::from(fields.is_some()),
     );
     match fields {
-        Some((own, other)) => own.iter().zip(other).for_each(|(own, other)| put_text(out, own.1, other.1)),
+        Some((current, other)) => {
+            current.iter().zip(other).for_each(|(current, other)| put_text(out, current.1, other.1))
+        }
         None => put_bytes(
             out,
             &msgpack::to_vec(item.stored_content()),
             &msgpack::to_vec(neighbour.stored_content()),
         ),
     }
-    put_text(out, lead.unwrap_or(&item.script), &predicted_lead(&item.offer, neighbour));
+    put_text(out, prefix.unwrap_or(&item.script), &predicted_prefix(&item.offer, neighbour));
     for reason in &item.reasons {
         match (
-            reasons.iter().position(|known| known.text == reason.text && known.tag == reason.tag),
+            reasons.iter().position(|existing| existing.text == reason.text && existing.tag == reason.tag),
             &reason.tag,
         ) {
-            (Some(known), _) => put_count(out, KNOWN_REASONS + known),
+            (Some(ix), _) => put_count(out, REASON_REFERENCE_BASE + ix),
             (None, tag) => {
                 put_count(out, if tag.is_some() { NEW_REASON } else { NEW_REASON_WITHOUT_TAG });
                 tag.iter().for_each(|tag| put_text(out, tag, ""));
@@ -161,13 +163,13 @@ fn take_new(
 ) -> Result<Item, Unreadable> {
     let unreadable = |error| Unreadable::new("logged decision", error);
     let offer: Name = input.text(&neighbour.offer)?.into();
-    let terms = input.bytes(&terms(neighbour))?;
-    let mut terms = msgpack::Reader::new(&terms);
+    let common = input.bytes(&common_fields(neighbour))?;
+    let mut common = msgpack::Reader::new(&common);
     let (kind, action, contact_id, context_weight, lever, price, partner_pays, plan) =
-        terms.read().map_err(unreadable)?;
-    let effect = if terms.is_at_end() { None } else { Some(terms.read().map_err(unreadable)?) };
+        common.read().map_err(unreadable)?;
+    let effect = if common.is_at_end() { None } else { Some(common.read().map_err(unreadable)?) };
     let (value, header) = (input.number(neighbour.value)?, input.index()?);
-    let content = match texts(neighbour.stored_content()).filter(|_| header & 1 != 0) {
+    let content = match text_fields(neighbour.stored_content()).filter(|_| header & 1 != 0) {
         Some(fields) => {
             let field = |(name, text): (&str, &str)| Ok((name.to_owned(), Value::Text(input.text(text)?)));
             Value::Map(fields.into_iter().map(field).collect::<Result<ValueMap, Unreadable>>()?)
@@ -175,8 +177,8 @@ fn take_new(
         None => msgpack::from_slice(&input.bytes(&msgpack::to_vec(neighbour.stored_content()))?)
             .map_err(unreadable)?,
     };
-    let mut script = input.text(&predicted_lead(&offer, neighbour))?;
-    let mut own = Vec::new();
+    let mut script = input.text(&predicted_prefix(&offer, neighbour))?;
+    let mut item_reasons = Vec::new();
     for _ in 0..header >> 2 {
         let position = match input.index()? {
             code @ (NEW_REASON | NEW_REASON_WITHOUT_TAG) => {
@@ -185,16 +187,16 @@ fn take_new(
                 reasons.push(ReasonText { text, tag, contribution: 0.0 });
                 reasons.len() - 1
             }
-            known => known - KNOWN_REASONS,
+            code => code - REASON_REFERENCE_BASE,
         };
         let reason = reasons.get(position).ok_or_else(|| input.corrupt_error())?;
-        own.push(ReasonText { contribution: input.number(0.0)?, ..reason.clone() });
+        item_reasons.push(ReasonText { contribution: input.number(0.0)?, ..reason.clone() });
     }
     if header & 2 != 0 {
-        script += &own.iter().map(|reason| &*reason.text).collect::<Vec<_>>().join("; ");
+        script += &item_reasons.iter().map(|reason| &*reason.text).collect::<Vec<_>>().join("; ");
         script.push('.');
     }
-    let (rank, propensity, priority, shown_probability, reasons) = (0, 0.0, 0.0, 0.0, own);
+    let (rank, propensity, priority, shown_probability, reasons) = (0, 0.0, 0.0, 0.0, item_reasons);
     Ok(Item {
         rank,
         offer,
@@ -219,7 +221,7 @@ fn take_new(
 }
 
 /// The fields that neighbours tend to share.
-fn put_terms(out: &mut Vec<u8>, item: &Item) {
+fn put_common_fields(out: &mut Vec<u8>, item: &Item) {
     let Item { kind, action, contact_id, context_weight, lever, price, partner_pays, plan, .. } = item;
     msgpack::write(out, &(kind, action, contact_id, context_weight, lever, price, partner_pays, plan));
     if let Some(effect) = &item.effect {
@@ -227,14 +229,14 @@ fn put_terms(out: &mut Vec<u8>, item: &Item) {
     }
 }
 
-fn terms(item: &Item) -> Vec<u8> {
+fn common_fields(item: &Item) -> Vec<u8> {
     let mut out = Vec::with_capacity(64);
-    put_terms(&mut out, item);
+    put_common_fields(&mut out, item);
     out
 }
 
-/// The fields of a content that has only texts.
-fn texts(content: &Value) -> Option<Vec<(&str, &str)>> {
+/// The content's fields, if all of them are text.
+fn text_fields(content: &Value) -> Option<Vec<(&str, &str)>> {
     let Value::Map(fields) = content else { return None };
     let texts = fields.iter().map(|(name, value)| match value {
         Value::Text(text) => Some((name, text.as_str())),
@@ -243,17 +245,17 @@ fn texts(content: &Value) -> Option<Vec<(&str, &str)>> {
     texts.collect()
 }
 
-/// What precedes the reasons in a script that ends with them.
-fn script_lead(item: &Item) -> Option<&str> {
+/// The text before the reasons, if the script ends with them.
+fn script_prefix(item: &Item) -> Option<&str> {
     let mut reasons = item.reasons.iter().rev();
-    let lead = item.script.strip_suffix('.')?.strip_suffix(&*reasons.next()?.text)?;
-    reasons.try_fold(lead, |lead, reason| lead.strip_suffix("; ")?.strip_suffix(&*reason.text))
+    let prefix = item.script.strip_suffix('.')?.strip_suffix(&*reasons.next()?.text)?;
+    reasons.try_fold(prefix, |prefix, reason| prefix.strip_suffix("; ")?.strip_suffix(&*reason.text))
 }
 
 /// An offer without a title is presented by its id.
-fn predicted_lead(offer: &str, neighbour: &Item) -> String {
-    let lead = script_lead(neighbour).unwrap_or(&neighbour.script);
-    lead.strip_prefix(&*neighbour.offer).map_or_else(|| lead.to_owned(), |rest| [offer, rest].concat())
+fn predicted_prefix(offer: &str, neighbour: &Item) -> String {
+    let prefix = script_prefix(neighbour).unwrap_or(&neighbour.script);
+    prefix.strip_prefix(&*neighbour.offer).map_or_else(|| prefix.to_owned(), |rest| [offer, rest].concat())
 }
 
 /// A tag without a label is presented by its id.
@@ -261,7 +263,7 @@ fn predicted_reason(tag: Option<&Name>) -> String {
     tag.map_or_else(String::new, |tag| [&**tag, ": "].concat())
 }
 
-fn product(item: &Item) -> f64 {
+fn predicted_priority(item: &Item) -> f64 {
     finite(match item.effect {
         Some(effect) => effect * item.context_weight * item.lever,
         None => item.propensity * item.context_weight * item.value * item.lever,

@@ -7,19 +7,19 @@ use crate::decision::offer_checks::Case;
 use playbook::index::OfferIndex;
 use playbook::index::rules::apply_shared;
 
-/// Finds what fails in each layer, and the strength of every feature.
-pub fn look(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
-    scratch.begin(index);
-    let facts = &case.facts;
-    if facts.basis == Basis::Full {
-        facts.customer.tags.for_each(|entry| {
+/// Finds the offers that fail each rule layer, and the strength of every feature.
+pub fn scan_tags(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    scratch.reset(index);
+    let inputs = &cx.facts;
+    if inputs.basis == Basis::Full {
+        inputs.customer.tags.for_each(|entry| {
             let Some(slot) = index.slots.of(entry.number) else { return };
             let age_max_ms = index.slots.age_max_ms(entry.number);
-            if is_stale(age_max_ms, entry.as_of, facts.now) || case.is_barred(entry.number) {
+            if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.is_barred(entry.number) {
                 return;
             }
             for number in slot.groups.clone() {
-                scratch.present[number as usize] = true;
+                scratch.has_value[number as usize] = true;
                 let group = &index.rules.groups[number as usize];
                 let layer = group.layer as usize;
                 group.apply(
@@ -37,14 +37,15 @@ pub fn look(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
             }
         });
     }
-    for (group, _) in index.rules.groups.iter().zip(&scratch.present).filter(|(_, present)| !**present) {
+    for (group, _) in index.rules.groups.iter().zip(&scratch.has_value).filter(|(_, has_value)| !**has_value)
+    {
         group.need.add_to(&mut scratch.unknown[group.layer as usize], index.offers);
         group.ask.add_to(&mut scratch.fail[group.layer as usize], index.offers);
     }
-    for product in facts.customer.products.iter() {
+    for product in inputs.customer.products.iter() {
         for (layer, members) in index.rules.failed_by_owning(product).into_iter().flatten().enumerate() {
             members.add_to(&mut scratch.fail[layer], index.offers);
         }
     }
-    apply_shared(&index.rules.shared, facts, &mut scratch.fail, &mut scratch.unknown, index.offers);
+    apply_shared(&index.rules.shared, inputs, &mut scratch.fail, &mut scratch.unknown, index.offers);
 }
