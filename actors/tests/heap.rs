@@ -7,7 +7,7 @@ use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::Kernel;
-use engine::decision::offer_checks::Case;
+use engine::decision::offer_checks::DecisionContext;
 use engine::decision::{DecisionEnv, Ranker, Revision, decide_with};
 use learning::active::Active;
 use parking_lot::{Mutex, MutexGuard};
@@ -129,7 +129,7 @@ fn choosing_among_all_offers_takes_no_memory_once_the_first_decision_has_made_ro
     let active = active(4_000);
     let (customer, moment) = known(&active);
     let request = DecisionRequest::plain("app", Direction::Inbound);
-    let case = Case::new(&customer, &active.playbook, &request, &moment);
+    let case = DecisionContext::new(&customer, &active.playbook, &request, &moment);
     let taken = |way: &mut dyn FnMut() -> usize| {
         way();
         let before = HEAP.current_usage();

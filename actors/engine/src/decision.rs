@@ -78,7 +78,7 @@ pub use result::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, 
 
 use crate::customer::recommendations::{PresentedOffer, RecommendationKey, TopRecommendation};
 use crate::decision::item::ItemWriter;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reserve::reserve;
 use arbitration::{Lead, RankedList, ScoredOffer};
 use central::Steering;
@@ -177,10 +177,10 @@ pub struct Selection {
 /// A ranking algorithm. All implementations give the same result and differ only in cost.
 pub trait Ranker {
     /// Screens and ranks all offers.
-    fn select(&mut self, cx: &Case<'_>, lead: Option<Lead<'_>>) -> Selection;
+    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection;
 
     /// Calls `visit` with each tag's contribution to the log-odds of an offer. `cx` must be the one last passed to `select`.
-    fn contributions(&self, cx: &Case<'_>, offer_ix: usize, visit: impl FnMut(TagNumber, f64));
+    fn contributions(&self, cx: &DecisionContext<'_>, offer_ix: usize, visit: impl FnMut(TagNumber, f64));
 }
 
 /// Makes a decision. The same inputs always produce the same bytes, on every node and in every version (invariant I11).
@@ -201,24 +201,24 @@ pub fn decide_with(
     request: &DecisionRequest,
     env: &DecisionEnv,
 ) -> DecisionEffects {
-    let cx = Case::new(customer, playbook, request, env);
+    let cx = DecisionContext::new(customer, playbook, request, env);
     let key = recommendation_key(&cx);
     let leading = LeadingOffer::new(&cx, &key);
     let mut selection = ranker.select(&cx, leading.lead);
     let SteeredChoice { choice, is_silent, trial } =
         choose_and_steer(&cx, &leading, &mut selection, env, ranker);
-    let counterfactual = selection.counterfactual.filter(|ix| cx.is_ghost(&playbook.offers[*ix]));
+    let counterfactual = selection.counterfactual.filter(|ix| cx.is_counterfactual(&playbook.offers[*ix]));
     let pinned = leading.pinned.filter(|_| selection.lead.is_some());
     // A repeated top recommendation keeps the terms it was presented with.
     let presented_terms =
         leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|repeated| repeated.plan.as_ref());
-    let writer = ItemWriter { cx: &cx, ranker, localiser: Voice::of(&cx.facts) };
+    let writer = ItemWriter { cx: &cx, ranker, localiser: Voice::of(&cx.inputs) };
     let item_at = |(position, listed)| {
         let mut item = writer.render(listed, position, presented_terms.filter(|_| position == 0));
         presented::present_again(
             leading.presented.filter(|_| position == 0),
             &writer.localiser,
-            &cx.facts,
+            &cx.inputs,
             &mut item,
         );
         item
@@ -262,14 +262,14 @@ pub fn decide_with(
         channel: Name::clone(&request.channel),
         direction: request.direction,
         arm: choice.arm,
-        basis: cx.facts.basis,
+        basis: cx.inputs.basis,
         items,
         withheld,
         next_free_at,
         lineage: choice.lineage,
         counterfactual: counterfactual.map(|ix| Name::clone(&playbook.offers[ix].id)),
         line: request.line.clone(),
-        experiment: cx.dealt.map(|assignment| Treatment::from_assignment(&assignment)),
+        experiment: cx.assignment.map(|assignment| Treatment::from_assignment(&assignment)),
         pinned: pinned.cloned(),
         holds: applied_holds,
     };
@@ -284,7 +284,8 @@ pub fn decide_with(
     // A campaign run counts a customer who is excluded for another reason as withheld, so it must neither defer nor charge that request.
     let is_excluded_from_run = request.run.as_ref().is_some_and(|params| params.parts_paid == 0)
         && decision.withheld.iter().all(|withheld| &*withheld.code != "quiet_hours");
-    let quiet_hours = || cx.rest().filter(|hold| !is_excluded_from_run || hold.on_hit != OnQuiet::Defer);
+    let quiet_hours =
+        || cx.quiet_hold().filter(|hold| !is_excluded_from_run || hold.on_hit != OnQuiet::Defer);
     let quiet_hold = match deferred_until {
         Some(until) => Some(QuietHold::for_best_hour(until, env.now)),
         None => may_defer.then(|| QuietHold::for_blocklist(&decision).or_else(quiet_hours)).flatten(),
@@ -303,21 +304,22 @@ pub fn decide_with(
 
 /// Builds the list, before a randomised trial or a model withholds anything.
 fn explore_or_choose(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     leading: &LeadingOffer<'_>,
     selection: &Selection,
     env: &DecisionEnv,
     ranker: &mut impl Ranker,
 ) -> Choice {
-    let counterfactual = selection.counterfactual.filter(|ix| cx.is_ghost(&cx.facts.playbook.offers[*ix]));
+    let counterfactual =
+        selection.counterfactual.filter(|ix| cx.is_counterfactual(&cx.inputs.playbook.offers[*ix]));
     explore_beyond_best(cx, leading, selection, counterfactual, env, ranker)
         .unwrap_or_else(|| choose(cx, leading, selection, counterfactual, env))
 }
 
 /// When a decision expires: with its top recommendation's validity, inbound response window or plan, whichever ends first. A
 /// decision for later display is shown whole, so all its items count.
-fn decision_expiry(cx: &Case<'_>, choice: &Choice, items: &[Item]) -> Timestamp {
-    let inputs = &cx.facts;
+fn decision_expiry(cx: &DecisionContext<'_>, choice: &Choice, items: &[Item]) -> Timestamp {
+    let inputs = &cx.inputs;
     let count = if inputs.request.delivery == Delivery::Later { ITEMS_MAX } else { 1 };
     let listed = choice.list.iter().take(count).map(|listed| &inputs.playbook.offers[listed.scored.ix]);
     let is_inbound = inputs.request.direction == Direction::Inbound;
@@ -331,7 +333,7 @@ fn decision_expiry(cx: &Case<'_>, choice: &Choice, items: &[Item]) -> Timestamp 
 }
 
 /// The end of an outbound offer's response window, if the playbook sets one.
-fn presented_until(cx: &Case<'_>, offer: &Offer, decision: &Decision) -> Option<Timestamp> {
+fn presented_until(cx: &DecisionContext<'_>, offer: &Offer, decision: &Decision) -> Option<Timestamp> {
     let presented = decision.items.first().filter(|_| decision.direction == Direction::Outbound)?;
     let response_deadline = decision.at.plus_ms(offer.answer_within_ms(&decision.channel)?);
     let plan_ends = presented.plan.as_ref().map(|plan| plan.accept_until);
@@ -341,10 +343,10 @@ fn presented_until(cx: &Case<'_>, offer: &Offer, decision: &Decision) -> Option<
 }
 
 /// When the offer's validity or its trigger expires. A presented offer outlives its trigger.
-pub(crate) fn ends_at(cx: &Case<'_>, offer: &Offer) -> Option<Timestamp> {
-    let trigger_expiry = trigger::ends_at(offer, &cx.facts);
+pub(crate) fn ends_at(cx: &DecisionContext<'_>, offer: &Offer) -> Option<Timestamp> {
+    let trigger_expiry = trigger::ends_at(offer, &cx.inputs);
     let trigger_expiry =
-        trigger_expiry.filter(|_| !cx.facts.customer.recommendations.has_presented(&offer.id));
+        trigger_expiry.filter(|_| !cx.inputs.customer.recommendations.has_presented(&offer.id));
     offer.valid.to().into_iter().chain(trigger_expiry).min()
 }
 
@@ -377,7 +379,7 @@ impl Choice {
 
 /// Builds the list for a decision that explores beyond the best offers. Returns `None` for any other decision.
 fn explore_beyond_best(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     leading: &LeadingOffer<'_>,
     selection: &Selection,
     counterfactual: Option<usize>,
@@ -394,7 +396,7 @@ fn explore_beyond_best(
     if best.iter().any(|candidate| candidate.ix == sampled_ix) {
         return None;
     }
-    let mut reselected = ranker.select(cx, Some(Lead::Chosen(&cx.facts.playbook.offers[sampled_ix].id)));
+    let mut reselected = ranker.select(cx, Some(Lead::Chosen(&cx.inputs.playbook.offers[sampled_ix].id)));
     if central::applies(cx) {
         reselected
             .list
@@ -411,26 +413,26 @@ fn explore_beyond_best(
         };
         ListedOffer { scored: *scored, shown_probability }
     });
-    let list = std::iter::once(first).chain(others).take(cx.facts.request.limit).collect();
+    let list = std::iter::once(first).chain(others).take(cx.inputs.request.limit).collect();
     Some(Choice {
         list,
         arm: Arm::Test,
         lineage: None,
-        sets_top_recommendation: cx.facts.request.about.is_none(),
+        sets_top_recommendation: cx.inputs.request.about.is_none(),
     })
 }
 
 /// The final list, led by the current top recommendation, an explored offer or the best one. `lead` and `best` do not depend on
 /// the number of items requested, so neither does exploration.
 fn choose(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     leading: &LeadingOffer<'_>,
     selection: &Selection,
     counterfactual: Option<usize>,
     env: &DecisionEnv,
 ) -> Choice {
     let (lead, best) = (selection.lead, &selection.list[..]);
-    let limit = cx.facts.request.limit;
+    let limit = cx.inputs.request.limit;
     // A customer who is held out of some offers counts as a control if one of them would have ranked first.
     let is_control = cx.holdout.is_some() || counterfactual.is_some();
     let listed = |scored: &ScoredOffer| ListedOffer { scored: *scored, shown_probability: 1.0 };
@@ -447,7 +449,7 @@ fn choose(
     }
     // A top recommendation that this channel may not show stays current in the others. A request restricted to some offers does not set a
     // new one either.
-    let sets_top_recommendation = leading.current.is_none() && cx.facts.request.about.is_none();
+    let sets_top_recommendation = leading.current.is_none() && cx.inputs.request.about.is_none();
     if let Some(lead) = lead {
         // A pin or a marketer's own list always leads.
         let list = std::iter::once(&lead).chain(best).take(limit).map(listed).collect();
@@ -457,7 +459,7 @@ fn choose(
     let pool_size = best.len();
     let share = if is_control { 0.0 } else { explore_share(cx, env) };
     let sampler = ExplorationSampler::new(cx, best, selection.candidate_count, share);
-    let exploration_seed = exploration_seed(leading, cx.facts.request, env);
+    let exploration_seed = exploration_seed(leading, cx.inputs.request, env);
     let explored = sampler.sample_position(
         &exploration_seed,
         sampler.sample_uniform(&exploration_seed, selection),
@@ -491,9 +493,9 @@ fn exploration_seed(leading: &LeadingOffer<'_>, request: &DecisionRequest, env: 
 }
 
 /// The share of decisions that explore: the schedule's, or that of the customer's arm.
-fn explore_share(cx: &Case<'_>, env: &DecisionEnv) -> f64 {
-    let arm_share = cx.dealt.and_then(|assignment| assignment.arm.explore);
-    let explore = cx.facts.playbook.explore;
+fn explore_share(cx: &DecisionContext<'_>, env: &DecisionEnv) -> f64 {
+    let arm_share = cx.assignment.and_then(|assignment| assignment.arm.explore);
+    let explore = cx.inputs.playbook.explore;
     arm_share.unwrap_or_else(|| arms::explore_share(explore, env.learning_since, env.now))
 }
 
@@ -514,10 +516,10 @@ pub(crate) struct LeadingOffer<'a> {
 impl<'a> LeadingOffer<'a> {
     /// In order of precedence: a pin, a presented offer, the current top recommendation, the head of a marketer's own list. All
     /// but a presented offer must pass the checks and have a positive value.
-    pub(crate) fn new(cx: &Case<'a>, key: &RecommendationKey<'_>) -> Self {
+    pub(crate) fn new(cx: &DecisionContext<'a>, key: &RecommendationKey<'_>) -> Self {
         let has_value = |offer| arbitration::value(cx, offer).is_ok_and(|value| value > 0.0);
         let may_be_shown = |id: &Name| {
-            let offer = cx.facts.playbook.offer(id);
+            let offer = cx.inputs.playbook.offer(id);
             offer.is_some_and(|offer| cx.screen(offer).is_ok() && has_value(offer))
         };
         let pinned = cx.pins.iter().copied().find(|pin| may_be_shown(&pin.offer));
@@ -539,7 +541,7 @@ impl<'a> LeadingOffer<'a> {
         let current =
             current.filter(|recommendation| pinned.is_none_or(|pin| pin.offer == recommendation.offer));
         let repeated = current.filter(|recommendation| may_be_shown(&recommendation.offer));
-        let listed = || cx.dealt?.arm.list.iter().find(|id| may_be_shown(id));
+        let listed = || cx.assignment?.arm.list.iter().find(|id| may_be_shown(id));
         let offer = pinned
             .map(|pin| &pin.offer)
             .or(repeated.map(|recommendation| &recommendation.offer))
@@ -548,8 +550,8 @@ impl<'a> LeadingOffer<'a> {
     }
 
     /// Removes the leading offer from the withheld counts, in case screening excluded it.
-    fn record_lead(cx: &Case<'a>, scored: ScoredOffer, withheld: &mut Withholding) {
-        let offer = &cx.facts.playbook.offers[scored.ix];
+    fn record_lead(cx: &DecisionContext<'a>, scored: ScoredOffer, withheld: &mut Withholding) {
+        let offer = &cx.inputs.playbook.offers[scored.ix];
         let check_value = |()| match arbitration::value(cx, offer)? {
             value if value > 0.0 => Ok(()),
             _ => Err(reason::ExclusionReason::NoValue),
@@ -561,8 +563,8 @@ impl<'a> LeadingOffer<'a> {
 }
 
 /// The request attributes that a top recommendation must match to be repeated.
-pub(crate) fn recommendation_key<'a>(cx: &Case<'a>) -> RecommendationKey<'a> {
-    let inputs = &cx.facts;
+pub(crate) fn recommendation_key<'a>(cx: &DecisionContext<'a>) -> RecommendationKey<'a> {
+    let inputs = &cx.inputs;
     RecommendationKey {
         playbook: &inputs.playbook.id,
         purpose: inputs.request.purpose.as_ref(),
@@ -573,19 +575,23 @@ pub(crate) fn recommendation_key<'a>(cx: &Case<'a>) -> RecommendationKey<'a> {
 
 /// The current top recommendation for this request.
 pub(crate) fn current_recommendation<'a>(
-    cx: &Case<'a>,
+    cx: &DecisionContext<'a>,
     key: &RecommendationKey<'_>,
 ) -> Option<&'a TopRecommendation> {
-    cx.facts.customer.recommendations.iter().find(|recommendation| recommendation.matches(key))
+    cx.inputs.customer.recommendations.iter().find(|recommendation| recommendation.matches(key))
 }
 
-fn lineage(cx: &Case<'_>, recommendation: &TopRecommendation, presented: Option<&PresentedOffer>) -> Lineage {
+fn lineage(
+    cx: &DecisionContext<'_>,
+    recommendation: &TopRecommendation,
+    presented: Option<&PresentedOffer>,
+) -> Lineage {
     let last = presented.and_then(PresentedOffer::last).map(|last| (Name::clone(&last.channel), last.at));
     Lineage {
         decision_id: recommendation.decision_id.clone(),
         at: recommendation.at,
         channel: Name::clone(&recommendation.channel),
-        last_presented: last.or_else(|| cx.facts.customer.contacts.last_presented(&recommendation.offer)),
+        last_presented: last.or_else(|| cx.inputs.customer.contacts.last_presented(&recommendation.offer)),
     }
 }
 

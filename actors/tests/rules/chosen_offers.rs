@@ -94,7 +94,7 @@ fn reach_reports_who_could_would_and_does_get_a_message() {
     let crowd = [aged(20), aged(50), silent, contacted];
     let small = count(&crowd, &about(&["small"]));
     assert_eq!((small.customers, small.could_get, small.gets_now, small.parts), (4, 3, 1, 1), "{small:?}");
-    let out: Vec<(&str, u64)> = small.out.iter().map(|(code, count)| (code.as_str(), *count)).collect();
+    let out: Vec<(&str, u64)> = small.excluded.iter().map(|(code, count)| (code.as_str(), *count)).collect();
     assert_eq!(out, [("cap", 1), ("consent", 1), ("not_eligible", 1)]);
     let wave = DecisionRequest { about: Some(OfferChoice::UseCase("later".into())), ..to_deliver("sms") };
     let wave_reach = count(&crowd[..2], &wave);
@@ -103,7 +103,7 @@ fn reach_reports_who_could_would_and_does_get_a_message() {
         (2, 2, 0),
         "{wave_reach:?}"
     );
-    assert_eq!(wave_reach.out.get("not_rolled_out"), Some(&2));
+    assert_eq!(wave_reach.excluded.get("not_rolled_out"), Some(&2));
     let now = crowd[0].now;
     assert!(has_control_group(&about(&["small"]), &active.playbook, now));
     assert!(!has_control_group(&about(&["best"]), &active.playbook, now));

@@ -3,7 +3,7 @@
 use crate::fixture::{Subject, playbook_of};
 use engine::decision::coverage::{Group, TagGroups};
 use engine::decision::impact::Impact;
-use engine::decision::preflight::{Extent, Gravity, Preflight, PreflightLimits, Report};
+use engine::decision::preflight::{Extent, FindingSeverity, Preflight, PreflightLimits, Report};
 use playbook::base::consent::ConsentState;
 use playbook::base::value::Value;
 use playbook::{Name, Playbook};
@@ -32,7 +32,7 @@ fn look(customers: i64, extent: Extent) -> Report {
     preflight.report(extent)
 }
 
-fn found(report: &Report, severity: Gravity) -> Vec<(&str, &str)> {
+fn found(report: &Report, severity: FindingSeverity) -> Vec<(&str, &str)> {
     let of = report.findings.iter().filter(|finding| finding.severity == severity);
     of.map(|finding| (finding.code, finding.offer.as_deref().unwrap_or("-"))).collect()
 }
@@ -41,14 +41,15 @@ fn found(report: &Report, severity: Gravity) -> Vec<(&str, &str)> {
 fn what_fits_none_of_some_customers_may_fit_others() {
     let doubts = [("audience_below_min", "few"), ("unreachable", "rare")];
     let all = look(200, Extent::All);
-    assert_eq!(found(&all, Gravity::Fail), doubts);
+    assert_eq!(found(&all, FindingSeverity::Fail), doubts);
     assert!(!all.passed());
-    for (customers, extent, rests_on) in
-        [(200, Extent::Some, "of 200 customers evaluated, not all"), (5, Extent::All, "only 5 customers yet")]
-    {
+    for (customers, extent, rests_on) in [
+        (200, Extent::Sample, "of 200 customers evaluated, not all"),
+        (5, Extent::All, "only 5 customers yet"),
+    ] {
         let report = look(customers, extent);
         assert!(report.passed(), "{:?}", report.findings);
-        let warned = found(&report, Gravity::Warn);
+        let warned = found(&report, FindingSeverity::Warn);
         assert!(doubts.iter().all(|doubt| warned.contains(doubt)), "{warned:?}");
         let unreachable = report.findings.iter().find(|finding| finding.code == "unreachable");
         assert!(unreachable.is_some_and(|it| it.text.contains(rests_on)), "{unreachable:?}");
@@ -57,10 +58,10 @@ fn what_fits_none_of_some_customers_may_fit_others() {
 
 #[test]
 fn a_score_that_is_not_a_number_is_counted_and_reported() {
-    let report = look(200, Extent::Some);
+    let report = look(200, Extent::Sample);
     let by_zero = report.offers.iter().find(|(offer, _)| &**offer == "by-zero").expect("counted").1;
-    assert_eq!((by_zero.audience, by_zero.not_finite), (200, 20));
-    assert!(found(&report, Gravity::Warn).contains(&("not_finite", "by-zero")));
+    assert_eq!((by_zero.eligible, by_zero.not_finite), (200, 20));
+    assert!(found(&report, FindingSeverity::Warn).contains(&("not_finite", "by-zero")));
 }
 
 /// Two entries have some customers to themselves, a third excludes nobody, and a fourth is over.
@@ -82,7 +83,7 @@ channels: {sms: {kind: file, path: s}}
 fn what_the_calendar_takes_from_whom_is_counted_by_people() {
     let mut subject = Subject::consenting(playbook_of(CALENDAR));
     let limits = PreflightLimits { reach_min: Some(50), starved_max: Some(0) };
-    let mut preflight = Preflight::new(subject.active.clone()).within(limits);
+    let mut preflight = Preflight::new(subject.active.clone()).with_limits(limits);
     for n in 0..200 {
         subject.tag("age", Value::Int(20 + n % 10));
         let customer = subject.customer();
@@ -93,7 +94,7 @@ fn what_the_calendar_takes_from_whom_is_counted_by_people() {
     let report = preflight.report(Extent::All);
     let calendar = &subject.active.playbook.calendar;
     let told: Vec<(&str, &str, u64)> = report
-        .meetings
+        .calendar_overlaps
         .iter()
         .map(|one| {
             let other = one.other.map_or("business as usual", |other| &*calendar[other].id);
@@ -111,7 +112,7 @@ fn what_the_calendar_takes_from_whom_is_counted_by_people() {
     let reach =
         |id: &str| report.offers.iter().find(|(offer, _)| &**offer == id).expect("counted").1.gets_now;
     assert_eq!((reach("usual"), reach("gift"), reach("rare")), (160, 200, 20));
-    let failed = found(&report, Gravity::Fail);
+    let failed = found(&report, FindingSeverity::Fail);
     assert!(failed.contains(&("reach_below_min", "rare")), "{failed:?}");
 }
 

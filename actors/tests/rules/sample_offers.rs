@@ -36,7 +36,7 @@ fn may_get(ann: &Subject, is_meant: impl Fn(&Offer) -> bool) -> Vec<String> {
     customer.refresh(preflight.playbook(), ann.now);
     preflight.count_rules(&customer, ann.now);
     let let_through =
-        preflight.report(Extent::Some).offers.into_iter().filter(|(_, count)| count.audience > 0);
+        preflight.report(Extent::Sample).offers.into_iter().filter(|(_, count)| count.eligible > 0);
     let offers = let_through.filter_map(|(id, _)| ann.active.playbook.offer(&id));
     offers.filter(|offer| is_meant(offer)).map(|offer| offer.id.to_string()).collect()
 }

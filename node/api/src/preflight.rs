@@ -309,10 +309,10 @@ impl TagGroupsAnswer {
 impl OfferAnswer {
     /// As JSON.
     pub fn of(offer: &Name, count: &OfferCount) -> Self {
-        let [eligible, applicable, suitable] = count.holds;
+        let [eligible, applicable, suitable] = count.rule_matches;
         OfferAnswer {
             offer: Name::clone(offer),
-            audience: count.audience,
+            audience: count.eligible,
             eligible,
             applicable,
             suitable,

@@ -194,7 +194,7 @@ impl DryRun {
             let obstacle = customer.entry_refusal_code(entry, &self.active, now);
             let (could_get, enters) =
                 (u64::from(obstacle != Some(ENTRY_CONDITION)), u64::from(obstacle.is_none()));
-            reach.out.extend(obstacle.map(|code| (code.to_owned(), 1)));
+            reach.excluded.extend(obstacle.map(|code| (code.to_owned(), 1)));
             return Some(Reach { customers: 1, could_get, would_get: enters, gets_now: enters, ..reach });
         }
         let mut question = self.question.clone();
@@ -267,7 +267,7 @@ fn sums_of(found: &[Reach]) -> Sums {
         ("gets_now", all.gets_now),
         ("parts", all.parts),
     ];
-    let out = all.out.into_iter().map(|(code, count)| (format!("{OUT}{code}"), count));
+    let out = all.excluded.into_iter().map(|(code, count)| (format!("{OUT}{code}"), count));
     out.chain(counts.map(|(name, count)| (name.to_owned(), count))).collect()
 }
 

@@ -5,7 +5,7 @@
 use crate::http::playbooks::active_id;
 use engine::command::entry::StoredEntry;
 use engine::customer::snapshot::Snapshot;
-use engine::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits};
+use engine::decision::preflight::{Extent, Finding, FindingSeverity, Preflight, PreflightLimits};
 use learning::active::Active;
 use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightReport, TagGroupsAnswer,
@@ -161,7 +161,7 @@ pub async fn scan(
 ) -> Result<(), Problem> {
     let (began, playbook) = (Instant::now(), Arc::clone(&active.playbook));
     let (mut work, mut after) =
-        (Box::new((Preflight::new(active).within(limits.counts), Tally::default())), None);
+        (Box::new((Preflight::new(active).with_limits(limits.counts), Tally::default())), None);
     let customers_max = pace.customers_max.unwrap_or(u64::MAX);
     loop {
         let rows_max = (customers_max - work.1.customers).min(PAGE_ROWS as u64) as usize;
@@ -178,7 +178,7 @@ pub async fn scan(
         let due = Duration::from_secs_f64(customers as f64 / f64::from(pace.per_second.max(1)));
         sleep_until(began + due).await;
     }
-    let extent = if after.is_none() { Extent::All } else { Extent::Some };
+    let extent = if after.is_none() { Extent::All } else { Extent::Sample };
     let mut output = output.lock();
     output.report = Some(report(&work, &playbook, extent, limits));
     output.tags = ReportTags::of(&playbook);
@@ -199,9 +199,10 @@ fn report(
             "a decision takes {mean:.0} us on average, more than {most}: check rules and formulas that many \
              offers share"
         );
-        report
-            .findings
-            .insert(0, Finding { severity: Gravity::Fail, code: "slow_decisions", offer: None, text });
+        report.findings.insert(
+            0,
+            Finding { severity: FindingSeverity::Fail, code: "slow_decisions", offer: None, text },
+        );
     }
     PreflightReport {
         passed: report.passed(),
@@ -218,7 +219,7 @@ fn report(
             .map(|(offer, count)| OfferAnswer::of(offer, count))
             .collect(),
         calendar: report
-            .meetings
+            .calendar_overlaps
             .iter()
             .take(LISTED_MAX)
             .map(|one| CalendarMeetingAnswer::of(one, playbook))

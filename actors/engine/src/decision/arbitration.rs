@@ -4,8 +4,8 @@
 
 use crate::decision::contact_policy::{is_capped, protective_rule_applies};
 use crate::decision::context::DecisionInputs;
-use crate::decision::offer_checks::{Case, reserves_last_slot};
-use crate::decision::price_plan::PlanFacts;
+use crate::decision::offer_checks::{DecisionContext, reserves_last_slot};
+use crate::decision::price_plan::PlanInputs;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{CapUse, place, relations};
 use learning::scoring_time::RESCORED_MAX;
@@ -79,10 +79,10 @@ pub struct Ranking {
 }
 
 /// Orders offers by descending priority. The order is total and identical on every node.
-pub fn by_priority(cx: &Case<'_>, a: &ScoredOffer, b: &ScoredOffer) -> Ordering {
-    let offers = &cx.facts.playbook.offers;
+pub fn by_priority(cx: &DecisionContext<'_>, a: &ScoredOffer, b: &ScoredOffer) -> Ordering {
+    let offers = &cx.inputs.playbook.offers;
     let tie = || {
-        let hash = |candidate: &ScoredOffer| tie_break(&offers[candidate.ix].id, cx.facts.customer.id());
+        let hash = |candidate: &ScoredOffer| tie_break(&offers[candidate.ix].id, cx.inputs.customer.id());
         hash(b).cmp(&hash(a)).then(a.ix.cmp(&b.ix))
     };
     b.priority.total_cmp(&a.priority).then_with(tie)
@@ -104,7 +104,7 @@ pub struct RankedListBuilder<'a> {
 
 impl<'a> RankedListBuilder<'a> {
     /// Creates an empty list for at most `limit` offers, including the lead.
-    pub fn new(cx: &Case<'a>, limit: usize) -> Self {
+    pub fn new(cx: &DecisionContext<'a>, limit: usize) -> Self {
         RankedListBuilder {
             lead: None,
             list: RankedList::new(),
@@ -116,8 +116,8 @@ impl<'a> RankedListBuilder<'a> {
     }
 
     /// Puts an offer first, counting it against its family and the caps. Returns `false` if it may not lead.
-    pub fn try_set_lead(&mut self, cx: &Case<'a>, candidate: ScoredOffer) -> bool {
-        let offer = &cx.facts.playbook.offers[candidate.ix];
+    pub fn try_set_lead(&mut self, cx: &DecisionContext<'a>, candidate: ScoredOffer) -> bool {
+        let offer = &cx.inputs.playbook.offers[candidate.ix];
         if offer.kind == OfferKind::Nothing || self.capacity.take(cx, &candidate).is_err() {
             return false;
         }
@@ -128,18 +128,18 @@ impl<'a> RankedListBuilder<'a> {
     }
 
     /// Appends the next best offer, or returns the reason why it is excluded.
-    pub fn try_push(&mut self, cx: &Case<'a>, candidate: ScoredOffer) -> Option<ExclusionReason> {
+    pub fn try_push(&mut self, cx: &DecisionContext<'a>, candidate: ScoredOffer) -> Option<ExclusionReason> {
         if self.is_full() {
             return Some(ExclusionReason::Outranked);
         }
-        let offer = &cx.facts.playbook.offers[candidate.ix];
+        let offer = &cx.inputs.playbook.offers[candidate.ix];
         if offer.kind == OfferKind::Nothing {
             // The list ends here.
             self.limit = self.listed.len();
             return Some(ExclusionReason::Silence);
         }
         let family = self.families.iter().position(|(family, _)| **family == *offer.family);
-        if family.is_some_and(|family| self.families[family].1 >= cx.facts.playbook.family_max) {
+        if family.is_some_and(|family| self.families[family].1 >= cx.inputs.playbook.family_max) {
             return Some(ExclusionReason::FamilyMax);
         }
         if let Some(other) = relations::rival_among(offer, &self.listed) {
@@ -175,8 +175,8 @@ impl<'a> RankedListBuilder<'a> {
     }
 
     /// Whether the caps have room for one more like this offer.
-    pub fn has_room(&self, cx: &Case<'_>, offer: &Offer) -> bool {
-        let inputs = cx.facts.with_offer(offer);
+    pub fn has_room(&self, cx: &DecisionContext<'_>, offer: &Offer) -> bool {
+        let inputs = cx.inputs.with_offer(offer);
         let is_full = |(cap, _, remaining): &(&Cap, usize, u32)| {
             *remaining == 0 && protective_rule_applies(&cap.matches, &inputs)
         };
@@ -185,13 +185,17 @@ impl<'a> RankedListBuilder<'a> {
 }
 
 /// Samples the candidate that this decision may explore, as an index among the candidates in playbook order.
-pub fn sample_candidate(cx: &Case<'_>, candidate_count: usize) -> Option<usize> {
+pub fn sample_candidate(cx: &DecisionContext<'_>, candidate_count: usize) -> Option<usize> {
     (candidate_count > 0 && cx.explores_all_offers())
         .then(|| sample_offer_index(cx.decision_id(), candidate_count))
 }
 
 /// Reranks the base tier's best offers with the learned model, if there is one. The rest keep their order.
-pub fn rescore(cx: &Case<'_>, scored: &mut [ScoredOffer], model_score: impl Fn(&ScoredOffer) -> ScoredOffer) {
+pub fn rescore(
+    cx: &DecisionContext<'_>,
+    scored: &mut [ScoredOffer],
+    model_score: impl Fn(&ScoredOffer) -> ScoredOffer,
+) {
     if !cx.rescores() {
         return;
     }
@@ -202,13 +206,13 @@ pub fn rescore(cx: &Case<'_>, scored: &mut [ScoredOffer], model_score: impl Fn(&
 
 /// Builds the list from offers sorted by the base tier, best first. For `model_score`, see [`rescore`].
 pub fn arrange(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     mut scored: Vec<ScoredOffer>,
     limit: usize,
     lead: Option<Lead<'_>>,
     model_score: impl Fn(&ScoredOffer) -> ScoredOffer,
 ) -> Ranking {
-    let offers = &cx.facts.playbook.offers;
+    let offers = &cx.inputs.playbook.offers;
     let mut builder = RankedListBuilder::new(cx, limit);
     let leading = lead.and_then(|lead| match lead {
         Lead::Presented(candidate) => Some(candidate),
@@ -231,12 +235,12 @@ pub fn arrange(
 /// # Errors
 /// Fails if the offer's value is not positive or its priority is not finite.
 pub fn score(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     ix: usize,
     propensity: f64,
     weights: &[&ContextWeight],
 ) -> Result<ScoredOffer, ExclusionReason> {
-    let offer = &cx.facts.playbook.offers[ix];
+    let offer = &cx.inputs.playbook.offers[ix];
     let value = value(cx, offer)?;
     if value <= 0.0 {
         return Err(ExclusionReason::NoValue);
@@ -254,14 +258,14 @@ pub fn score(
 ///
 /// # Errors
 /// Fails if an input of the formula is missing, or the formula divides by zero or overflows.
-pub fn value(cx: &Case<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
-    value_from_inputs(&cx.facts.with_offer(offer), offer)
+pub fn value(cx: &DecisionContext<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
+    value_from_inputs(&cx.inputs.with_offer(offer), offer)
 }
 
 /// Like [`value`], for `inputs` that already refer to the offer.
 pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     let Some(formula) = &offer.value else { return Ok(0.0) };
-    let inputs = PlanFacts::of(offer, formula, inputs);
+    let inputs = PlanInputs::new(offer, formula, inputs);
     let reason = || {
         if has_all_inputs(formula, &inputs) { ExclusionReason::NotFinite } else { ExclusionReason::NoValue }
     };
@@ -281,8 +285,8 @@ pub fn context_weight(offer: &Offer, weights: &[&ContextWeight]) -> f64 {
 }
 
 /// The context weights whose condition is true, in playbook order.
-pub fn active_weights<'a>(cx: &Case<'a>) -> SmallVec<[&'a ContextWeight; INLINE_WEIGHTS]> {
-    let inputs = &cx.facts;
+pub fn active_weights<'a>(cx: &DecisionContext<'a>) -> SmallVec<[&'a ContextWeight; INLINE_WEIGHTS]> {
+    let inputs = &cx.inputs;
     inputs.playbook.context_weights.iter().filter(|weight| weight.when.holds(inputs) == Some(true)).collect()
 }
 
@@ -298,7 +302,7 @@ pub fn context_fingerprint(inputs: &DecisionInputs<'_>) -> u64 {
     let bytes = weights
         .filter(|(_, weight)| !reads_channel(&weight.when) && weight.when.holds(inputs) == Some(true))
         .flat_map(|(ix, _)| (ix as u64).to_le_bytes())
-        .chain(place::marks(inputs))
+        .chain(place::fingerprint_bytes(inputs))
         .chain(basis)
         .collect::<Vec<u8>>();
     xxhash_rust::xxh3::xxh3_64(&bytes)
@@ -320,8 +324,8 @@ struct ImpressionCapacity<'a> {
 }
 
 impl<'a> ImpressionCapacity<'a> {
-    fn new(cx: &Case<'a>) -> Self {
-        let direction = cx.facts.request.direction;
+    fn new(cx: &DecisionContext<'a>) -> Self {
+        let direction = cx.inputs.request.direction;
         let is_relevant = |cap: &Cap| {
             cap.counts != CountedContacts::Accepted
                 && (direction == Direction::Inbound || cap.reserve.is_some())
@@ -333,19 +337,19 @@ impl<'a> ImpressionCapacity<'a> {
     }
 
     /// Takes a slot in every cap that matches the offer, or in none if any of them has no room.
-    fn take(&mut self, cx: &Case<'_>, candidate: &ScoredOffer) -> Result<(), ExclusionReason> {
-        let offer = &cx.facts.playbook.offers[candidate.ix];
+    fn take(&mut self, cx: &DecisionContext<'_>, candidate: &ScoredOffer) -> Result<(), ExclusionReason> {
+        let offer = &cx.inputs.playbook.offers[candidate.ix];
         if self.caps.is_empty() || !is_capped(&offer.purpose) {
             return Ok(());
         }
-        let inputs = cx.facts.with_offer(offer);
+        let inputs = cx.inputs.with_offer(offer);
         let matching: SmallVec<[usize; INLINE_CAPS]> = (0..self.caps.len())
             .filter(|cap_ix| protective_rule_applies(&self.caps[*cap_ix].0.matches, &inputs))
             .collect();
         for cap_ix in &matching {
             let (cap, ix, remaining) = self.caps[*cap_ix];
             if remaining == 0 {
-                return Err(ExclusionReason::ShownBefore);
+                return Err(ExclusionReason::CapFilledByList);
             }
             if reserves_last_slot(cap, remaining, candidate.priority) {
                 return Err(ExclusionReason::ReservePrice(ix));

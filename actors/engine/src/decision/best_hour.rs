@@ -4,8 +4,8 @@
 //! best hour. The function is pure, so a deferral can be replayed. For the waiting, see [`crate::command::send_and_retry`].
 
 use crate::decision::ends_at;
-use crate::decision::offer_checks::Case;
-use crate::decision::protection::{exclusive_campaigns, kept_away_by};
+use crate::decision::offer_checks::DecisionContext;
+use crate::decision::protection::{blocking_campaign, exclusive_campaigns};
 use crate::decision::result::Basis;
 use jiff::tz::TimeZone;
 use playbook::Facts;
@@ -21,8 +21,8 @@ const STEP_MS: i64 = 15 * MINUTE_MS;
 const STEPS_MAX: i64 = 4 * 25;
 
 /// The time to which the delivery of the top recommendation is deferred; `None` to send it now.
-pub fn deferred_until(cx: &Case<'_>, first: &Offer) -> Option<Timestamp> {
-    let inputs = &cx.facts;
+pub fn deferred_until(cx: &DecisionContext<'_>, first: &Offer) -> Option<Timestamp> {
+    let inputs = &cx.inputs;
     let rule = inputs.playbook.best_hour.as_ref().filter(|_| inputs.request.delivery == Delivery::Outbox)?;
     if rule.matches.holds(&inputs.with_offer(first)) != Some(true) {
         return None;
@@ -38,15 +38,20 @@ pub fn deferred_until(cx: &Case<'_>, first: &Offer) -> Option<Timestamp> {
     let is_within_limit = at > inputs.now() && at.since_ms(inputs.now()) <= rule.within_ms;
     let has_ended = ends_at(cx, first).is_some_and(|ends| ends <= at);
     let exclusive = exclusive_campaigns(inputs.playbook, inputs, at);
-    let is_blocked = kept_away_by(&exclusive, &first.purpose, first.campaign()).is_some();
+    let is_blocked = blocking_campaign(&exclusive, &first.purpose, first.campaign()).is_some();
     (is_within_limit && !has_ended && !is_blocked).then_some(at)
 }
 
 /// The next time within this local hour at which the offer may be sent; `None` if quiet hours cover the whole hour or a clock change skips
 /// it.
-fn earliest_send_time(hour: u8, cx: &Case<'_>, offer: &Offer, zone: &TimeZone) -> Option<Timestamp> {
-    let hour_start = next_hour_start(hour, cx.facts.now, zone).unwrap_or(cx.facts.now);
-    let earliest = cx.rests_until(offer, hour_start).unwrap_or(hour_start);
+fn earliest_send_time(
+    hour: u8,
+    cx: &DecisionContext<'_>,
+    offer: &Offer,
+    zone: &TimeZone,
+) -> Option<Timestamp> {
+    let hour_start = next_hour_start(hour, cx.inputs.now, zone).unwrap_or(cx.inputs.now);
+    let earliest = cx.quiet_end_at(offer, hour_start).unwrap_or(hour_start);
     (local_hour(earliest, zone) == hour && earliest.since_ms(hour_start) < HOUR_MS).then_some(earliest)
 }
 

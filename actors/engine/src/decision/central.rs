@@ -7,7 +7,7 @@ use crate::customer::contact_history::ContactPressure;
 use crate::decision::arbitration::{ScoredOffer, value};
 use crate::decision::kernel::Kernel;
 use crate::decision::log::LoggedDecision;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{
@@ -37,7 +37,11 @@ pub(crate) enum Steering {
 }
 
 /// Ranks the highest long-term value first and returns whether to send it; `None`: the policy does not apply.
-pub(crate) fn steer(cx: &Case<'_>, selection: &mut Selection, env: &DecisionEnv) -> Option<Steering> {
+pub(crate) fn steer(
+    cx: &DecisionContext<'_>,
+    selection: &mut Selection,
+    env: &DecisionEnv,
+) -> Option<Steering> {
     let options = options(cx, selection).filter(|options| !options.is_empty())?;
     let (without_policy, reason) = match env.priors.central() {
         Some(_) => (None, ExclusionReason::BetterLater),
@@ -50,10 +54,10 @@ pub(crate) fn steer(cx: &Case<'_>, selection: &mut Selection, env: &DecisionEnv)
         let extra_values = extra_features(cx, &options);
         let feature_value = |tag: TagNumber| match tag.0.checked_sub(BESIDE_TAGS) {
             Some(ix) => extra_values.get(ix as usize),
-            None => cx.facts.training_tag(tag),
+            None => cx.inputs.training_tag(tag),
         };
         policy.choose(
-            &active_features(&policy.features, &cx.facts.request.channel, feature_value)
+            &active_features(&policy.features, &cx.inputs.request.channel, feature_value)
                 .into_iter()
                 .collect(),
             &options,
@@ -67,7 +71,7 @@ pub(crate) fn steer(cx: &Case<'_>, selection: &mut Selection, env: &DecisionEnv)
         (Some(_), false) => Steering::Send(1.0 - inverted_share),
         (None, true) => Steering::Send(inverted_share),
         (None, false) => Steering::Silent(reason, inverted_share),
-        (Some(_), true) => Steering::Silent(ExclusionReason::SilenceTried, 1.0 - inverted_share),
+        (Some(_), true) => Steering::Silent(ExclusionReason::SilenceExplored, 1.0 - inverted_share),
     })
 }
 
@@ -76,34 +80,34 @@ pub(crate) fn silence_reason(decision: &Decision) -> Option<ExclusionReason> {
     let is_reported = |reason: &ExclusionReason| {
         decision.withheld.iter().any(|withheld| *withheld.code == *reason.code().1)
     };
-    [ExclusionReason::BetterLater, ExclusionReason::SilenceTried, ExclusionReason::NegativeEffect]
+    [ExclusionReason::BetterLater, ExclusionReason::SilenceExplored, ExclusionReason::NegativeEffect]
         .into_iter()
         .find(is_reported)
 }
 
 /// Whether the policy applies to the request. Using a customer's history counts as profiling.
-pub(crate) fn applies(cx: &Case<'_>) -> bool {
-    let request = cx.facts.request;
-    cx.facts.playbook.learning.model() == ModelChoice::Central
+pub(crate) fn applies(cx: &DecisionContext<'_>) -> bool {
+    let request = cx.inputs.request;
+    cx.inputs.playbook.learning.model() == ModelChoice::Central
         && request.direction == Direction::Outbound
         && request.delivery != Delivery::Later
         && !request.purpose.as_deref().is_some_and(is_service)
-        && cx.facts.basis == Basis::Full
+        && cx.inputs.basis == Basis::Full
         && cx.holdout.is_none()
         && cx.withholding_run.is_none()
         && cx.pins.is_empty()
-        && cx.dealt.is_none_or(|assignment| assignment.arm.list.is_empty())
+        && cx.assignment.is_none_or(|assignment| assignment.arm.list.is_empty())
 }
 
 /// Measures the customer's recent marketing contacts, across all channels and tools.
-pub(crate) fn pressure(cx: &Case<'_>) -> ContactPressure {
-    let contacts = &cx.facts.customer.contacts;
+pub(crate) fn pressure(cx: &DecisionContext<'_>) -> ContactPressure {
+    let contacts = &cx.inputs.customer.contacts;
     if let Some(logged) = contacts.findings().and_then(|summary| summary.pressure) {
         return logged;
     }
     let mut pressure = ContactPressure { days_since: PRESSURE_DAYS, ..ContactPressure::default() };
     for contact in contacts.entries() {
-        let days = cx.facts.now.since_ms(contact.progress.reserved_at) / DAY_MS;
+        let days = cx.inputs.now.since_ms(contact.progress.reserved_at) / DAY_MS;
         let is_marketing =
             contact.subject.direction == Direction::Outbound && !is_service(&contact.subject.purpose);
         if is_marketing && days < PRESSURE_DAYS && contact.progress.holds_slot() {
@@ -131,7 +135,7 @@ impl LoggedDecision {
     ) -> Result<Option<Occasion>, Unreadable> {
         let (playbook, first) = (&*active.playbook, self.decision.items.first());
         let (customer, env) = self.restore_inputs(id, playbook, &active.priors)?;
-        let cx = Case::new(&customer, playbook, &self.request, &env);
+        let cx = DecisionContext::new(&customer, playbook, &self.request, &env);
         let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
         let selection = Kernel::for_current_thread().select(&cx, leading.lead);
         let has_pressure = customer.contacts.findings().is_none_or(|summary| summary.pressure.is_some());
@@ -146,7 +150,7 @@ impl LoggedDecision {
             (Some(item), _) => {
                 item.shown_probability / leading.repeated.map_or(1.0, |repeated| repeated.shown_probability)
             }
-            (None, Some(ExclusionReason::SilenceTried)) => inversion_share(&cx, &env),
+            (None, Some(ExclusionReason::SilenceExplored)) => inversion_share(&cx, &env),
             (None, Some(_)) => 1.0 - inversion_share(&cx, &env),
             (None, None) if options.is_empty() => 1.0,
             // The message was deferred to a better hour and decided again then.
@@ -178,14 +182,14 @@ impl LoggedDecision {
 }
 
 /// The policy's options: the existing lead, or else the head of the list. `None` if the policy does not apply.
-fn options(cx: &Case<'_>, selection: &Selection) -> Option<Vec<Sendable>> {
+fn options(cx: &DecisionContext<'_>, selection: &Selection) -> Option<Vec<Sendable>> {
     if !applies(cx) {
         return None;
     }
     let listed = selection.lead.as_ref().map_or(&selection.list[..], std::slice::from_ref);
     let option = |scored: &ScoredOffer| {
-        let offer = &cx.facts.playbook.offers[scored.ix];
-        let is_selectable = !is_service(&offer.purpose) && !cx.facts.customer.journeys.offers(&offer.id);
+        let offer = &cx.inputs.playbook.offers[scored.ix];
+        let is_selectable = !is_service(&offer.purpose) && !cx.inputs.customer.journeys.offers(&offer.id);
         is_selectable.then(|| Sendable {
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
@@ -198,12 +202,12 @@ fn options(cx: &Case<'_>, selection: &Selection) -> Option<Vec<Sendable>> {
 }
 
 /// The features other than tags. Stored policies refer to them by index, so append new ones at the end.
-fn extra_features(cx: &Case<'_>, options: &[Sendable]) -> [TagValue; 6] {
+fn extra_features(cx: &DecisionContext<'_>, options: &[Sendable]) -> [TagValue; 6] {
     let ContactPressure { week, month, accepted, days_since } = pressure(cx);
-    let products = cx.facts.customer.products.len() as i64;
+    let products = cx.inputs.customer.products.len() as i64;
     [week, month, accepted, days_since, products, i64::from(options.is_empty())].map(TagValue::Int)
 }
 
-fn inversion_share(cx: &Case<'_>, env: &DecisionEnv) -> f64 {
+fn inversion_share(cx: &DecisionContext<'_>, env: &DecisionEnv) -> f64 {
     explore_share(cx, env) / 2.0
 }

@@ -13,7 +13,7 @@ use crate::decision::contact_policy::{
 use crate::decision::context::ContactInputs;
 use crate::decision::holdout;
 use crate::decision::off_limits::off_limits_until;
-use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
+use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
 use crate::decision::totals::{TakenUnit, is_total, units_of};
 use crate::decision::windows::{next_quiet_start, quiet_until, quiet_until_all};
 use playbook::base::timestamp::Timestamp;
@@ -208,7 +208,7 @@ fn check_calendar(inputs: &SendingInputs<'_>) -> Option<Objection> {
     let (contact, playbook) = (inputs.contact, inputs.playbook);
     let campaign = playbook.offer(&contact.offer).and_then(|offer| offer.campaign());
     let exclusive = exclusive_campaigns(playbook, inputs, inputs.now);
-    let blocking = kept_away_by(&exclusive, &contact.purpose, campaign)?;
+    let blocking = blocking_campaign(&exclusive, &contact.purpose, campaign)?;
     let detail = format!("campaign {} has exclusive use of the customer", blocking.id);
     Some(Objection { code: "calendar", detail, until: Some(blocking.to), on_hit: None })
 }
@@ -226,7 +226,8 @@ fn check_off_limits(inputs: &SendingInputs<'_>) -> Option<Objection> {
 /// Sales are paused regardless of consent, for example during an open complaint or care case.
 fn check_pauses(inputs: &SendingInputs<'_>) -> Option<Objection> {
     let with_tags = SendingInputs { tags_may_be_used: true, ..*inputs };
-    let pause = pauses_on(inputs.playbook, &with_tags).find(|pause| pause.rests(&inputs.contact.purpose))?;
+    let pause =
+        active_pauses(inputs.playbook, &with_tags).find(|pause| pause.rests(&inputs.contact.purpose))?;
     let detail = format!("pause {} is active", pause.id);
     Some(Objection { code: "paused", detail, until: None, on_hit: None })
 }

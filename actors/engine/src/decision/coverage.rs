@@ -5,7 +5,7 @@
 use crate::customer::Customer;
 use crate::decision::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::protection::is_service;
-use crate::decision::reach::{Outlook, moment};
+use crate::decision::reach::{ReachEvaluator, simulated_env};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Decision, DecisionEnv, decide};
 use learning::active::Active;
@@ -133,8 +133,10 @@ impl Coverage {
     /// Counts a customer, who must be refreshed to `now`. Returns the decision for each channel.
     pub fn count(&mut self, customer: &Customer, now: Timestamp) -> Vec<Decision> {
         self.customers += 1;
-        let env =
-            DecisionEnv { decision_id: format!("coverage-{}", self.customers), ..moment(&self.active, now) };
+        let env = DecisionEnv {
+            decision_id: format!("coverage-{}", self.customers),
+            ..simulated_env(&self.active, now)
+        };
         let playbook = &*std::sync::Arc::clone(&self.active.playbook);
         let decisions: Vec<Decision> =
             self.requests.iter().map(|request| decide(customer, playbook, request, &env).decision).collect();
@@ -187,13 +189,16 @@ impl Coverage {
 
     fn count_reasons(&mut self, customer: &Customer, env: &DecisionEnv, decisions: &[Decision]) {
         let playbook = &*self.active.playbook;
-        let evaluators: Vec<Outlook<'_>> =
-            self.requests.iter().map(|request| Outlook::new(customer, playbook, request, env)).collect();
+        let evaluators: Vec<ReachEvaluator<'_>> = self
+            .requests
+            .iter()
+            .map(|request| ReachEvaluator::new(customer, playbook, request, env))
+            .collect();
         let mut codes: BTreeMap<_, u64> = BTreeMap::new();
         for (ix, offer) in playbook.offers.iter().enumerate().filter(|(_, offer)| is_relevant(offer)) {
             let reasons = evaluators
                 .iter()
-                .map(|evaluator| evaluator.of(ix, offer).1.unwrap_or(ExclusionReason::Outranked));
+                .map(|evaluator| evaluator.evaluate(ix, offer).1.unwrap_or(ExclusionReason::Outranked));
             let Some(reason) = reasons.max_by_key(|reason| reason.code().0) else { continue };
             let layer = match reason {
                 ExclusionReason::Rule(layer) | ExclusionReason::MissingTag(layer) => Some(layer),

@@ -4,7 +4,7 @@ use crate::customer::Customer;
 use crate::customer::tags::TagEntry;
 use crate::decision::context::DecisionInputs;
 use crate::decision::log::LoggedDecision;
-use crate::decision::propensity::{LearnedModel, OfferAtMoment, PropensityModel, affinities, probability};
+use crate::decision::propensity::{LearnedModel, PropensityInput, PropensityModel, affinities, probability};
 use crate::decision::{Basis, Item};
 use learning::active::Active;
 use learning::{OfferModel, TrainingExample};
@@ -60,8 +60,8 @@ impl LoggedDecision {
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {
             let features = model.held(channel, |tag| inputs.training_tag(tag));
-            let learned = LearnedModel { model, held: &features, affinity: &playbook.index.affinity };
-            let input = OfferAtMoment { offer, offer_ix, channel, facts: &inputs, seed: "" };
+            let learned = LearnedModel { model, features: &features, affinity: &playbook.index.affinity };
+            let input = PropensityInput { offer, offer_ix, channel, inputs: &inputs, seed: "" };
             learned.propensity(&input)
         });
         let learned_predictions = learned.collect();

@@ -4,7 +4,7 @@ use crate::customer::Customer;
 use crate::decision::arbitration::{ScoredOffer, value};
 use crate::decision::full_scan::{rank, screen_all};
 use crate::decision::localiser::Voice;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::{PropensityModel, Term, logit};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
@@ -143,7 +143,7 @@ pub(crate) fn explain(
     decision: Decision,
     replay_matches: bool,
 ) -> Explanation {
-    let cx = Case::new(customer, playbook, request, env);
+    let cx = DecisionContext::new(customer, playbook, request, env);
     let screened = screen_all(&cx);
     let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
     let ranking = rank(&cx, &screened.survivors, ITEMS_MAX, leading.lead);
@@ -209,7 +209,7 @@ pub(crate) fn explain(
     }
 }
 
-fn models(cx: &Case<'_>, env: &DecisionEnv) -> Vec<String> {
+fn models(cx: &DecisionContext<'_>, env: &DecisionEnv) -> Vec<String> {
     let evidence = env.priors.evidence().map(|id| format!("evidence:{id}"));
     let learned = env.priors.learned_name().map(|name| format!("interactions:{name}"));
     let policy = env.priors.central().filter(|_| central::applies(cx)).map(|_| "central-1".to_owned());
@@ -217,21 +217,21 @@ fn models(cx: &Case<'_>, env: &DecisionEnv) -> Vec<String> {
     std::iter::once(cx.model().id()).chain(evidence).chain(learned).chain(effects).chain(policy).collect()
 }
 
-fn lawful_bases(cx: &Case<'_>) -> Vec<TagBasisStatus> {
-    let playbook = cx.facts.playbook;
+fn lawful_bases(cx: &DecisionContext<'_>) -> Vec<TagBasisStatus> {
+    let playbook = cx.inputs.playbook;
     let read_tags = playbook.tags.values().filter(|tag| playbook.read_tags.contains(&tag.number));
     let status = |tag: &Tag| {
         let tag_id = if tag.private { "private".into() } else { Name::clone(&tag.id) };
         let basis = tag.basis.as_ref()?.to_string();
-        Some(TagBasisStatus { tag: tag_id, basis, applies: !cx.is_barred(tag.number) })
+        Some(TagBasisStatus { tag: tag_id, basis, applies: !cx.lacks_lawful_basis(tag.number) })
     };
     let mut statuses: Vec<TagBasisStatus> = read_tags.filter_map(status).collect();
     statuses.shared_sort_by(|a, b| (&a.tag, &a.basis).cmp(&(&b.tag, &b.basis)));
     statuses
 }
 
-fn explain_exclusion(cx: &Case<'_>, ix: usize, reason: ExclusionReason) -> OfferExplanation {
-    let offer = &cx.facts.playbook.offers[ix];
+fn explain_exclusion(cx: &DecisionContext<'_>, ix: usize, reason: ExclusionReason) -> OfferExplanation {
+    let offer = &cx.inputs.playbook.offers[ix];
     let (stage, code) = reason.code();
     let (needed, actual) = describe_exclusion(cx, offer, reason);
     let cap = match reason {
@@ -245,20 +245,20 @@ fn explain_exclusion(cx: &Case<'_>, ix: usize, reason: ExclusionReason) -> Offer
         | ExclusionReason::BestHour(until) => Some(until),
         ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => cx.free_at(offer),
         ExclusionReason::NotYetValid => offer.valid.from(),
-        ExclusionReason::Calendar => cx.campaign_against(offer).map(|campaign| campaign.to),
+        ExclusionReason::Calendar => cx.exclusive_campaign(offer).map(|campaign| campaign.to),
         ExclusionReason::Closed { opens_at } => opens_at,
         _ => cap.as_ref().and_then(|cap| cap.next_free_at),
     };
     OfferExplanation {
         offer: Name::clone(&offer.id),
-        title: Name::clone(Voice::of(&cx.facts).title(offer).0),
+        title: Name::clone(Voice::of(&cx.inputs).title(offer).0),
         reasons: Vec::new(),
         stage,
         code,
         needed,
         actual,
         cap,
-        caps: cx.caps_about(offer).cloned().collect(),
+        caps: cx.matching_caps(offer).cloned().collect(),
         next_free_at,
         score: None,
         rank: None,
@@ -267,14 +267,14 @@ fn explain_exclusion(cx: &Case<'_>, ix: usize, reason: ExclusionReason) -> Offer
 
 /// Describes an exclusion as readable `(needed, actual)` texts.
 fn describe_exclusion(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     offer: &Offer,
     reason: ExclusionReason,
 ) -> (Option<String>, Option<String>) {
     let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
-    let request = cx.facts.request;
+    let request = cx.inputs.request;
     match reason {
-        ExclusionReason::NotAskedFor => match &request.about {
+        ExclusionReason::NotRequested => match &request.about {
             Some(OfferChoice::Offers(ids)) => {
                 mismatch(format!("one of {}", ids.join(", ")), offer.id.to_string())
             }
@@ -285,11 +285,11 @@ fn describe_exclusion(
             None => (None, None),
         },
         ExclusionReason::Rule(layer) | ExclusionReason::MissingTag(layer) => {
-            let inputs = cx.facts.with_offer(offer);
-            match layer.rule(offer).map(|rule| rule.check(&inputs, &cx.facts.playbook.dictionary)) {
+            let inputs = cx.inputs.with_offer(offer);
+            match layer.rule(offer).map(|rule| rule.check(&inputs, &cx.inputs.playbook.dictionary)) {
                 Some(Verdict::Fail { needed, actual }) => mismatch(needed, actual),
                 Some(Verdict::Missing { name }) => {
-                    let unmet_basis = cx.barred_in(layer.rule(offer));
+                    let unmet_basis = cx.unmet_basis(layer.rule(offer));
                     let actual = match unmet_basis {
                         Some(basis) => format!("{name} may not be used without {basis}"),
                         None => format!("{name} is not known"),
@@ -300,7 +300,7 @@ fn describe_exclusion(
             }
         }
         ExclusionReason::NoText => {
-            let error = check_text(cx, offer, &Voice::of(&cx.facts)).err();
+            let error = check_text(cx, offer, &Voice::of(&cx.inputs)).err();
             mismatch(
                 format!("a text for {}", request.channel),
                 error.map_or_else(String::new, |error| error.detail()),
@@ -315,17 +315,17 @@ fn describe_exclusion(
         ),
         ExclusionReason::Address(exclusion) => mismatch(
             format!("an address on {} that is on no blocklist", request.channel),
-            exclusion.detail(cx.facts.playbook),
+            exclusion.detail(cx.inputs.playbook),
         ),
         ExclusionReason::NotYetValid => mismatch(
             format!("from {}", offer.valid.from().map_or_else(String::new, |from| from.to_string())),
-            cx.facts.now.to_string(),
+            cx.inputs.now.to_string(),
         ),
         ExclusionReason::NoLongerValid => mismatch(
             format!("before {}", offer.valid.to().map_or_else(String::new, |to| to.to_string())),
-            cx.facts.now.to_string(),
+            cx.inputs.now.to_string(),
         ),
-        ExclusionReason::Calendar => cx.campaign_against(offer).map_or((None, None), |campaign| {
+        ExclusionReason::Calendar => cx.exclusive_campaign(offer).map_or((None, None), |campaign| {
             mismatch("no exclusive campaign for the customer".into(), format!("{} has it", campaign.id))
         }),
         ExclusionReason::BestHour(until) => mismatch(
@@ -356,14 +356,14 @@ fn describe_exclusion(
             mismatch("not on hold".to_owned(), description)
         }
         ExclusionReason::NotFinite => mismatch(
-            format!("a finite number for {}", cx.facts.playbook.kpi),
+            format!("a finite number for {}", cx.inputs.playbook.kpi),
             format!(
                 "{} divides by zero or overflows",
                 offer.value.as_ref().map_or("the priority", |formula| formula.public_text())
             ),
         ),
         ExclusionReason::NoValue => mismatch(
-            format!("a value above 0 for {}", cx.facts.playbook.kpi),
+            format!("a value above 0 for {}", cx.inputs.playbook.kpi),
             match (&offer.value, value(cx, offer)) {
                 (None, _) => "no value formula".to_owned(),
                 (Some(_), Err(_)) => "a tag of the formula is missing".to_owned(),
@@ -377,7 +377,7 @@ fn describe_exclusion(
 
 /// Describes an exclusion caused by an offer's optional constraints.
 fn describe_extras_exclusion(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     offer: &Offer,
     reason: ExclusionReason,
 ) -> (Option<String>, Option<String>) {
@@ -400,7 +400,7 @@ fn describe_extras_exclusion(
             None => (None, None),
         },
         ExclusionReason::NoTrigger => mismatch("its trigger has occurred".into(), "it has not".into()),
-        ExclusionReason::Expired(ended) => mismatch(format!("before {ended}"), cx.facts.now.to_string()),
+        ExclusionReason::Expired(ended) => mismatch(format!("before {ended}"), cx.inputs.now.to_string()),
         ExclusionReason::Requires(ix) => {
             let id = id_at(&relations.requires, ix);
             mismatch(format!("owns {id}"), format!("{id} is not owned"))
@@ -424,9 +424,9 @@ fn describe_extras_exclusion(
         ExclusionReason::PlaceUnknown => {
             mismatch("context.place with lat and lon".into(), "the request has no location".into())
         }
-        ExclusionReason::OutOfReach { far_m } => {
+        ExclusionReason::OutOfReach { distance_m } => {
             let within_m = extras.place.map_or(0.0, |place| place.within_m);
-            mismatch(format!("within {within_m} m"), format!("{far_m} m away"))
+            mismatch(format!("within {within_m} m"), format!("{distance_m} m away"))
         }
         ExclusionReason::Closed { opens_at } => {
             let opens = opens_at.map_or_else(String::new, |at| format!(", opens {at}"));
@@ -434,8 +434,8 @@ fn describe_extras_exclusion(
         }
         ExclusionReason::UsageUnknown | ExclusionReason::Oversized | ExclusionReason::Undersized => {
             let Some(fit) = &extras.fit else { return (None, None) };
-            let inputs = cx.facts.with_offer(offer);
-            let usage = fit.usage.value(&price_plan::UsageFacts { facts: &inputs, volume: None });
+            let inputs = cx.inputs.with_offer(offer);
+            let usage = fit.usage.value(&price_plan::UsageInputs { inputs: &inputs, volume: None });
             let formula = fit.usage.public_text();
             let plan = extras.price_plan.as_ref().and_then(|plan| price_plan::quote(plan, &inputs).ok());
             let volume = plan.map(|quote| quote.volume).or(fit.volume).unwrap_or(0.0);
@@ -452,7 +452,7 @@ fn describe_extras_exclusion(
         | ExclusionReason::PlanNotFinite
         | ExclusionReason::PlanVolume
         | ExclusionReason::PlanPrice => extras.price_plan.as_ref().map_or((None, None), |plan| {
-            let (needed, actual) = price_plan::refusal_words(plan, reason, &cx.facts.with_offer(offer));
+            let (needed, actual) = price_plan::describe_failure(plan, reason, &cx.inputs.with_offer(offer));
             mismatch(needed, actual)
         }),
         _ => describe_ranking_exclusion(cx, reason),
@@ -460,11 +460,14 @@ fn describe_extras_exclusion(
 }
 
 /// Describes an exclusion caused by competition between offers.
-fn describe_ranking_exclusion(cx: &Case<'_>, reason: ExclusionReason) -> (Option<String>, Option<String>) {
+fn describe_ranking_exclusion(
+    cx: &DecisionContext<'_>,
+    reason: ExclusionReason,
+) -> (Option<String>, Option<String>) {
     let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
     match reason {
         ExclusionReason::Rival(other) => {
-            let id = cx.facts.playbook.offers.get(other).map_or("", |offer| &*offer.id);
+            let id = cx.inputs.playbook.offers.get(other).map_or("", |offer| &*offer.id);
             mismatch(format!("not in one list with {id}"), format!("{id} is in the list"))
         }
         ExclusionReason::ReservePrice(cap) => {
@@ -478,12 +481,12 @@ fn describe_ranking_exclusion(cx: &Case<'_>, reason: ExclusionReason) -> (Option
     }
 }
 
-fn score(cx: &Case<'_>, scored: &ScoredOffer) -> Score {
-    let playbook = cx.facts.playbook;
+fn score(cx: &DecisionContext<'_>, scored: &ScoredOffer) -> Score {
+    let playbook = cx.inputs.playbook;
     let offer = &playbook.offers[scored.ix];
     let mut contributions = Vec::new();
-    let inputs = cx.facts.with_offer(offer);
-    let (model, input) = (cx.model(), cx.seen(scored.ix, &inputs));
+    let inputs = cx.inputs.with_offer(offer);
+    let (model, input) = (cx.model(), cx.model_input(scored.ix, &inputs));
     model.contributions(&input, |term, contribution| {
         let name = match term {
             Term::Tag(tag) => match playbook.tags.get(&tag).filter(|tag| !tag.private) {

@@ -8,7 +8,7 @@
 use crate::decision::Revision;
 use crate::decision::Selection;
 use crate::decision::arbitration::ScoredOffer;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use learning::OfferModel;
 use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;
@@ -44,12 +44,12 @@ pub(crate) enum ExplorationSampler {
 impl ExplorationSampler {
     /// The distribution for `list`, sorted best first, out of `candidate_count` eligible offers.
     pub(crate) fn new(
-        cx: &Case<'_>,
+        cx: &DecisionContext<'_>,
         list: &[ScoredOffer],
         candidate_count: usize,
         share: f64,
     ) -> ExplorationSampler {
-        let by_gap = match cx.learned() {
+        let by_gap = match cx.learned_model() {
             Some(learned) if !list.is_empty() => weigh_gaps(cx, learned.model, list),
             None if cx.explores_all_offers() && (1..candidate_count).contains(&list.len()) => {
                 SmallVec::from_elem(1.0 / list.len() as f64, list.len())
@@ -144,8 +144,13 @@ impl ExplorationSampler {
 }
 
 /// The probability of each position of a list that is not empty.
-fn weigh_gaps(cx: &Case<'_>, model: &OfferModel, list: &[ScoredOffer]) -> SmallVec<[f64; ITEMS_MAX]> {
-    let (best, gap_scale) = (&list[0], GAP_SCALE * (model.outcomes(&cx.facts.request.channel) as f64).sqrt());
+fn weigh_gaps(
+    cx: &DecisionContext<'_>,
+    model: &OfferModel,
+    list: &[ScoredOffer],
+) -> SmallVec<[f64; ITEMS_MAX]> {
+    let (best, gap_scale) =
+        (&list[0], GAP_SCALE * (model.outcomes(&cx.inputs.request.channel) as f64).sqrt());
     let gap = |scored: &ScoredOffer| (best.propensity * (1.0 - scored.priority / best.priority)).max(0.0);
     let with_outcomes = |scored: &ScoredOffer| Some((*scored, model.outcomes_of(scored.ix)?));
     let mean = list.iter().filter_map(|scored| model.outcomes_of(scored.ix)).map(f64::from).sum::<f64>()

@@ -8,7 +8,7 @@ use crate::decision::arbitration::Lead;
 use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
 use crate::decision::localiser::Voice;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::presented::present_again;
 use crate::decision::protection::is_service;
 use crate::decision::{
@@ -39,7 +39,7 @@ pub fn decide_without_turn(
     env: &DecisionEnv,
 ) -> Decision {
     let blank_customer = Customer::new(id);
-    let cx = Case::new(saved.unwrap_or(&blank_customer), playbook, request, env);
+    let cx = DecisionContext::new(saved.unwrap_or(&blank_customer), playbook, request, env);
     let leading = find_presented(&cx);
     let recommendation = leading.as_ref().and_then(|leading| leading.repeated);
     let presented = leading.as_ref().and_then(|leading| leading.presented);
@@ -52,7 +52,7 @@ pub fn decide_without_turn(
         (0..playbook.offers.len()).filter(|ix| is_considered(&playbook.offers[*ix])).collect();
     let may_be_shown = |ix: &usize| {
         let offer = &playbook.offers[*ix];
-        cx.caps_about(offer).next().is_none() && cx.screen(offer).is_ok()
+        cx.matching_caps(offer).next().is_none() && cx.screen(offer).is_ok()
     };
     let shown: Vec<usize> = considered.iter().copied().filter(may_be_shown).collect();
     let lead = leading.as_ref().and_then(|leading| match leading.lead {
@@ -61,7 +61,7 @@ pub fn decide_without_turn(
     });
     let ranking = rank(&cx, &shown, request.limit, lead);
     let repeated = recommendation.filter(|_| ranking.lead.is_some());
-    let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Voice::of(&cx.facts) };
+    let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Voice::of(&cx.inputs) };
     let item = |(position, scored)| {
         let repeated = repeated.filter(|_| position == 0);
         let shown_probability = repeated.map_or(1.0, |recommendation| recommendation.shown_probability);
@@ -71,7 +71,7 @@ pub fn decide_without_turn(
             position,
             repeated.and_then(|recommendation| recommendation.plan.as_ref()),
         );
-        present_again(presented.filter(|_| position == 0), &writer.localiser, &cx.facts, &mut item);
+        present_again(presented.filter(|_| position == 0), &writer.localiser, &cx.inputs, &mut item);
         item
     };
     let list: Vec<_> = ranking.lead.into_iter().chain(ranking.list).collect();
@@ -92,7 +92,7 @@ pub fn decide_without_turn(
             Some(_) => Arm::Control,
             None => repeated.map_or(Arm::Optimised, |recommendation| recommendation.arm),
         },
-        basis: cx.facts.basis,
+        basis: cx.inputs.basis,
         items,
         withheld: if skipped > 0 { vec![withheld] } else { Vec::new() },
         next_free_at: None,
@@ -107,13 +107,13 @@ pub fn decide_without_turn(
 
 /// The current top recommendation, if a fallback may show it. Outbound messages are excluded because no slot can be reserved. New price
 /// plans are excluded because their terms would not be stored, so they could not be accepted.
-fn find_presented<'a>(cx: &Case<'a>) -> Option<LeadingOffer<'a>> {
-    if cx.facts.request.direction == Direction::Outbound {
+fn find_presented<'a>(cx: &DecisionContext<'a>) -> Option<LeadingOffer<'a>> {
+    if cx.inputs.request.direction == Direction::Outbound {
         return None;
     }
     let leading = LeadingOffer::new(cx, &recommendation_key(cx));
     let recommendation = leading.repeated?;
-    let offer = cx.facts.playbook.offer(&recommendation.offer)?;
+    let offer = cx.inputs.playbook.offer(&recommendation.offer)?;
     (recommendation.plan.is_some() || offer.price_plan().is_none()).then_some(leading)
 }
 

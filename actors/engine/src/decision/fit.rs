@@ -1,7 +1,7 @@
 //! Checks that an offer's volume matches the customer's usage.
 
 use crate::decision::context::DecisionInputs;
-use crate::decision::price_plan::UsageFacts;
+use crate::decision::price_plan::UsageInputs;
 use crate::decision::reason::ExclusionReason;
 use playbook::extras::Fit;
 
@@ -14,7 +14,7 @@ pub fn check(
     plan_volume: Option<f64>,
     inputs: &DecisionInputs<'_>,
 ) -> Result<(), ExclusionReason> {
-    let Some(usage) = fit.usage.value(&UsageFacts { facts: inputs, volume: None }) else {
+    let Some(usage) = fit.usage.value(&UsageInputs { inputs, volume: None }) else {
         return Err(ExclusionReason::UsageUnknown);
     };
     let Some(volume) = plan_volume.or(fit.volume) else { return Ok(()) };

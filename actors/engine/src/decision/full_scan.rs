@@ -6,7 +6,7 @@ use crate::decision::arbitration::{
     Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, sample_candidate, score,
 };
 use crate::decision::incremental::rescore_by_effect;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::{PropensityModel, Term};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
@@ -20,15 +20,15 @@ use playbook::base::sort::SharedSort;
 pub struct FullScan;
 
 impl Ranker for FullScan {
-    fn select(&mut self, cx: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
+    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
         let screened = screen_all(cx);
         let ranking = rank(cx, &screened.survivors, ITEMS_MAX, lead);
         let mut withheld = Withholding::default();
         for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored) {
-            withheld.note(cx, &cx.facts.playbook.offers[*ix], *reason, 1);
+            withheld.note(cx, &cx.inputs.playbook.offers[*ix], *reason, 1);
         }
         for (candidate, reason) in ranking.unlisted.iter().filter(|(_, reason)| reason.is_reported()) {
-            withheld.note(cx, &cx.facts.playbook.offers[candidate.ix], *reason, 1);
+            withheld.note(cx, &cx.inputs.playbook.offers[candidate.ix], *reason, 1);
         }
         let Ranking { lead, list, candidate_count, sampled_ix, .. } = ranking;
         Selection {
@@ -41,10 +41,15 @@ impl Ranker for FullScan {
         }
     }
 
-    fn contributions(&self, cx: &Case<'_>, offer_ix: usize, mut visit: impl FnMut(TagNumber, f64)) {
-        let playbook = cx.facts.playbook;
-        let inputs = cx.facts.with_offer(&playbook.offers[offer_ix]);
-        cx.model().contributions(&cx.seen(offer_ix, &inputs), |term, contribution| {
+    fn contributions(
+        &self,
+        cx: &DecisionContext<'_>,
+        offer_ix: usize,
+        mut visit: impl FnMut(TagNumber, f64),
+    ) {
+        let playbook = cx.inputs.playbook;
+        let inputs = cx.inputs.with_offer(&playbook.offers[offer_ix]);
+        cx.model().contributions(&cx.model_input(offer_ix, &inputs), |term, contribution| {
             if let Term::Tag(tag) = term {
                 visit(tag, contribution);
             }
@@ -59,9 +64,9 @@ pub(crate) struct ScreenedOffers {
     pub dropped: Vec<(usize, ExclusionReason)>,
 }
 
-pub(crate) fn screen_all(cx: &Case<'_>) -> ScreenedOffers {
+pub(crate) fn screen_all(cx: &DecisionContext<'_>) -> ScreenedOffers {
     let mut screened = ScreenedOffers { survivors: Vec::new(), held_out: Vec::new(), dropped: Vec::new() };
-    for (ix, offer) in cx.facts.playbook.offers.iter().enumerate() {
+    for (ix, offer) in cx.inputs.playbook.offers.iter().enumerate() {
         match cx.screen(offer) {
             Ok(()) => screened.survivors.push(ix),
             Err(reason) => {
@@ -76,14 +81,19 @@ pub(crate) fn screen_all(cx: &Case<'_>) -> ScreenedOffers {
 }
 
 /// Scores the `survivors` and lists the best `limit`, including the lead.
-pub(crate) fn rank(cx: &Case<'_>, survivors: &[usize], limit: usize, lead: Option<Lead<'_>>) -> Ranking {
+pub(crate) fn rank(
+    cx: &DecisionContext<'_>,
+    survivors: &[usize],
+    limit: usize,
+    lead: Option<Lead<'_>>,
+) -> Ranking {
     let weights = active_weights(cx);
     let mut scored = Vec::with_capacity(survivors.len());
     let mut unscored = Vec::new();
     for ix in survivors {
-        let offer = &cx.facts.playbook.offers[*ix];
-        let inputs = cx.facts.with_offer(offer);
-        let propensity = cx.base_tier().propensity(&cx.seen(*ix, &inputs));
+        let offer = &cx.inputs.playbook.offers[*ix];
+        let inputs = cx.inputs.with_offer(offer);
+        let propensity = cx.base_tier().propensity(&cx.model_input(*ix, &inputs));
         match score(cx, *ix, propensity, &weights) {
             Ok(candidate) => scored.push(candidate),
             Err(reason) => unscored.push((*ix, reason)),
@@ -92,12 +102,12 @@ pub(crate) fn rank(cx: &Case<'_>, survivors: &[usize], limit: usize, lead: Optio
     let candidate_count = scored.len();
     let sampled_ix = sample_candidate(cx, candidate_count).map(|position| scored[position].ix);
     scored.shared_sort_by(|a, b| by_priority(cx, a, b));
-    let model_score = |candidate: &ScoredOffer| match cx.learned() {
+    let model_score = |candidate: &ScoredOffer| match cx.learned_model() {
         Some(model) => {
-            let inputs = cx.facts.with_offer(&cx.facts.playbook.offers[candidate.ix]);
+            let inputs = cx.inputs.with_offer(&cx.inputs.playbook.offers[candidate.ix]);
             rescore_by_effect(
                 cx,
-                candidate.with_propensity(model.propensity(&cx.seen(candidate.ix, &inputs))),
+                candidate.with_propensity(model.propensity(&cx.model_input(candidate.ix, &inputs))),
             )
         }
         None => rescore_by_effect(cx, *candidate),
@@ -106,7 +116,7 @@ pub(crate) fn rank(cx: &Case<'_>, survivors: &[usize], limit: usize, lead: Optio
 }
 
 /// For a control group: the offer the customer would have got.
-fn counterfactual_offer(cx: &Case<'_>, screened: &ScreenedOffers) -> Option<usize> {
+fn counterfactual_offer(cx: &DecisionContext<'_>, screened: &ScreenedOffers) -> Option<usize> {
     if screened.held_out.is_empty() {
         return None;
     }

@@ -3,7 +3,7 @@
 use crate::customer::Customer;
 use crate::decision::Basis;
 use crate::decision::context::DecisionInputs;
-use crate::decision::preflight::rules_let_through;
+use crate::decision::preflight::passes_offer_rules;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
@@ -65,7 +65,7 @@ impl Impact {
             let request = &self.request;
             let inputs = DecisionInputs { customer, playbook, request, basis: Basis::Full, now, offer: None };
             let offer = playbook.offer(id).filter(|offer| offer.valid.to().is_none_or(|end| now < end));
-            offer.is_some_and(|offer| rules_let_through(offer, &inputs.with_offer(offer)))
+            offer.is_some_and(|offer| passes_offer_rules(offer, &inputs.with_offer(offer)))
         };
         for impact in &mut self.offers {
             let (eligible_before, eligible_after) =

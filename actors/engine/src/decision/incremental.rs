@@ -8,7 +8,7 @@
 use crate::decision::arbitration::{Lead, ScoredOffer};
 use crate::decision::central::{self, Steering};
 use crate::decision::holdout::MarketingAction;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::trial::Trial;
@@ -33,9 +33,9 @@ pub(super) struct SteeredChoice {
 }
 
 /// The expected incremental value of an offer less the cost of the contact; `None`: it is ranked by propensity and value.
-pub(crate) fn effect(cx: &Case<'_>, scored: &ScoredOffer) -> Option<f64> {
+pub(crate) fn effect(cx: &DecisionContext<'_>, scored: &ScoredOffer) -> Option<f64> {
     let (rules, matching) = cx.effect_rules()?;
-    let (playbook, request) = (cx.facts.playbook, cx.facts.request);
+    let (playbook, request) = (cx.inputs.playbook, cx.inputs.request);
     let offer = non_exempt_offer(cx, scored)?;
     let gross =
         rules.effect(matching, [&offer.group, &offer.family, &offer.id], scored.propensity * scored.value);
@@ -44,7 +44,7 @@ pub(crate) fn effect(cx: &Case<'_>, scored: &ScoredOffer) -> Option<f64> {
 
 /// Recomputes the priority with the effect, if there is one, instead of propensity times value.
 #[inline]
-pub(crate) fn rescore_by_effect(cx: &Case<'_>, scored: ScoredOffer) -> ScoredOffer {
+pub(crate) fn rescore_by_effect(cx: &DecisionContext<'_>, scored: ScoredOffer) -> ScoredOffer {
     match effect(cx, &scored) {
         Some(effect) => ScoredOffer { priority: effect * scored.context_weight * scored.lever, ..scored },
         None => scored,
@@ -52,13 +52,13 @@ pub(crate) fn rescore_by_effect(cx: &Case<'_>, scored: ScoredOffer) -> ScoredOff
 }
 
 /// Whether the offer's expected effect is zero or negative.
-pub(crate) fn is_harmful(cx: &Case<'_>, scored: &ScoredOffer) -> bool {
+pub(crate) fn is_harmful(cx: &DecisionContext<'_>, scored: &ScoredOffer) -> bool {
     effect(cx, scored).is_some_and(|effect| effect <= 0.0)
 }
 
 /// Builds the list, then removes the offers that the policy or the objective withholds.
 pub(super) fn choose_and_steer(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     leading: &LeadingOffer<'_>,
     selection: &mut Selection,
     env: &DecisionEnv,
@@ -66,7 +66,7 @@ pub(super) fn choose_and_steer(
 ) -> SteeredChoice {
     let policy_steering = central::steer(cx, selection, env);
     let mut choice = explore_or_choose(cx, leading, selection, env, ranker);
-    if cx.facts.playbook.objective.window_ms().is_none() {
+    if cx.inputs.playbook.objective.window_ms().is_none() {
         choice.apply_steering(policy_steering.unwrap_or(Steering::Send(1.0)), &mut selection.withheld);
         return SteeredChoice {
             choice,
@@ -105,13 +105,13 @@ pub(super) fn choose_and_steer(
 
 /// Whether the first offer is presented; `None`: it is exempt.
 fn steering(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     leading: &LeadingOffer<'_>,
     selection: &Selection,
     first: &ScoredOffer,
 ) -> Option<Steering> {
     // Showing the top recommendation again is exempt, but sending it again is another contact.
-    let is_resent = cx.facts.request.direction == Direction::Outbound
+    let is_resent = cx.inputs.request.direction == Direction::Outbound
         && leading.repeated.is_some()
         && leading.pinned.is_none();
     let best = match &selection.lead {
@@ -122,7 +122,7 @@ fn steering(
         return steering_of_revision_0(cx, best);
     }
     let (probability, reason) = match (is_harmful(cx, first), is_harmful(cx, best)) {
-        (false, _) => (1.0 - inversion_share(cx), ExclusionReason::SilenceTried),
+        (false, _) => (1.0 - inversion_share(cx), ExclusionReason::SilenceExplored),
         (true, false) => (EXPLORED_SHARE, ExclusionReason::NegativeEffect),
         (true, true) => (inversion_share(cx), ExclusionReason::NegativeEffect),
     };
@@ -133,15 +133,16 @@ fn steering(
 }
 
 /// For replays: one sample for all offers, from which control groups were deducted.
-fn steering_of_revision_0(cx: &Case<'_>, best: &ScoredOffer) -> Option<Steering> {
-    let marketing = MarketingAction::from_offer(non_exempt_offer(cx, best)?, cx.facts.playbook, cx.facts.now);
+fn steering_of_revision_0(cx: &DecisionContext<'_>, best: &ScoredOffer) -> Option<Steering> {
+    let marketing =
+        MarketingAction::from_offer(non_exempt_offer(cx, best)?, cx.inputs.playbook, cx.inputs.now);
     let share = inversion_share(cx);
     let withheld = (share - (1.0 - marketing.treated_share())).max(0.0);
     Some(match is_harmful(cx, best) {
         true if is_sampled(cx, None, share) => Steering::Send(share),
         true => Steering::Silent(ExclusionReason::NegativeEffect, share),
         false if is_sampled(cx, None, withheld) => {
-            Steering::Silent(ExclusionReason::SilenceTried, 1.0 - withheld)
+            Steering::Silent(ExclusionReason::SilenceExplored, 1.0 - withheld)
         }
         false => Steering::Send(1.0 - withheld),
     })
@@ -149,12 +150,12 @@ fn steering_of_revision_0(cx: &Case<'_>, best: &ScoredOffer) -> Option<Steering>
 
 /// Tries one of the offers that `kind: nothing` outranks, as if it were harmful.
 fn explore_below_silence(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     selection: &Selection,
     choice: &mut Choice,
     ranker: &mut impl Ranker,
 ) -> Option<Trial> {
-    let offer = &cx.facts.playbook.offers[selection.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
+    let offer = &cx.inputs.playbook.offers[selection.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
     let scored = ranker.select(cx, Some(Lead::Chosen(&offer.id))).lead?;
     let probability = inversion_share(cx);
     let is_treated = is_sampled(cx, Some(non_exempt_offer(cx, &scored)?), probability);
@@ -168,28 +169,28 @@ fn explore_below_silence(
 }
 
 /// Whether the customer is in a sample of this share, in the current period.
-fn is_sampled(cx: &Case<'_>, offer: Option<&Offer>, share: f64) -> bool {
-    let Some(window_ms) = cx.facts.playbook.objective.window_ms() else { return false };
-    let customer = cx.facts.customer.id();
-    let period = arms::period(customer, window_ms, cx.facts.now);
+fn is_sampled(cx: &DecisionContext<'_>, offer: Option<&Offer>, share: f64) -> bool {
+    let Some(window_ms) = cx.inputs.playbook.objective.window_ms() else { return false };
+    let customer = cx.inputs.customer.id();
+    let period = arms::period(customer, window_ms, cx.inputs.now);
     match offer {
         Some(offer) => arms::is_contrary(&format!("{customer}/{period}/{}", offer.id), share),
         None => arms::is_contrary(&format!("{customer}/{period}"), share),
     }
 }
 
-fn inversion_share(cx: &Case<'_>) -> f64 {
-    cx.facts.playbook.explore.steady / 2.0
+fn inversion_share(cx: &DecisionContext<'_>) -> f64 {
+    cx.inputs.playbook.explore.steady / 2.0
 }
 
-fn has_useful_runner_up(cx: &Case<'_>, choice: &Choice) -> bool {
-    cx.facts.request.direction == Direction::Inbound
+fn has_useful_runner_up(cx: &DecisionContext<'_>, choice: &Choice) -> bool {
+    cx.inputs.request.direction == Direction::Inbound
         && cx.revision >= Revision::R1
         && choice.list[1..].iter().any(|listed| !is_harmful(cx, &listed.scored))
 }
 
 /// Removes the marketing offers from a selection.
-fn withhold_marketing(cx: &Case<'_>, selection: &mut Selection, reason: ExclusionReason) {
+fn withhold_marketing(cx: &DecisionContext<'_>, selection: &mut Selection, reason: ExclusionReason) {
     let len_before = selection.list.len() + usize::from(selection.lead.take().is_some());
     selection.list.retain(|scored| non_exempt_offer(cx, scored).is_none());
     // Count at least one, since the withheld offer may have been explored from outside the list.
@@ -198,9 +199,9 @@ fn withhold_marketing(cx: &Case<'_>, selection: &mut Selection, reason: Exclusio
 }
 
 /// The offer, unless it is exempt from the objective.
-fn non_exempt_offer<'a>(cx: &Case<'a>, scored: &ScoredOffer) -> Option<&'a Offer> {
-    let offer = &cx.facts.playbook.offers[scored.ix];
-    (is_marketing(offer) && !cx.facts.customer.journeys.offers(&offer.id)).then_some(offer)
+fn non_exempt_offer<'a>(cx: &DecisionContext<'a>, scored: &ScoredOffer) -> Option<&'a Offer> {
+    let offer = &cx.inputs.playbook.offers[scored.ix];
+    (is_marketing(offer) && !cx.inputs.customer.journeys.offers(&offer.id)).then_some(offer)
 }
 
 pub(super) fn is_marketing(offer: &Offer) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::customer::plans::PlanTerms;
 use crate::decision::localiser::Voice;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::result::Item;
 use crate::decision::{ListedOffer, Ranker, incremental, price_plan, script};
 use playbook::base::decision_request::Direction;
@@ -10,7 +10,7 @@ use playbook::base::value::Name;
 use std::sync::LazyLock;
 
 pub(crate) struct ItemWriter<'a, 'b, W> {
-    pub(crate) cx: &'a Case<'b>,
+    pub(crate) cx: &'a DecisionContext<'b>,
     pub(crate) ranker: &'a W,
     pub(crate) localiser: Voice<'a>,
 }
@@ -23,10 +23,10 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
         presented_terms: Option<&PlanTerms>,
     ) -> Item {
         let ItemWriter { cx, ranker, localiser } = self;
-        let offer = &cx.facts.playbook.offers[listed.scored.ix];
-        let request = cx.facts.request;
+        let offer = &cx.inputs.playbook.offers[listed.scored.ix];
+        let request = cx.inputs.request;
         let reasons = script::reasons(cx, listed.scored.ix, *ranker, localiser);
-        let new_terms = || price_plan::terms(offer, &cx.facts.with_offer(offer), cx.decision_id());
+        let new_terms = || price_plan::terms(offer, &cx.inputs.with_offer(offer), cx.decision_id());
         let plan = presented_terms.cloned().or_else(new_terms);
         let rendered = script::content(cx, offer, plan.as_ref(), localiser);
         Item {

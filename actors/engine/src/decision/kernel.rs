@@ -13,7 +13,7 @@ mod sums;
 mod best;
 
 use crate::decision::arbitration::{Lead, ScoredOffer, sample_candidate};
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
 use crate::decision::{Ranker, Selection};
@@ -142,8 +142,8 @@ impl Drop for Kernel {
 }
 
 impl Ranker for Kernel {
-    fn select(&mut self, cx: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
-        let index = &cx.facts.playbook.index;
+    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+        let index = &cx.inputs.playbook.index;
         let scratch = &mut self.scratch;
         let mut withheld = Withholding::default();
         tag_scan::scan_tags(cx, index, scratch);
@@ -181,16 +181,21 @@ impl Ranker for Kernel {
         }
     }
 
-    fn contributions(&self, cx: &Case<'_>, offer_ix: usize, mut visit: impl FnMut(TagNumber, f64)) {
-        let index = &cx.facts.playbook.index;
+    fn contributions(
+        &self,
+        cx: &DecisionContext<'_>,
+        offer_ix: usize,
+        mut visit: impl FnMut(TagNumber, f64),
+    ) {
+        let index = &cx.inputs.playbook.index;
         for (feature, weight) in index.affinity.exact_row(offer_ix as u32) {
             let strength = self.scratch.strengths[feature as usize];
             if strength != 0.0 {
                 visit(index.affinity.features[feature as usize].tag, weight * strength);
             }
         }
-        if let Some(learned) = cx.learned() {
-            learned.model.contributions(offer_ix, learned.held, visit);
+        if let Some(learned) = cx.learned_model() {
+            learned.model.contributions(offer_ix, learned.features, visit);
         }
     }
 }

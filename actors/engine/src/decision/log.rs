@@ -10,8 +10,8 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{CapSummary, ContactSummary};
 use crate::decision::blocklists::AddressCheck;
 use crate::decision::explanation::{Explanation, explain};
-use crate::decision::offer_checks::Case;
-use crate::decision::open_experiment::stopped;
+use crate::decision::offer_checks::DecisionContext;
+use crate::decision::open_experiment::stopped_marker;
 use crate::decision::result::Lineage;
 use crate::decision::totals::{UnitsLeft, is_total};
 use crate::decision::trial::Trial;
@@ -181,7 +181,7 @@ impl LoggedDecision {
             && self.decision.playbook == playbook.id
             && playbook.holdouts.iter().any(|holdout| is_in(holdout, id.as_str()))
         {
-            units_left.extend(playbook.experiments.iter().map(stopped));
+            units_left.extend(playbook.experiments.iter().map(stopped_marker));
         }
         let env = DecisionEnv {
             now: self.decision.at,
@@ -228,8 +228,8 @@ fn is_same_choice(decision: &Decision, other: &Decision) -> bool {
 }
 
 /// Summarises the values that a decision derived from the contact history, if the history is too long to log.
-pub(crate) fn contact_summary(cx: &Case<'_>, lineage: Option<&Lineage>) -> Option<ContactSummary> {
-    let contacts = &cx.facts.customer.contacts;
+pub(crate) fn contact_summary(cx: &DecisionContext<'_>, lineage: Option<&Lineage>) -> Option<ContactSummary> {
+    let contacts = &cx.inputs.customer.contacts;
     if contacts.len() <= CONTACTS_LOGGED_MAX {
         return None;
     }

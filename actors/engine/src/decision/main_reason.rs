@@ -44,7 +44,7 @@ const REASONS: [ExclusionReason; 49] = [
     ExclusionReason::ComponentOwned(0),
     ExclusionReason::InOwnedBundle(0),
     ExclusionReason::PlaceUnknown,
-    ExclusionReason::OutOfReach { far_m: 0 },
+    ExclusionReason::OutOfReach { distance_m: 0 },
     ExclusionReason::Closed { opens_at: None },
     ExclusionReason::Rule(Layer::Suitable),
     ExclusionReason::PlanNotFinite,
@@ -66,7 +66,7 @@ const REASONS: [ExclusionReason; 49] = [
     ExclusionReason::BestHour(Timestamp::MIN),
     ExclusionReason::BetterLater,
     ExclusionReason::NegativeEffect,
-    ExclusionReason::SilenceTried,
+    ExclusionReason::SilenceExplored,
 ];
 
 /// The reason reported for a customer who gets nothing. Offers outside the request are ignored.
@@ -76,7 +76,7 @@ pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
         stages.map(|(stage, code)| (code, stage)).collect()
     });
     let requested =
-        withheld.iter().filter(|exclusion| *exclusion.code != *ExclusionReason::NotAskedFor.code().1);
+        withheld.iter().filter(|exclusion| *exclusion.code != *ExclusionReason::NotRequested.code().1);
     let stage = |exclusion: &Withheld| STAGES.get(&*exclusion.code).copied().unwrap_or(DecisionStage::Top);
     match requested
         .max_by_key(|exclusion| (stage(exclusion), exclusion.offers))

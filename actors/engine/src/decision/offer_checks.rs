@@ -16,8 +16,8 @@ use crate::decision::holdout::{MarketingAction, withholding_run};
 use crate::decision::holds::offer_hold_attributes;
 use crate::decision::localiser::Voice;
 use crate::decision::off_limits::off_limits_until;
-use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
-use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
+use crate::decision::propensity::{AffinityModel, LearnedModel, PropensityInput, TopTier};
+use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
 use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, total_use, units_of};
@@ -43,37 +43,37 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 /// The context of one decision: its rule inputs, and precomputed state shared by all offers.
-pub struct Case<'a> {
-    /// The facts, without an offer at hand.
-    pub facts: DecisionInputs<'a>,
+pub struct DecisionContext<'a> {
+    /// The rule inputs, with no offer set.
+    pub inputs: DecisionInputs<'a>,
     /// When a contact reserved now may be sent.
     pub sending: SendingSpan,
-    /// The customer's control group for everything but service.
+    /// The customer's universal holdout, which withholds everything but service messages.
     pub holdout: Option<&'a Holdout>,
     /// The requesting campaign run, if the customer is in its own control group.
     pub withholding_run: Option<&'a Name>,
     /// Whether the customer is in any control group.
     is_in_control: bool,
     /// The experiment the customer takes part in.
-    pub dealt: Option<AssignedArm<'a>>,
-    /// The phase whose totals that experiment spends.
+    pub assignment: Option<AssignedArm<'a>>,
+    /// The phase whose budget and contact limit the experiment uses.
     budget_phase: u32,
     /// Pinned offers, newest first.
     pub pins: Vec<&'a Override>,
     blocks: Vec<&'a Override>,
-    /// `None`: no hold concerns this request.
+    /// `None` if no hold applies to this request.
     holds: Option<Arc<Holds>>,
-    /// The offers that holds name one by one.
+    /// The offers that holds stop individually.
     held_offers: Vec<&'a Name>,
     exclusive: Vec<&'a CalendarEntry>,
-    /// Until when another campaign's contact keeps our marketing away.
+    /// The time until which another campaign's contact suspends our marketing.
     pub off_limits: Option<Timestamp>,
     pauses: Vec<&'a Pause>,
-    /// Caps that bind this decision, and how far each is used.
+    /// The caps that apply to this decision, with their usage.
     pub caps: Vec<(&'a Cap, CapUse)>,
     /// Whether the customer has room for another contact.
     has_contact_room: bool,
-    /// The units that a contact takes of each total that binds.
+    /// The units that a contact consumes of each applicable global cap.
     units: Vec<(&'a Cap, Vec<Unit>)>,
     quiet: Vec<(&'a QuietHours, Timestamp)>,
     zone: TimeZone,
@@ -82,34 +82,34 @@ pub struct Case<'a> {
     address: Option<AddressCheck>,
     priors: Arc<PriorTable>,
     /// The customer's active features for the learned model.
-    held_answers: CustomerFeatures,
+    features: CustomerFeatures,
     /// The rules of the incremental model that this customer meets.
     matching_rules: u128,
     decision_id: String,
     /// Tags whose lawful basis does not apply.
-    barred: Vec<TagNumber>,
-    /// Whether use cases are taken as if they had reached everybody.
-    lets_all_in: bool,
+    tags_without_basis: Vec<TagNumber>,
+    /// Whether to treat every use case as fully rolled out.
+    assumes_full_rollout: bool,
     pub(crate) revision: Revision,
 }
 
-impl<'a> Case<'a> {
-    /// Works out what is the same for all offers.
+impl<'a> DecisionContext<'a> {
+    /// Precomputes the state that all offers share.
     pub fn new(
         customer: &'a Customer,
         playbook: &'a Playbook,
         request: &'a DecisionRequest,
-        moment: &DecisionEnv,
-    ) -> Case<'a> {
-        let now = moment.now;
+        env: &DecisionEnv,
+    ) -> DecisionContext<'a> {
+        let now = env.now;
         let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
         {
             true => Basis::Full,
             false => Basis::ContextOnly,
         };
-        let facts = DecisionInputs { customer, playbook, request, basis, now, offer: None };
+        let inputs = DecisionInputs { customer, playbook, request, basis, now, offer: None };
         let outbound = request.direction == Direction::Outbound;
-        // What is shown is shown now; what is sent may be sent until it expires.
+        // An inbound offer is shown immediately; an outbound contact may be sent until it expires.
         let sending =
             SendingSpan { from: now, until: now.plus_ms(if outbound { CONTACT_LIVES_MS } else { 1 }) };
         let zone = customer.zone(playbook, now);
@@ -119,16 +119,16 @@ impl<'a> Case<'a> {
             zone: &zone,
             vocabulary: &playbook.vocabulary,
         };
-        let binding = |cap: &&Cap| outbound || cap.counts != CountedContacts::Reserved;
-        let binding: Vec<&Cap> = playbook.caps.iter().filter(binding).collect();
-        let totals = binding.iter().filter(|cap| is_total(cap));
+        let applies = |cap: &&Cap| outbound || cap.counts != CountedContacts::Reserved;
+        let applicable: Vec<&Cap> = playbook.caps.iter().filter(applies).collect();
+        let totals = applicable.iter().filter(|cap| is_total(cap));
         let units: Vec<(&Cap, Vec<Unit>)> =
             totals.map(|cap| (*cap, units_of(cap, customer, sending, &playbook.tenant.zone))).collect();
-        let use_of = |cap: &Cap| match units.iter().find(|(total, _)| std::ptr::eq(*total, cap)) {
-            Some((_, units)) => total_use(cap, units, &moment.units_left),
+        let usage_of = |cap: &Cap| match units.iter().find(|(total, _)| std::ptr::eq(*total, cap)) {
+            Some((_, units)) => total_use(cap, units, &env.units_left),
             None => cap_use(cap, &customer.contacts, slot),
         };
-        let caps = binding.iter().map(|cap| (*cap, use_of(cap))).collect();
+        let caps = applicable.iter().map(|cap| (*cap, usage_of(cap))).collect();
         let withholding_run = withholding_run(request, customer.id());
         // A run's control group gets nothing, so it is not deferred, which would charge the budget.
         let quiet = playbook
@@ -137,13 +137,14 @@ impl<'a> Case<'a> {
             .filter(|_| outbound && withholding_run.is_none())
             .filter_map(|hours| Some((hours, quiet_until(hours, now, &zone)?)))
             .collect();
-        let known = DecisionInputs { basis: Basis::Full, ..facts };
+        let with_tags = DecisionInputs { basis: Basis::Full, ..inputs };
         let holdout = held_out(&playbook.holdouts, customer.id());
-        let by_hand = |action| customer.overrides.in_effect(now).filter(move |one| one.action == action);
-        let mut pins: Vec<&Override> = by_hand(OverrideAction::Pin).collect();
+        let overrides =
+            |action| customer.overrides.in_effect(now).filter(move |candidate| candidate.action == action);
+        let mut pins: Vec<&Override> = overrides(OverrideAction::Pin).collect();
         pins.shared_sort_by_key(|pin| std::cmp::Reverse(pin.at));
-        let blocks = by_hand(OverrideAction::Block).collect();
-        let holds = Some(&moment.holds).filter(|holds| outbound && !holds.is_empty());
+        let blocks = overrides(OverrideAction::Block).collect();
+        let holds = Some(&env.holds).filter(|holds| outbound && !holds.is_empty());
         let holds = holds.map(|holds| match request.delivery.leaves() {
             true => Arc::new(holds.blocking_selection()),
             false => Arc::clone(holds),
@@ -157,89 +158,97 @@ impl<'a> Case<'a> {
             (has_source && customer.address(&request.channel, playbook, now).is_none())
                 .then_some(AddressCheck::Missing)
         };
-        let dealt = open_experiment::assign(&facts, &moment.units_left);
-        let case = Case {
-            address: moment.address.clone().filter(|_| outbound).or_else(lacks_address),
-            facts,
+        let assignment = open_experiment::assign(&inputs, &env.units_left);
+        let cx = DecisionContext {
+            address: env.address.clone().filter(|_| outbound).or_else(lacks_address),
+            inputs,
             sending,
             withholding_run,
             holdout,
-            dealt,
-            budget_phase: dealt
-                .map_or(1, |dealt| open_experiment::budget_phase(dealt.experiment, &moment.units_left)),
-            is_in_control: playbook.holdouts.iter().any(|one| is_in(one, customer.id())),
+            assignment,
+            budget_phase: assignment.map_or(1, |assignment| {
+                open_experiment::budget_phase(assignment.experiment, &env.units_left)
+            }),
+            is_in_control: playbook.holdouts.iter().any(|group| is_in(group, customer.id())),
             pins,
             blocks,
             holds,
             held_offers,
-            exclusive: exclusive_campaigns(playbook, &facts, now),
+            exclusive: exclusive_campaigns(playbook, &inputs, now),
             off_limits: outbound.then(|| off_limits_until(playbook, &customer.contacts, now)).flatten(),
-            pauses: pauses_on(playbook, &known).collect(),
+            pauses: active_pauses(playbook, &with_tags).collect(),
             caps,
-            has_contact_room: !moment.units_left.iter().any(|told| *told.name == *CONTACT_CAPACITY),
+            has_contact_room: !env.units_left.iter().any(|total| *total.name == *CONTACT_CAPACITY),
             units,
             quiet,
             consents: RefCell::default(),
-            held_answers: moment.priors.model().map_or_else(CustomerFeatures::default, |model| {
-                model.held(&request.channel, |tag| facts.training_tag(tag))
+            features: env.priors.model().map_or_else(CustomerFeatures::default, |model| {
+                model.held(&request.channel, |tag| inputs.training_tag(tag))
             }),
-            matching_rules: moment.priors.effects().map_or(0, |model| {
-                rules_for(model, basis).matching(&request.channel, &|tag| facts.training_tag(tag))
+            matching_rules: env.priors.effects().map_or(0, |model| {
+                rules_for(model, basis).matching(&request.channel, &|tag| inputs.training_tag(tag))
             }),
-            priors: Arc::clone(&moment.priors),
-            decision_id: moment.decision_id.clone(),
-            barred: customer.tags_without_basis(playbook, now),
+            priors: Arc::clone(&env.priors),
+            decision_id: env.decision_id.clone(),
+            tags_without_basis: customer.tags_without_basis(playbook, now),
             zone,
-            lets_all_in: false,
-            revision: moment.revision,
+            assumes_full_rollout: false,
+            revision: env.revision,
         };
-        // Nor is a holdout that covers all offers of the run.
-        let is_held_out = request.run.is_some() && !case.quiet.is_empty() && case.holds_out_all();
-        if is_held_out && case.revision >= Revision::R1 { case.undeferred() } else { case }
+        // A customer whose holdouts cover all offers of the run is not deferred either.
+        let is_held_out = request.run.is_some() && !cx.quiet.is_empty() && cx.holds_out_all();
+        if is_held_out && cx.revision >= Revision::R1 { cx.without_deferral() } else { cx }
     }
 
-    /// The same case, without the quiet hours that would only defer a campaign run's message.
+    /// Drops the quiet hours that would only defer a campaign run's message.
     #[must_use]
-    pub(crate) fn undeferred(mut self) -> Self {
-        if self.facts.request.run.is_some() {
+    pub(crate) fn without_deferral(mut self) -> Self {
+        if self.inputs.request.run.is_some() {
             self.quiet.retain(|(hours, _)| hours.on_hit != OnQuiet::Defer);
         }
         self
     }
 
     fn holds_out_all(&self) -> bool {
-        let is_requested = |offer: &&Offer| self.passes_choice(offer).is_ok() && self.valid(offer).is_ok();
+        let is_requested =
+            |offer: &&Offer| self.passes_request_filter(offer).is_ok() && self.passes_validity(offer).is_ok();
         self.is_in_control
-            && self.facts.playbook.offers.iter().filter(is_requested).all(|offer| self.held_out(offer))
+            && self.inputs.playbook.offers.iter().filter(is_requested).all(|offer| self.is_held_out(offer))
     }
 
-    /// The same case, if every use case had reached everybody already.
+    /// Treats every use case as fully rolled out.
     #[must_use]
-    pub fn rolled_out(self) -> Self {
-        Case { lets_all_in: true, ..self }
+    pub fn with_full_rollout(self) -> Self {
+        DecisionContext { assumes_full_rollout: true, ..self }
     }
 
-    /// The same case, if the customer were in no control group and no arm.
+    /// Treats the customer as being in no control group and no experiment arm.
     #[must_use]
-    pub(crate) fn unassigned(self) -> Self {
-        Case { holdout: None, withholding_run: None, is_in_control: false, dealt: None, ..self }
+    pub(crate) fn without_assignments(self) -> Self {
+        DecisionContext {
+            holdout: None,
+            withholding_run: None,
+            is_in_control: false,
+            assignment: None,
+            ..self
+        }
     }
 
-    /// The same case, if these purposes were consented to.
-    pub(crate) fn consenting_to(self, purposes: impl Iterator<Item = &'a str>) -> Self {
+    /// Treats the customer as having consented to these purposes.
+    pub(crate) fn with_consent_to(self, purposes: impl Iterator<Item = &'a str>) -> Self {
         self.consents.borrow_mut().extend(purposes.map(|purpose| (purpose, true)));
         self
     }
 
     /// The unmet lawful basis of a tag that the rule reads.
-    pub fn barred_in(&self, rule: Option<&Rule>) -> Option<&'a LawfulBasis> {
-        let barred = rule?.reads_tags().find(|tag| self.is_barred(*tag))?;
-        self.facts.playbook.tags.get(&barred)?.basis.as_deref()
+    pub fn unmet_basis(&self, rule: Option<&Rule>) -> Option<&'a LawfulBasis> {
+        let blocked_tag = rule?.reads_tags().find(|tag| self.lacks_lawful_basis(*tag))?;
+        self.inputs.playbook.tags.get(&blocked_tag)?.basis.as_deref()
     }
 
     /// Whether a tag's lawful basis is unmet, so that it counts as missing.
-    pub fn is_barred(&self, tag: TagNumber) -> bool {
-        !self.barred.is_empty() && self.barred.contains(&tag)
+    pub fn lacks_lawful_basis(&self, tag: TagNumber) -> bool {
+        !self.tags_without_basis.is_empty() && self.tags_without_basis.contains(&tag)
     }
 
     pub fn decision_id(&self) -> &str {
@@ -248,25 +257,25 @@ impl<'a> Case<'a> {
 
     /// The model that produces the reported propensities.
     pub fn model(&self) -> TopTier<'_> {
-        self.learned().map_or_else(|| TopTier::First(self.base_tier()), TopTier::Learned)
+        self.learned_model().map_or_else(|| TopTier::Base(self.base_tier()), TopTier::Learned)
     }
 
-    /// The learned model, if it leads.
-    pub fn learned(&self) -> Option<LearnedModel<'_>> {
-        let affinity = &self.facts.playbook.index.affinity;
-        self.priors.model().map(|model| LearnedModel { model, held: &self.held_answers, affinity })
+    /// The learned model, if one is in use.
+    pub fn learned_model(&self) -> Option<LearnedModel<'_>> {
+        let affinity = &self.inputs.playbook.index.affinity;
+        self.priors.model().map(|model| LearnedModel { model, features: &self.features, affinity })
     }
 
-    /// The rules of the incremental model, if it leads, and those that the customer meets.
+    /// The incremental model's rules, if it is in use, and a bit mask of those that the customer meets.
     #[inline]
     pub(crate) fn effect_rules(&self) -> Option<(&Rules, u128)> {
-        Some((rules_for(self.priors.effects()?, self.facts.basis), self.matching_rules))
+        Some((rules_for(self.priors.effects()?, self.inputs.basis), self.matching_rules))
     }
 
     /// Whether exploration reaches beyond the best offers.
     pub(crate) fn explores_all_offers(&self) -> bool {
         self.priors.model().is_some()
-            || self.facts.playbook.objective.window_ms().is_some() && self.revision >= Revision::R1
+            || self.inputs.playbook.objective.window_ms().is_some() && self.revision >= Revision::R1
     }
 
     /// Whether a learned model scores the best offers again.
@@ -275,27 +284,27 @@ impl<'a> Case<'a> {
         self.priors.model().is_some() || self.priors.effects().is_some()
     }
 
-    /// The model by which all offers are put in order first.
+    /// The model for the initial ranking of all offers.
     pub fn base_tier(&self) -> AffinityModel<'_> {
-        AffinityModel { priors: &self.priors, affinity: &self.facts.playbook.index.affinity }
+        AffinityModel { priors: &self.priors, affinity: &self.inputs.playbook.index.affinity }
     }
 
-    /// Log-odds of the priors in the channel asked for, by the offer's place in the playbook.
+    /// The prior log-odds in the requested channel, by offer index.
     pub fn priors(&self) -> &[f64] {
-        self.priors.column(&self.facts.request.channel)
+        self.priors.column(&self.inputs.request.channel)
     }
 
-    /// The offer at `offer_ix` as a model sees it; `facts` are the case's with that offer at hand.
-    pub fn seen<'b>(
+    /// The model input for an offer. `inputs` must be this decision's rule inputs with that offer set.
+    pub fn model_input<'b>(
         &'b self,
         offer_ix: usize,
-        facts: &'b DecisionInputs<'b>,
-    ) -> OfferAtMoment<'b, DecisionInputs<'b>> {
-        OfferAtMoment {
-            offer: &self.facts.playbook.offers[offer_ix],
+        inputs: &'b DecisionInputs<'b>,
+    ) -> PropensityInput<'b, DecisionInputs<'b>> {
+        PropensityInput {
+            offer: &self.inputs.playbook.offers[offer_ix],
             offer_ix,
-            channel: &self.facts.request.channel,
-            facts,
+            channel: &self.inputs.request.channel,
+            inputs,
             seed: &self.decision_id,
         }
     }
@@ -305,33 +314,35 @@ impl<'a> Case<'a> {
         &self.caps[ix].1
     }
 
-    /// Takes one offer through the stages. Holdout comes last, so that a control group's ghost has passed all the others.
+    /// Runs all stages for one offer. The holdout check is last, so that the offer logged for a control group has passed all the others.
     pub fn screen(&self, offer: &'a Offer) -> Result<(), ExclusionReason> {
         self.passes_validity_and_consent(offer)?;
-        self.passes_choice(offer)?;
+        self.passes_request_filter(offer)?;
         self.passes_rules(offer)?;
         self.passes_text(offer)?;
-        let held = self.refused(offer).or_else(|| self.find_full_cap_or_quiet_hours(offer));
-        match held {
+        let exclusion =
+            self.find_refusal_or_block(offer).or_else(|| self.find_full_cap_or_quiet_hours(offer));
+        match exclusion {
             Some(reason) => Err(reason),
-            None if self.held_out(offer) => Err(ExclusionReason::Holdout),
+            None if self.is_held_out(offer) => Err(ExclusionReason::Holdout),
             None => Ok(()),
         }
     }
 
-    /// Validity, holds, consent, the address, calendar and pauses. Reads of the offer its channels, purpose, validity and campaign.
+    /// Checks validity, holds, consent, the address, the calendar and pauses. Depends on the offer's channels, purpose, validity and
+    /// campaign.
     pub fn passes_validity_and_consent(&self, offer: &'a Offer) -> Result<(), ExclusionReason> {
-        self.valid(offer)?;
-        if self.hold_of_many(offer).is_some() {
+        self.passes_validity(offer)?;
+        if self.broad_hold(offer).is_some() {
             return Err(ExclusionReason::Held);
         }
-        if !self.consented(offer) {
+        if !self.has_consent(offer) {
             return Err(ExclusionReason::NoConsent);
         }
-        if let Some(obstacle) = self.address_obstacle(offer) {
-            return Err(ExclusionReason::Address(obstacle));
+        if let Some(exclusion) = self.address_exclusion(offer) {
+            return Err(ExclusionReason::Address(exclusion));
         }
-        if self.campaign_against(offer).is_some() {
+        if self.exclusive_campaign(offer).is_some() {
             return Err(ExclusionReason::Calendar);
         }
         if let Some(until) = self.off_limits.filter(|_| !is_service(&offer.purpose)) {
@@ -343,44 +354,44 @@ impl<'a> Case<'a> {
         Ok(())
     }
 
-    /// What keeps the offer from the customer's address. Reads of the offer its purpose.
-    pub fn address_obstacle(&self, offer: &Offer) -> Option<AddressExclusion> {
-        self.address.as_ref()?.exclusion(&self.facts.request.channel, &offer.purpose, self.facts.playbook)
+    /// The reason, if any, why the offer cannot be sent to the customer's address. Depends on the offer's purpose.
+    pub fn address_exclusion(&self, offer: &Offer) -> Option<AddressExclusion> {
+        self.address.as_ref()?.exclusion(&self.inputs.request.channel, &offer.purpose, self.inputs.playbook)
     }
 
-    /// Whether the question is about the offer. Reads of the offer its id and use case, by which no class is made.
-    pub fn passes_choice(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        let use_case = offer.use_case().map(|it| &it.id);
-        match self.facts.request.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case)) {
+    /// Checks that the request includes the offer. Depends on the offer's id and use case, which the index does not group offers by.
+    pub fn passes_request_filter(&self, offer: &Offer) -> Result<(), ExclusionReason> {
+        let use_case = offer.use_case().map(|use_case| &use_case.id);
+        match self.inputs.request.about.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case)) {
             true => Ok(()),
-            false => Err(ExclusionReason::NotAskedFor),
+            false => Err(ExclusionReason::NotRequested),
         }
     }
 
-    /// The campaign that has the customer to itself and keeps the offer away. Reads of the offer its purpose and campaign.
-    pub fn campaign_against(&self, offer: &Offer) -> Option<&'a CalendarEntry> {
-        kept_away_by(&self.exclusive, &offer.purpose, offer.campaign())
+    /// The exclusive campaign that blocks the offer. Depends on the offer's purpose and campaign.
+    pub fn exclusive_campaign(&self, offer: &Offer) -> Option<&'a CalendarEntry> {
+        blocking_campaign(&self.exclusive, &offer.purpose, offer.campaign())
     }
 
-    /// The pause that makes the offer rest. Reads of the offer its purpose.
+    /// The active pause that covers the offer. Depends on the offer's purpose.
     pub fn pause_of(&self, offer: &Offer) -> Option<&'a Pause> {
         self.pauses.iter().copied().find(|pause| pause.rests(&offer.purpose))
     }
 
-    /// Eligible, applicable, suitable.
+    /// Checks the eligibility, applicability and suitability rules.
     ///
     /// # Errors
-    /// The first layer that says no or can't say.
+    /// The first layer whose rule is false or cannot be evaluated.
     pub fn passes_rules(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        let facts = self.facts.with_offer(offer);
+        let inputs = self.inputs.with_offer(offer);
         for layer in Layer::ALL {
-            match layer.rule(offer).map(|rule| rule.holds(&facts)) {
+            match layer.rule(offer).map(|rule| rule.holds(&inputs)) {
                 None | Some(Some(true)) => {}
                 Some(Some(false)) => return Err(ExclusionReason::Rule(layer)),
                 Some(None) => return Err(ExclusionReason::MissingTag(layer)),
             }
             if let Some(extras) = &offer.extras {
-                extras::check(layer, extras, &facts)?;
+                extras::check(layer, extras, &inputs)?;
             }
         }
         Ok(())
@@ -388,25 +399,26 @@ impl<'a> Case<'a> {
 
     /// Whether the offer's text can be rendered for the channel. Reads the offer's title, content and variants.
     pub fn passes_text(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        check_text(self, offer, &Voice::of(&self.facts)).map_err(|_| ExclusionReason::NoText)
+        check_text(self, offer, &Voice::of(&self.inputs)).map_err(|_| ExclusionReason::NoText)
     }
 
-    /// How far each cap is used that is about this offer.
-    pub fn caps_about<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = &'b CapUse> + use<'a, 'b> {
-        let facts = self.facts.with_offer(offer);
-        let about = move |(cap, _): &&(&Cap, CapUse)| {
-            is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &facts)
+    /// The usage of each cap that matches the offer.
+    pub fn matching_caps<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = &'b CapUse> + use<'a, 'b> {
+        let inputs = self.inputs.with_offer(offer);
+        let matches_offer = move |(cap, _): &&(&Cap, CapUse)| {
+            is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &inputs)
         };
-        self.caps.iter().filter(about).map(|(_, used)| used)
+        self.caps.iter().filter(matches_offer).map(|(_, usage)| usage)
     }
 
-    /// Refusals, suppression, and what is kept away or held by hand. Reads of the offer its id, family, group and owner.
-    pub fn refused(&self, offer: &Offer) -> Option<ExclusionReason> {
-        let request = self.facts.request;
-        let DecisionInputs { customer, playbook, now, .. } = self.facts;
+    /// Checks refusals, suppressions, blocking overrides and per-offer holds. Depends on the offer's id, family, group and owner.
+    pub fn find_refusal_or_block(&self, offer: &Offer) -> Option<ExclusionReason> {
+        let request = self.inputs.request;
+        let DecisionInputs { customer, playbook, now, .. } = self.inputs;
         let suppressed = customer.refusals.find_for_offer(offer, playbook, &request.channel, now);
-        let suppressed =
-            suppressed.map(|one| one.until.map_or(ExclusionReason::Refused, ExclusionReason::Suppressed));
+        let suppressed = suppressed.map(|suppression| {
+            suppression.until.map_or(ExclusionReason::Refused, ExclusionReason::Suppressed)
+        });
         let blocked = || self.block_of(offer).map(|block| ExclusionReason::Blocked(block.expires_at));
         let held = || self.held_offers.contains(&&offer.id).then_some(ExclusionReason::Held);
         suppressed.or_else(blocked).or_else(held)
@@ -414,86 +426,88 @@ impl<'a> Case<'a> {
 
     /// The hold that stops the offer.
     pub fn hold_of(&self, offer: &Offer) -> Option<&Hold> {
-        let facts = &self.facts;
-        self.holds.as_ref()?.against(&offer_hold_attributes(offer, &facts.request.channel, facts.customer))
+        let inputs = &self.inputs;
+        self.holds.as_ref()?.against(&offer_hold_attributes(offer, &inputs.request.channel, inputs.customer))
     }
 
-    /// The hold that stops everything, the channel or the offer's campaign. Reads of the offer its campaign and purpose.
-    fn hold_of_many(&self, offer: &Offer) -> Option<&Hold> {
+    /// The hold that stops everything, the channel or the offer's campaign. Depends on the offer's campaign and purpose.
+    fn broad_hold(&self, offer: &Offer) -> Option<&Hold> {
         let holds = self.holds.as_ref()?;
-        let of_channel = HoldMarks::of_channel(&self.facts.request.channel);
+        let base = HoldMarks::of_channel(&self.inputs.request.channel);
         let needs_consent = !is_service(&offer.purpose);
-        holds.against(&HoldMarks { campaign: offer.campaign().cloned(), needs_consent, ..of_channel })
+        holds.against(&HoldMarks { campaign: offer.campaign().cloned(), needs_consent, ..base })
     }
 
     /// The holds to log, which suffice to replay the decision. A hold on the whole channel makes the others irrelevant.
     pub fn holds_to_log(&self) -> Vec<Hold> {
         let Some(holds) = &self.holds else { return Vec::new() };
-        if let Some(hold) = holds.against(&HoldMarks::of_channel(&self.facts.request.channel)) {
+        if let Some(hold) = holds.against(&HoldMarks::of_channel(&self.inputs.request.channel)) {
             return vec![hold.clone()];
         }
         let stops = |hold: &&Hold| {
-            let alone = Holds::of(vec![Hold::clone(hold)]);
-            let is_meant = |offer: &Offer| {
-                let marks = offer_hold_attributes(offer, &self.facts.request.channel, self.facts.customer);
-                self.valid(offer).is_ok() && alone.against(&marks).is_some()
+            let single_hold = Holds::of(vec![Hold::clone(hold)]);
+            let is_stopped = |offer: &Offer| {
+                let attributes =
+                    offer_hold_attributes(offer, &self.inputs.request.channel, self.inputs.customer);
+                self.passes_validity(offer).is_ok() && single_hold.against(&attributes).is_some()
             };
             match hold.scope {
-                HoldScope::Offer => self.facts.playbook.offer(&hold.subject).is_some_and(is_meant),
-                HoldScope::Campaign | HoldScope::Journey => self.facts.playbook.offers.iter().any(is_meant),
-                HoldScope::All => hold.of_marketing && self.facts.playbook.offers.iter().any(is_meant),
+                HoldScope::Offer => self.inputs.playbook.offer(&hold.subject).is_some_and(is_stopped),
+                HoldScope::Campaign | HoldScope::Journey => {
+                    self.inputs.playbook.offers.iter().any(is_stopped)
+                }
+                HoldScope::All => hold.of_marketing && self.inputs.playbook.offers.iter().any(is_stopped),
                 HoldScope::Channel | HoldScope::Run => false,
             }
         };
         holds.iter().filter(stops).cloned().collect()
     }
 
-    /// The override that keeps the offer away.
+    /// The override that blocks the offer.
     pub fn block_of(&self, offer: &Offer) -> Option<&'a Override> {
         self.blocks.iter().copied().find(|block| block.offer == offer.id)
     }
 
-    /// Offers that overrides and holds keep away one by one.
-    pub fn blocked(&self) -> impl Iterator<Item = &'a Name> + use<'a, '_> {
+    /// The offers that overrides and holds block individually.
+    pub fn blocked_offers(&self) -> impl Iterator<Item = &'a Name> + use<'a, '_> {
         self.blocks.iter().map(|block| &block.offer).chain(self.held_offers.iter().copied())
     }
 
-    /// Caps, room for a contact, and quiet hours. Reads of the offer its purpose, and what the rules of caps and quiet hours read
-    /// of it.
+    /// Checks contact capacity, caps and quiet hours. Depends on the offer's purpose, and on the offer fields that the rules of caps and
+    /// quiet hours read.
     pub fn find_full_cap_or_quiet_hours(&self, offer: &Offer) -> Option<ExclusionReason> {
         if self.lacks_contact_capacity(offer) {
             return Some(ExclusionReason::ContactsFull);
         }
-        let full = self.full_caps_against(offer).next().map(ExclusionReason::Cap);
-        full.or_else(|| self.quiet_for(offer).map(ExclusionReason::QuietHours))
+        let full = self.matching_full_caps(offer).next().map(ExclusionReason::Cap);
+        full.or_else(|| self.current_quiet_end(offer).map(ExclusionReason::QuietHours))
     }
 
-    /// Whether the offer would take a contact and there is no room for one. One that we send takes one, and one that is shown
-    /// where a cap counts it.
+    /// Whether the offer needs a contact record but the customer has no room for one. Outbound offers always need one; inbound offers do if
+    /// a cap counts them.
     pub(crate) fn lacks_contact_capacity(&self, offer: &Offer) -> bool {
-        let is_sent = self.facts.request.direction == Direction::Outbound;
-        let facts = self.facts.with_offer(offer);
+        let is_sent = self.inputs.request.direction == Direction::Outbound;
+        let inputs = self.inputs.with_offer(offer);
         let counts = |(cap, _): &(&Cap, CapUse)| {
             cap.counts == CountedContacts::Shown
                 && is_capped(&offer.purpose)
-                && protective_rule_applies(&cap.matches, &facts)
+                && protective_rule_applies(&cap.matches, &inputs)
         };
         !self.has_contact_room && (is_sent || self.caps.iter().any(counts))
     }
 
-    /// The first moment at which every full cap about the offer has room again and no quiet time is on; `None`: not by itself.
+    /// The earliest time outside quiet hours at which all caps that match the offer have room; `None` if some cap never frees up.
     pub fn free_at(&self, offer: &Offer) -> Option<Timestamp> {
-        let mut caps = self.full_caps_against(offer).map(|cap| self.full_cap(cap).next_free_at);
-        let has_room = caps.try_fold(self.facts.now, |last, ends| Some(last.max(ends?)))?;
-        Some(self.rests_until(offer, has_room).unwrap_or(has_room))
+        let mut caps = self.matching_full_caps(offer).map(|cap| self.full_cap(cap).next_free_at);
+        let caps_free_at = caps.try_fold(self.inputs.now, |last, ends| Some(last.max(ends?)))?;
+        Some(self.quiet_end_at(offer, caps_free_at).unwrap_or(caps_free_at))
     }
 
-    /// Whether some cap is full, some quiet time is on or there is no room: whether [`Case::find_full_cap_or_quiet_hours`] can hold
-    /// anything.
-    pub fn has_obstacles(&self) -> bool {
+    /// Whether [`DecisionContext::find_full_cap_or_quiet_hours`] can exclude any offer.
+    pub fn has_contact_limits(&self) -> bool {
         !self.has_contact_room
             || !self.quiet.is_empty()
-            || self.caps.iter().any(|(_, used)| used.used >= used.limit)
+            || self.caps.iter().any(|(_, usage)| usage.used >= usage.limit)
     }
 
     /// Whether the customer is in some control group.
@@ -501,27 +515,26 @@ impl<'a> Case<'a> {
         self.is_in_control || self.withholding_run.is_some()
     }
 
-    /// Whether a control group of the customer's holds the offer back.
-    pub fn held_out(&self, offer: &Offer) -> bool {
+    /// Whether one of the customer's control groups withholds the offer.
+    pub fn is_held_out(&self, offer: &Offer) -> bool {
         self.holdout_of(offer).is_some() || self.withholding_run.is_some() && !is_service(&offer.purpose)
     }
 
-    /// The control group that holds the offer back. Reads of the offer its purpose, and what the rules of control groups read
-    /// of it.
+    /// The holdout that withholds the offer. Depends on the offer's purpose, and on the offer fields that holdout rules read.
     pub fn holdout_of(&self, offer: &Offer) -> Option<&'a Holdout> {
-        let DecisionInputs { customer, playbook, now, .. } = self.facts;
+        let DecisionInputs { customer, playbook, now, .. } = self.inputs;
         let marketing = self.is_in_control.then(|| MarketingAction::from_offer(offer, playbook, now))?;
         let id = &marketing.holdout_of(customer.id())?.id;
         playbook.holdouts.iter().find(|holdout| holdout.id == *id)
     }
 
-    /// Whether what a control group would have got is worth logging: always in one for everything, else where the group
-    /// held it back.
-    pub fn is_ghost(&self, offer: &Offer) -> bool {
-        self.holdout.is_some() || self.held_out(offer)
+    /// Whether to log the offer as the one that a control customer would have received: always for a universal holdout, and otherwise only
+    /// if a control group withheld it.
+    pub fn is_counterfactual(&self, offer: &Offer) -> bool {
+        self.holdout.is_some() || self.is_held_out(offer)
     }
 
-    /// L = 1 + sum of lever weights / 100: the offer's own, and what the customer's arm adds; never below 0.
+    /// L = 1 + (the offer's lever + the levers of the customer's arm) / 100. Never negative.
     pub fn lever(&self, offer: &Offer) -> f64 {
         let levers = self.levers();
         if levers.is_empty() {
@@ -531,108 +544,112 @@ impl<'a> Case<'a> {
         (1.0 + (offer.lever + added.map(|lever| lever.percent).sum::<f64>()) / 100.0).max(0.0)
     }
 
-    /// What the customer's arm adds to levers.
+    /// The lever adjustments of the customer's experiment arm.
     pub fn levers(&self) -> &'a [ArmLever] {
-        self.dealt.map_or(&[], |dealt| &dealt.arm.levers)
+        self.assignment.map_or(&[], |assignment| &assignment.arm.levers)
     }
 
-    /// The full caps that are about this offer, by their places among those that bind.
-    pub fn full_caps_against<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = usize> + use<'a, 'b> {
-        let facts = self.facts.with_offer(offer);
-        let about = move |ix: &usize| {
-            let (cap, used) = &self.caps[*ix];
-            used.used >= used.limit
+    /// The indices in `caps` of the full caps that match the offer.
+    pub fn matching_full_caps<'b>(&'b self, offer: &'b Offer) -> impl Iterator<Item = usize> + use<'a, 'b> {
+        let inputs = self.inputs.with_offer(offer);
+        let is_blocking = move |ix: &usize| {
+            let (cap, usage) = &self.caps[*ix];
+            usage.used >= usage.limit
                 && is_capped(&offer.purpose)
-                && protective_rule_applies(&cap.matches, &facts)
+                && protective_rule_applies(&cap.matches, &inputs)
         };
-        (0..self.caps.len()).filter(about)
+        (0..self.caps.len()).filter(is_blocking)
     }
 
-    /// The units that a contact with this offer takes, of totals and of the customer's experiment.
-    pub fn takings(&self, offer: &Offer) -> Vec<TakenUnit> {
+    /// The units that a contact for this offer consumes, of global caps and of the customer's experiment.
+    pub fn units_to_take(&self, offer: &Offer) -> Vec<TakenUnit> {
         if !is_capped(&offer.purpose) {
             return Vec::new();
         }
-        let facts = self.facts.with_offer(offer);
+        let inputs = self.inputs.with_offer(offer);
         // An offer passes a full total only if the customer holds a unit of it already.
         let is_full =
-            |cap: &Cap| self.caps.iter().any(|(_, used)| used.id == cap.id && used.used >= used.limit);
-        let about = self.units.iter().filter(|(cap, _)| {
+            |cap: &Cap| self.caps.iter().any(|(_, usage)| usage.id == cap.id && usage.used >= usage.limit);
+        let matching = self.units.iter().filter(|(cap, _)| {
             cap.counts != CountedContacts::Accepted
-                && protective_rule_applies(&cap.matches, &facts)
+                && protective_rule_applies(&cap.matches, &inputs)
                 && !is_full(cap)
         });
-        let taking = |cap: &Cap, unit: &Unit| TakenUnit { unit: unit.clone(), limit: cap.limit };
-        let channel = &self.facts.request.channel;
-        let of_experiment = self
-            .dealt
-            .map(|dealt| open_experiment::taken_by_contact(dealt.experiment, self.budget_phase, channel))
+        let to_taken = |cap: &Cap, unit: &Unit| TakenUnit { unit: unit.clone(), limit: cap.limit };
+        let channel = &self.inputs.request.channel;
+        let experiment_units = self
+            .assignment
+            .map(|assignment| {
+                open_experiment::taken_by_contact(assignment.experiment, self.budget_phase, channel)
+            })
             .unwrap_or_default();
-        about
-            .flat_map(|(cap, units)| units.iter().map(|unit| taking(cap, unit)))
-            .chain(of_experiment)
+        matching
+            .flat_map(|(cap, units)| units.iter().map(|unit| to_taken(cap, unit)))
+            .chain(experiment_units)
             .collect()
     }
 
-    /// When the quiet time for this offer ends; `None` when it is not quiet for it.
-    pub fn quiet_for(&self, offer: &Offer) -> Option<Timestamp> {
-        let facts = self.facts.with_offer(offer);
-        let is_on = self.quiet.iter().any(|(hours, _)| protective_rule_applies(&hours.matches, &facts));
-        if is_on { self.rests_until(offer, self.facts.now) } else { None }
+    /// The end of the offer's current quiet hours, if any.
+    pub fn current_quiet_end(&self, offer: &Offer) -> Option<Timestamp> {
+        let inputs = self.inputs.with_offer(offer);
+        let is_quiet = self.quiet.iter().any(|(hours, _)| protective_rule_applies(&hours.matches, &inputs));
+        if is_quiet { self.quiet_end_at(offer, self.inputs.now) } else { None }
     }
 
     /// The end of this offer's quiet hours around `at`, if any. Inbound requests have no quiet hours.
-    pub fn rests_until(&self, offer: &Offer, at: Timestamp) -> Option<Timestamp> {
-        if self.facts.request.direction == Direction::Inbound {
+    pub fn quiet_end_at(&self, offer: &Offer, at: Timestamp) -> Option<Timestamp> {
+        if self.inputs.request.direction == Direction::Inbound {
             return None;
         }
-        let facts = self.facts.with_offer(offer);
-        let is_bound = |hours: &&QuietHours| protective_rule_applies(&hours.matches, &facts);
-        let bound: Vec<&QuietHours> = self.facts.playbook.quiet_hours.iter().filter(is_bound).collect();
-        quiet_until_all(&bound, at, &self.zone)
+        let inputs = self.inputs.with_offer(offer);
+        let applies = |hours: &&QuietHours| protective_rule_applies(&hours.matches, &inputs);
+        let applicable: Vec<&QuietHours> = self.inputs.playbook.quiet_hours.iter().filter(applies).collect();
+        quiet_until_all(&applicable, at, &self.zone)
     }
 
-    /// The quiet time that holds back what this channel and purpose could send: that of the first such offer.
-    pub fn rest(&self) -> Option<QuietHold> {
+    /// The quiet hours that delay this request, taken from the first valid, requested offer that is subject to any.
+    pub fn quiet_hold(&self) -> Option<QuietHold> {
         if self.quiet.is_empty() {
             return None;
         }
-        let of_offer = |offer: &Offer| {
-            self.valid(offer).and_then(|()| self.passes_choice(offer)).ok()?;
-            let facts = self.facts.with_offer(offer);
-            let bound =
-                self.quiet.iter().filter(|(hours, _)| protective_rule_applies(&hours.matches, &facts));
-            let (hours, until) = bound.max_by_key(|(_, until)| *until)?;
-            let until = self.rests_until(offer, self.facts.now).unwrap_or(*until);
+        let hold_for_offer = |offer: &Offer| {
+            self.passes_validity(offer).and_then(|()| self.passes_request_filter(offer)).ok()?;
+            let inputs = self.inputs.with_offer(offer);
+            let applicable =
+                self.quiet.iter().filter(|(hours, _)| protective_rule_applies(&hours.matches, &inputs));
+            let (hours, until) = applicable.max_by_key(|(_, until)| *until)?;
+            let until = self.quiet_end_at(offer, self.inputs.now).unwrap_or(*until);
             Some(QuietHold { on_hit: hours.on_hit, until, expire_ms: hours.expire_ms })
         };
-        self.facts.playbook.offers.iter().find_map(of_offer)
+        self.inputs.playbook.offers.iter().find_map(hold_for_offer)
     }
 
-    fn valid(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        self.is_meant(offer)?;
-        let only = offer.extras.as_ref().is_some_and(|extras| extras.journey_only);
-        if only && !self.facts.customer.journeys.offers(&offer.id) {
+    fn passes_validity(&self, offer: &Offer) -> Result<(), ExclusionReason> {
+        self.passes_request_and_dates(offer)?;
+        let is_journey_only = offer.extras.as_ref().is_some_and(|extras| extras.journey_only);
+        if is_journey_only && !self.inputs.customer.journeys.offers(&offer.id) {
             return Err(ExclusionReason::NotInJourney);
         }
-        if !self.lets_all_in && offer.use_case().is_some_and(|it| !it.lets_in(self.facts.customer.id())) {
+        if !self.assumes_full_rollout
+            && offer.use_case().is_some_and(|use_case| !use_case.lets_in(self.inputs.customer.id()))
+        {
             return Err(ExclusionReason::NotRolledOut);
         }
         let trigger = offer.extras.as_ref().and_then(|extras| extras.trigger.as_ref());
-        trigger.map_or(Ok(()), |it| trigger::check(it, &self.facts))
+        trigger.map_or(Ok(()), |trigger| trigger::check(trigger, &self.inputs))
     }
 
-    /// Whether the offer is for this question, and for this time.
-    pub(crate) fn is_meant(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        let request = self.facts.request;
-        let now = self.facts.now;
+    /// Checks the offer against the request's channel, purpose and direction, and the current time.
+    pub(crate) fn passes_request_and_dates(&self, offer: &Offer) -> Result<(), ExclusionReason> {
+        let request = self.inputs.request;
+        let now = self.inputs.now;
         if !offer.channels.is_empty() && !offer.channels.contains(&request.channel) {
             return Err(ExclusionReason::Channel);
         }
         if request.purpose.as_ref().is_some_and(|purpose| *purpose != offer.purpose) {
             return Err(ExclusionReason::Purpose);
         }
-        let channel = self.facts.playbook.channels.get(&request.channel);
+        let channel = self.inputs.playbook.channels.get(&request.channel);
         if request.direction == Direction::Outbound && channel.is_some_and(|channel| channel.inbound_only) {
             return Err(ExclusionReason::InboundOnly);
         }
@@ -645,20 +662,20 @@ impl<'a> Case<'a> {
         Ok(())
     }
 
-    /// Offers have few purposes: each is asked once.
-    pub(crate) fn consented(&self, offer: &'a Offer) -> bool {
-        let mut known = self.consents.borrow_mut();
-        if let Some((_, permitted)) = known.iter().find(|(purpose, _)| *purpose == &*offer.purpose) {
+    /// Cached per purpose, since offers share a few purposes.
+    pub(crate) fn has_consent(&self, offer: &'a Offer) -> bool {
+        let mut cache = self.consents.borrow_mut();
+        if let Some((_, permitted)) = cache.iter().find(|(purpose, _)| *purpose == &*offer.purpose) {
             return *permitted;
         }
-        let channel = &self.facts.request.channel;
-        let permitted = self.facts.customer.consents.permits(
+        let channel = &self.inputs.request.channel;
+        let permitted = self.inputs.customer.consents.permits(
             &offer.purpose,
             channel,
-            &self.facts.playbook.default_bases,
-            self.facts.now,
+            &self.inputs.playbook.default_bases,
+            self.inputs.now,
         );
-        known.push((&offer.purpose, permitted));
+        cache.push((&offer.purpose, permitted));
         permitted
     }
 }
@@ -670,18 +687,18 @@ fn rules_for(model: &EffectModel, basis: Basis) -> &Rules {
     }
 }
 
-/// The offers that holds stop by their own name, or by that of a journey in which the customer is offered them now.
+/// The offers that are held directly, or through a journey that currently offers them to the customer.
 fn offers_held<'a>(holds: &Holds, customer: &'a Customer, playbook: &'a Playbook) -> Vec<&'a Name> {
     let named = holds.iter().filter(|hold| hold.scope == HoldScope::Offer);
     let named = named.filter_map(|hold| playbook.offer(&hold.subject)).map(|offer| &offer.id);
     let is_held = |journey: &Name| {
         holds.iter().any(|hold| hold.scope == HoldScope::Journey && hold.subject == *journey)
     };
-    let under_way = customer.journeys.running().filter(|one| is_held(&one.journey));
-    named.chain(under_way.filter_map(|one| one.offer.as_ref())).collect()
+    let instances = customer.journeys.running().filter(|instance| is_held(&instance.journey));
+    named.chain(instances.filter_map(|instance| instance.offer.as_ref())).collect()
 }
 
-/// Whether the last room in a cap is kept for something that is worth more.
-pub fn reserves_last_slot(cap: &Cap, left: u32, priority: f64) -> bool {
-    left == 1 && cap.reserve.is_some_and(|reserve| priority < reserve)
+/// Whether a cap's last slot is reserved for an offer with a higher priority.
+pub fn reserves_last_slot(cap: &Cap, remaining: u32, priority: f64) -> bool {
+    remaining == 1 && cap.reserve.is_some_and(|reserve| priority < reserve)
 }

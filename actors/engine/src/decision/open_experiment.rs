@@ -14,75 +14,82 @@ use playbook::phases::report_id;
 
 /// The name prefix of a stopped experiment, which is passed and logged with the totals. Their names contain `@`, so none
 /// collides.
-const STOPPED: &str = "stopped experiment ";
+const STOPPED_PREFIX: &str = "stopped experiment ";
 /// The name prefix of an experiment's budget.
-const BUDGET: &str = "budget of experiment ";
+const BUDGET_PREFIX: &str = "budget of experiment ";
 /// The name prefix of an experiment whose id was used before. Its `units` are the phase whose totals apply.
-const REUSED: &str = "reused experiment ";
+const REUSED_PREFIX: &str = "reused experiment ";
 
 /// The state of experiments outside the playbook, as decision inputs.
 pub fn experiment_states(active: &Active) -> impl Iterator<Item = UnitsLeft> {
     active.playbook.experiments.iter().filter_map(|experiment| {
         if active.experiment_stop(&experiment.id).is_some() {
-            return Some(stopped(experiment));
+            return Some(stopped_marker(experiment));
         }
         let units = active.phases.of(&experiment.id).last()?.budget_phase;
-        (units > 1).then(|| UnitsLeft { name: format!("{REUSED}{}", experiment.id).into(), units })
+        (units > 1).then(|| UnitsLeft { name: format!("{REUSED_PREFIX}{}", experiment.id).into(), units })
     })
 }
 
 /// The decision input that closes an experiment.
-pub fn stopped(experiment: &Experiment) -> UnitsLeft {
-    UnitsLeft { name: format!("{STOPPED}{}", experiment.id).into(), units: 0 }
+pub fn stopped_marker(experiment: &Experiment) -> UnitsLeft {
+    UnitsLeft { name: format!("{STOPPED_PREFIX}{}", experiment.id).into(), units: 0 }
 }
 
 /// The customer's experiment and arm.
-pub fn assign<'a>(facts: &DecisionInputs<'a>, left: &[UnitsLeft]) -> Option<AssignedArm<'a>> {
-    dealt(&facts.playbook.experiments, facts.customer.id(), |experiment| is_open(experiment, facts, left))
+pub fn assign<'a>(inputs: &DecisionInputs<'a>, units_left: &[UnitsLeft]) -> Option<AssignedArm<'a>> {
+    dealt(&inputs.playbook.experiments, inputs.customer.id(), |experiment| {
+        is_open(experiment, inputs, units_left)
+    })
 }
 
-/// The phase whose totals the experiment spends.
-pub fn budget_phase(experiment: &Experiment, left: &[UnitsLeft]) -> u32 {
-    left.iter().find(|one| one.name.strip_prefix(REUSED) == Some(&*experiment.id)).map_or(1, |one| one.units)
+/// The phase whose budget and contact limit the experiment uses.
+pub fn budget_phase(experiment: &Experiment, units_left: &[UnitsLeft]) -> u32 {
+    units_left
+        .iter()
+        .find(|input| input.name.strip_prefix(REUSED_PREFIX) == Some(&*experiment.id))
+        .map_or(1, |input| input.units)
 }
 
-fn is_open(experiment: &Experiment, facts: &DecisionInputs<'_>, left: &[UnitsLeft]) -> bool {
-    let phase = budget_phase(experiment, left);
+fn is_open(experiment: &Experiment, inputs: &DecisionInputs<'_>, units_left: &[UnitsLeft]) -> bool {
+    let phase = budget_phase(experiment, units_left);
     let is_spent = |total: Option<(Name, u32)>| {
         let name = total.map(|(cap, _)| Unit { cap, from: None, to: None }.name());
-        name.is_some_and(|name| left.iter().any(|told| told.units == 0 && told.name == name))
+        name.is_some_and(|name| units_left.iter().any(|input| input.units == 0 && input.name == name))
     };
-    let is_stopped = left.iter().any(|told| told.name.strip_prefix(STOPPED) == Some(&*experiment.id));
+    let is_stopped =
+        units_left.iter().any(|input| input.name.strip_prefix(STOPPED_PREFIX) == Some(&*experiment.id));
     !is_stopped
-        && !is_excluded(experiment, facts.customer.id(), facts.playbook, facts.now)
-        && experiment.until.is_none_or(|until| facts.now < until)
-        && experiment.segment.as_ref().is_none_or(|segment| segment.holds(facts) == Some(true))
-        && !is_spent(contacts(experiment, phase))
-        && !is_spent(money(experiment, phase))
+        && !is_excluded(experiment, inputs.customer.id(), inputs.playbook, inputs.now)
+        && experiment.until.is_none_or(|until| inputs.now < until)
+        && experiment.segment.as_ref().is_none_or(|segment| segment.holds(inputs) == Some(true))
+        && !is_spent(contact_counter(experiment, phase))
+        && !is_spent(budget_counter(experiment, phase))
 }
 
-/// What a contact takes of an experiment that may make so many, or spend so much.
+/// The units that a contact consumes of an experiment's contact limit and budget.
 pub fn taken_by_contact(experiment: &Experiment, phase: u32, channel: &Name) -> Vec<TakenUnit> {
-    let taken = |(cap, limit): (Name, u32)| TakenUnit { unit: Unit { cap, from: None, to: None }, limit };
+    let to_taken = |(cap, limit): (Name, u32)| TakenUnit { unit: Unit { cap, from: None, to: None }, limit };
     let costs = experiment.budget.iter().flat_map(|budget| &budget.of_contact);
-    let parts = costs.filter(|(name, _)| name == channel).map(|(_, parts)| *parts).sum::<u32>();
-    let money = money(experiment, phase).into_iter().flat_map(|total| vec![taken(total); parts as usize]);
-    contacts(experiment, phase).map(taken).into_iter().chain(money).collect()
+    let units = costs.filter(|(name, _)| name == channel).map(|(_, units)| *units).sum::<u32>();
+    let budget_units =
+        budget_counter(experiment, phase).into_iter().flat_map(|total| vec![to_taken(total); units as usize]);
+    contact_counter(experiment, phase).map(to_taken).into_iter().chain(budget_units).collect()
 }
 
-/// Whether the unit is of an experiment's budget.
+/// Whether the unit belongs to an experiment's budget.
 pub fn is_budget(unit: &Unit) -> bool {
-    unit.cap.starts_with(BUDGET)
+    unit.cap.starts_with(BUDGET_PREFIX)
 }
 
-/// The total of an experiment's contacts, and how many there may be.
-fn contacts(experiment: &Experiment, phase: u32) -> Option<(Name, u32)> {
+/// The name and limit of an experiment's contact counter.
+fn contact_counter(experiment: &Experiment, phase: u32) -> Option<(Name, u32)> {
     let limit = experiment.contacts_max?;
     Some((format!("experiment {}", report_id(&experiment.id, phase)).into(), limit))
 }
 
-/// The total of an experiment's money, and its parts.
-fn money(experiment: &Experiment, phase: u32) -> Option<(Name, u32)> {
-    let parts = experiment.budget.as_ref()?.parts;
-    Some((format!("{BUDGET}{}", report_id(&experiment.id, phase)).into(), parts))
+/// The name of an experiment's budget counter, and the number of units that the budget is divided into.
+fn budget_counter(experiment: &Experiment, phase: u32) -> Option<(Name, u32)> {
+    let units = experiment.budget.as_ref()?.parts;
+    Some((format!("{BUDGET_PREFIX}{}", report_id(&experiment.id, phase)).into(), units))
 }

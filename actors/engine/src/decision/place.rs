@@ -8,53 +8,53 @@ use playbook::base::timestamp::Timestamp;
 use playbook::extras::OpenHours;
 use playbook::{Extras, Facts};
 
-/// Whether the offer's place is in reach and open.
+/// Checks that the offer's place is within range and open.
 ///
 /// # Errors
 /// [`ExclusionReason::PlaceUnknown`], [`ExclusionReason::OutOfReach`] with the distance, [`ExclusionReason::Closed`] with the next opening.
-pub fn check(extras: &Extras, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
+pub fn check(extras: &Extras, inputs: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
     if let Some(place) = &extras.place {
-        let (lat, lon) = here(facts).ok_or(ExclusionReason::PlaceUnknown)?;
-        let far_m = place.distance_m(lat, lon);
-        if far_m > place.within_m {
-            return Err(ExclusionReason::OutOfReach { far_m: far_m.round() as u32 });
+        let (lat, lon) = customer_location(inputs).ok_or(ExclusionReason::PlaceUnknown)?;
+        let distance_m = place.distance_m(lat, lon);
+        if distance_m > place.within_m {
+            return Err(ExclusionReason::OutOfReach { distance_m: distance_m.round() as u32 });
         }
     }
-    let zone = extras.zone.as_ref().unwrap_or(&facts.playbook.tenant.zone);
-    match extras.hours.is_empty() || is_open(&extras.hours, facts.now, zone) {
+    let zone = extras.zone.as_ref().unwrap_or(&inputs.playbook.tenant.zone);
+    match extras.hours.is_empty() || is_open(&extras.hours, inputs.now, zone) {
         true => Ok(()),
-        false => Err(ExclusionReason::Closed { opens_at: opens_at(&extras.hours, facts.now, zone) }),
+        false => Err(ExclusionReason::Closed { opens_at: opens_at(&extras.hours, inputs.now, zone) }),
     }
 }
 
-/// Which of the playbook's placed offers can be reached now, as bytes: when they change, the moment has changed.
-pub fn marks<'a>(facts: &'a DecisionInputs<'a>) -> impl Iterator<Item = u8> + 'a {
+/// Encodes which location-bound offers are reachable now, as part of the context fingerprint.
+pub fn fingerprint_bytes<'a>(inputs: &'a DecisionInputs<'a>) -> impl Iterator<Item = u8> + 'a {
     let reachable = |ix: &&usize| {
-        let offer = &facts.playbook.offers[**ix];
-        offer.extras.as_ref().is_some_and(|extras| check(extras, facts).is_ok())
+        let offer = &inputs.playbook.offers[**ix];
+        offer.extras.as_ref().is_some_and(|extras| check(extras, inputs).is_ok())
     };
-    facts.playbook.placed.iter().filter(reachable).flat_map(|ix| (*ix as u64 | 1 << 63).to_le_bytes())
+    inputs.playbook.placed.iter().filter(reachable).flat_map(|ix| (*ix as u64 | 1 << 63).to_le_bytes())
 }
 
-/// Where the customer is: `context.place` with `lat` and `lon` in degrees.
-fn here(facts: &DecisionInputs<'_>) -> Option<(f64, f64)> {
+/// The customer's latitude and longitude in degrees, from `context.place`.
+fn customer_location(inputs: &DecisionInputs<'_>) -> Option<(f64, f64)> {
     let degrees =
-        |path: &str, max: f64| facts.context(path)?.as_number().filter(|degrees| degrees.abs() <= max);
+        |path: &str, max: f64| inputs.context(path)?.as_number().filter(|degrees| degrees.abs() <= max);
     Some((degrees("place.lat", 90.0)?, degrees("place.lon", 180.0)?))
 }
 
-/// Whether one of these hours is on.
+/// Whether `at` is within any of the opening hours.
 pub fn is_open(hours: &[OpenHours], at: Timestamp, zone: &TimeZone) -> bool {
-    stretches(hours, at, zone, -1..=0).any(|(from, to)| from <= at && at < to)
+    open_intervals(hours, at, zone, -1..=0).any(|(from, to)| from <= at && at < to)
 }
 
 /// The next opening within nine days; `None` when there is none.
 pub fn opens_at(hours: &[OpenHours], at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-    stretches(hours, at, zone, 0..=9).map(|(from, _)| from).filter(|from| *from > at).min()
+    open_intervals(hours, at, zone, 0..=9).map(|(from, _)| from).filter(|from| *from > at).min()
 }
 
-/// The open stretches that begin on the days around `at`, counted from its local date.
-fn stretches<'a>(
+/// The opening intervals that start on `days`, given as offsets from the local date of `at`.
+fn open_intervals<'a>(
     hours: &'a [OpenHours],
     at: Timestamp,
     zone: &'a TimeZone,
@@ -62,15 +62,15 @@ fn stretches<'a>(
 ) -> impl Iterator<Item = (Timestamp, Timestamp)> + 'a {
     let today = zone.to_datetime(at.to_jiff()).date();
     days.flat_map(move |offset| {
-        let begins = later(today, offset);
-        let weekday = begins.weekday().to_monday_zero_offset() as u8;
+        let start_date = later(today, offset);
+        let weekday = start_date.weekday().to_monday_zero_offset() as u8;
         let opens = move |hours: &&OpenHours| {
-            (hours.days.is_empty() || hours.days.contains(&weekday)) && !hours.holidays.contains(&begins)
+            (hours.days.is_empty() || hours.days.contains(&weekday)) && !hours.holidays.contains(&start_date)
         };
         hours.iter().filter(opens).flat_map(move |hours| {
             hours.local.iter().map(move |(from, to)| {
-                let ends = if to > from { begins } else { later(begins, 1) };
-                (moment(begins, *from, zone), moment(ends, *to, zone))
+                let end_date = if to > from { start_date } else { later(start_date, 1) };
+                (moment(start_date, *from, zone), moment(end_date, *to, zone))
             })
         })
     })
@@ -83,14 +83,14 @@ mod tests {
     use playbook::extras::OfferPlace;
 
     #[test]
-    fn distances_are_those_of_the_globe() {
+    fn distances_are_great_circle_distances() {
         let check = |place: (f64, f64), here: (f64, f64), expected_m: f64| {
             let place = OfferPlace { lat: place.0, lon: place.1, within_m: 0.0 };
             let found_m = place.distance_m(here.0, here.1);
             assert!((found_m - expected_m).abs() <= expected_m * 0.005 + 0.01, "{found_m} {expected_m}");
         };
         check((52.52, 13.405), (52.52, 13.405), 0.0);
-        // Berlin to Paris, and across the line where days begin; a degree of latitude.
+        // Berlin to Paris, one degree across the antimeridian, one degree of latitude, and pole to pole.
         check((52.52, 13.405), (48.8566, 2.3522), 877_500.0);
         check((0.0, 179.5), (0.0, -179.5), 111_195.0);
         check((1.0, 0.0), (0.0, 0.0), 111_195.0);
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shop_opens_and_closes_by_its_own_clock() {
+    fn opening_hours_use_the_shops_time_zone() {
         let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
         let at = |text: &str| Timestamp::parse(text).expect("a time");
         let christmas = Date::new(2026, 12, 25).expect("a date");
@@ -114,7 +114,7 @@ mod tests {
         check("2026-11-10T08:59:59Z", false, "2026-11-10T09:00:00Z");
         check("2026-11-10T09:00:00Z", true, "2026-11-11T09:00:00Z");
         check("2026-11-10T19:00:00Z", false, "2026-11-11T09:00:00Z");
-        // In summer two hours; Friday evening leads to Saturday night, which ends on Sunday.
+        // In summer, local time is two hours ahead. After Friday's closing, the shop next opens from Saturday night into Sunday.
         check("2026-07-10T18:00:00Z", false, "2026-07-11T20:00:00Z");
         check("2026-07-11T23:59:59Z", true, "2026-07-13T08:00:00Z");
         check("2026-07-12T00:00:00Z", false, "2026-07-13T08:00:00Z");

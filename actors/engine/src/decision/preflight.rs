@@ -8,7 +8,7 @@ use crate::decision::calendar::{CalendarOverlap, CalendarOverlaps};
 use crate::decision::context::DecisionInputs;
 use crate::decision::coverage::{Coverage, CoverageReport};
 use crate::decision::protection::is_service;
-use crate::decision::reach::{OfferReach, Outlook, moment, request_for, sending_channels};
+use crate::decision::reach::{OfferReach, ReachEvaluator, request_for, sending_channels, simulated_env};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, DecisionEnv, Revision, decide, extras, relations};
 use learning::active::Active;
@@ -22,21 +22,21 @@ use playbook::use_cases::RolloutStage;
 use playbook::{Playbook, Rule};
 use std::collections::BTreeSet;
 
-/// That a rule holds for everybody, or for nobody, says something only when there are this many.
-const MANY: u64 = 100;
+/// The fewest customers for which it is significant that a rule matches all or none of them.
+const SIGNIFICANT_CUSTOMERS_MIN: u64 = 100;
 const LAYERS: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable];
 
-/// Counts what a playbook would do.
+/// Accumulates the results of simulating a playbook.
 pub struct Preflight {
     active: Active,
     channels: Vec<Name>,
     counts: Vec<OfferCount>,
-    /// Places of the offers that the rules let the last customer have.
-    fitting: Vec<usize>,
-    meetings: CalendarOverlaps,
+    /// The indices of the offers whose rules the last counted customer passed.
+    eligible_offers: Vec<usize>,
+    calendar_overlaps: CalendarOverlaps,
     coverage: Coverage,
     limits: PreflightLimits,
-    /// When it was last looked.
+    /// The time at which the last customer was counted.
     now: Timestamp,
     customers: u64,
     decisions: u64,
@@ -45,103 +45,101 @@ pub struct Preflight {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OfferCount {
-    /// Customers whom its rules, relations and fit let through, whatever was consented to.
-    pub audience: u64,
+    /// Customers who pass the offer's rules, relations and usage fit, regardless of consent.
+    pub eligible: u64,
     /// Customers for whom each rule holds: eligible, applicable, suitable.
-    pub holds: [u64; 3],
-    /// Decisions that list it.
+    pub rule_matches: [u64; 3],
+    /// Decisions that list the offer.
     pub shown: u64,
-    /// Decisions in which it has the highest priority.
+    /// Decisions in which the offer has the highest priority.
     pub first: u64,
-    /// Customers for whom its value or its plan is no number, so that decisions drop it.
+    /// Customers for whom the offer's value or price plan is not finite, so that decisions drop it.
     pub not_finite: u64,
-    /// Customers who would get it now by some channel that sends, if its use case had reached everybody.
+    /// Customers who would get the offer now on some outbound channel, at full rollout.
     pub would_get: u64,
-    /// Customers who get it now.
+    /// Customers who get the offer at the current rollout stage.
     pub gets_now: u64,
 }
 
-/// What keeps a playbook from passing, beside what always does.
+/// Optional thresholds that fail a preflight, in addition to the built-in checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PreflightLimits {
-    /// Each offer that messages can carry would reach so many customers.
+    /// The minimum reach of each offer that can be sent as a message.
     pub reach_min: Option<u64>,
-    /// So many offers at most that nobody is shown though they fit.
+    /// The maximum number of offers that have eligible customers but are never shown.
     pub starved_max: Option<u64>,
 }
 
-/// How far customers were looked at.
+/// Whether all customers were evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
     All,
-    /// Some of them: what fits none of these may fit others.
-    Some,
+    /// Only a sample, so an offer that matches none of them may still match others.
+    Sample,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Report {
-    /// Customers looked at.
+    /// The number of customers evaluated.
     pub customers: u64,
-    /// Decisions taken: one for each customer and channel, as if the customer came to us.
+    /// The number of decisions: one inbound decision per customer and channel.
     pub decisions: u64,
     /// Decisions without any offer.
     pub empty_decisions: u64,
     /// Every offer, by id.
     pub offers: Vec<(Name, OfferCount)>,
-    /// What exclusive entries of the calendar take from others, by people.
-    pub meetings: Vec<CalendarOverlap>,
-    /// Who is left out.
+    /// The customers that exclusive calendar entries take from other marketing.
+    pub calendar_overlaps: Vec<CalendarOverlap>,
     pub coverage: CoverageReport,
-    /// What looks wrong, the gravest first.
+    /// Most severe first.
     pub findings: Vec<Finding>,
 }
 
-/// Something that looks wrong.
+/// A likely problem with the playbook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    pub severity: Gravity,
+    pub severity: FindingSeverity,
     /// `unreachable`, `audience_below_min`, `no_decision`, `wide_rule`, `never_shown`, `not_finite`, `needs_moment`,
     /// `no_customers`, `reach_below_min`, `too_many_starved`.
     pub code: &'static str,
-    /// The offer it is about.
     pub offer: Option<Name>,
-    /// What was found and what to do.
+    /// A description of the problem and how to fix it.
     pub text: String,
 }
 
 playbook::word_enum! {
-    /// How grave a finding is.
+    /// The severity of a finding.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-    pub enum Gravity {
+    pub enum FindingSeverity {
         /// The playbook should not become active.
         Fail = "fail",
-        /// It works, perhaps not as meant.
+        /// The playbook works, but perhaps not as intended.
         Warn = "warn",
-        /// Cannot be judged from here.
+        /// A preflight cannot determine whether this is a problem.
         Note = "note",
     }
 }
 
 impl Report {
-    /// Whether nothing was found that should keep the playbook from becoming active.
+    /// Whether no finding should block activation.
     pub fn passed(&self) -> bool {
-        self.findings.iter().all(|finding| finding.severity != Gravity::Fail)
+        self.findings.iter().all(|finding| finding.severity != FindingSeverity::Fail)
     }
 }
 
 impl Preflight {
-    /// Nothing counted yet. Only the coverage goes by what `active` has learned: whether a playbook passes depends on the playbook.
+    /// Only the coverage report uses the learned models of `active`, so that passing does not depend on them.
     pub fn new(active: Active) -> Self {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
-        let meetings = CalendarOverlaps::new(&active.playbook);
+        let calendar_overlaps = CalendarOverlaps::new(&active.playbook);
         Preflight {
             active: Active::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
             coverage: Coverage::new(active, &channels),
             channels,
             counts,
-            fitting: Vec::new(),
-            meetings,
+            eligible_offers: Vec::new(),
+            calendar_overlaps,
             limits: PreflightLimits::default(),
             now: Timestamp::MIN,
             customers: 0,
@@ -150,9 +148,8 @@ impl Preflight {
         }
     }
 
-    /// The same, with limits.
     #[must_use]
-    pub fn within(self, limits: PreflightLimits) -> Self {
+    pub fn with_limits(self, limits: PreflightLimits) -> Self {
         Preflight { limits, ..self }
     }
 
@@ -160,61 +157,63 @@ impl Preflight {
         &self.active.playbook
     }
 
-    /// Counts whom the rules let through. To be called once for each customer, brought up to `now`.
+    /// Counts the offers whose rules the customer passes. Call once per customer, after refreshing them to `now`.
     pub fn count_rules(&mut self, customer: &Customer, now: Timestamp) {
         self.customers += 1;
         self.now = now;
         let playbook = &self.active.playbook;
-        let request = question(self.channels.first().cloned().unwrap_or_else(|| "app".into()));
-        let facts =
+        let request = inbound_request(self.channels.first().cloned().unwrap_or_else(|| "app".into()));
+        let inputs =
             DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
-        self.fitting.clear();
+        self.eligible_offers.clear();
         for (ix, (offer, count)) in playbook.offers.iter().zip(&mut self.counts).enumerate() {
-            let facts = facts.with_offer(offer);
-            let holds =
-                LAYERS.map(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(&facts) == Some(true)));
-            for (count, holds) in count.holds.iter_mut().zip(holds) {
-                *count += u64::from(holds);
+            let inputs = inputs.with_offer(offer);
+            let results =
+                LAYERS.map(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true)));
+            for (count, passed) in count.rule_matches.iter_mut().zip(results) {
+                *count += u64::from(passed);
             }
-            if !holds.iter().all(|holds| *holds) {
+            if !results.iter().all(|passed| *passed) {
                 continue;
             }
-            let fits = fits(offer, &facts);
-            if fits.is_ok() {
-                self.fitting.push(ix);
+            let extras_result = check_extras(offer, &inputs);
+            if extras_result.is_ok() {
+                self.eligible_offers.push(ix);
             }
-            count.audience += u64::from(fits.is_ok());
-            let is_no_number = match fits {
-                Ok(()) => value_from_inputs(&facts, offer) == Err(ExclusionReason::NotFinite),
+            count.eligible += u64::from(extras_result.is_ok());
+            let is_not_finite = match extras_result {
+                Ok(()) => value_from_inputs(&inputs, offer) == Err(ExclusionReason::NotFinite),
                 Err(reason) => reason == ExclusionReason::PlanNotFinite,
             };
-            count.not_finite += u64::from(is_no_number);
+            count.not_finite += u64::from(is_not_finite);
         }
-        let is_usual = |ix: &usize| {
+        let is_business_as_usual = |ix: &usize| {
             let offer = &playbook.offers[*ix];
             offer.campaign().is_none() && !is_service(&offer.purpose) && offer.kind != OfferKind::Nothing
         };
-        let gets_others = self.fitting.iter().any(is_usual);
+        let gets_other_marketing = self.eligible_offers.iter().any(is_business_as_usual);
         // Without consent to profiling, tags can't place a customer in a segment.
         let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
         {
             true => Basis::Full,
             false => Basis::ContextOnly,
         };
-        self.meetings.count(&DecisionInputs { basis, ..facts }, gets_others);
+        self.calendar_overlaps.count(&DecisionInputs { basis, ..inputs }, gets_other_marketing);
     }
 
-    /// Counts whom messages with each offer would reach. To be called after [`Preflight::count_rules`] of the same customer.
+    /// Counts the customer towards each offer's outbound reach. Call after [`Preflight::count_rules`] for the same customer.
     pub fn count_reach(&mut self, customer: &Customer, now: Timestamp) {
-        let (playbook, moment) = (&*self.active.playbook, moment(&self.active, now));
-        let questions: Vec<DecisionRequest> = sending_channels(playbook).cloned().map(request_for).collect();
-        let outlooks: Vec<Outlook<'_>> =
-            questions.iter().map(|question| Outlook::new(customer, playbook, question, &moment)).collect();
-        for ix in &self.fitting {
-            let mut chances = OfferReach::default();
-            outlooks.iter().for_each(|outlook| chances.add(outlook.of(*ix, &playbook.offers[*ix]).0));
-            self.counts[*ix].would_get += u64::from(chances.would_get);
-            self.counts[*ix].gets_now += u64::from(chances.gets_now);
+        let (playbook, env) = (&*self.active.playbook, simulated_env(&self.active, now));
+        let requests: Vec<DecisionRequest> = sending_channels(playbook).cloned().map(request_for).collect();
+        let evaluators: Vec<ReachEvaluator<'_>> =
+            requests.iter().map(|request| ReachEvaluator::new(customer, playbook, request, &env)).collect();
+        for ix in &self.eligible_offers {
+            let mut reach = OfferReach::default();
+            evaluators
+                .iter()
+                .for_each(|evaluator| reach.add(evaluator.evaluate(*ix, &playbook.offers[*ix]).0));
+            self.counts[*ix].would_get += u64::from(reach.would_get);
+            self.counts[*ix].gets_now += u64::from(reach.gets_now);
         }
     }
 
@@ -223,10 +222,10 @@ impl Preflight {
         self.coverage.count(customer, now);
     }
 
-    /// Decides for the customer in every channel. Answers how many decisions that were.
+    /// Decides for the customer in every channel. Returns the number of decisions.
     pub fn decide(&mut self, customer: &Customer, now: Timestamp) -> u64 {
         for channel in &self.channels {
-            let moment = DecisionEnv {
+            let env = DecisionEnv {
                 units_left: Vec::new(),
                 now,
                 decision_id: format!("preflight-{}", self.decisions),
@@ -237,42 +236,51 @@ impl Preflight {
                 revision: Revision::active(),
             };
             let playbook = &self.active.playbook;
-            let decision = decide(customer, playbook, &question(channel.clone()), &moment).decision;
+            let decision = decide(customer, playbook, &inbound_request(channel.clone()), &env).decision;
             self.decisions += 1;
             self.empty_decisions += u64::from(decision.items.is_empty());
-            let place = |id: &Name| playbook.offers.binary_search_by(|offer| offer.id.cmp(id)).ok();
+            let index_of = |id: &Name| playbook.offers.binary_search_by(|offer| offer.id.cmp(id)).ok();
             for item in &decision.items {
-                if let Some(ix) = place(&item.offer) {
+                if let Some(ix) = index_of(&item.offer) {
                     self.counts[ix].shown += 1;
                 }
             }
-            // An exploring decision puts another first; the best is the one with the highest priority.
+            // Exploration may put another offer first, so pick the best by priority.
             let best = decision.items.iter().max_by(|a, b| a.priority.total_cmp(&b.priority));
-            if let Some(ix) = best.and_then(|best| place(&best.offer)) {
+            if let Some(ix) = best.and_then(|best| index_of(&best.offer)) {
                 self.counts[ix].first += 1;
             }
         }
         self.channels.len() as u64
     }
 
-    /// What was found, once so many customers were looked at.
+    /// The report for the customers counted so far.
     pub fn report(&self, extent: Extent) -> Report {
         let playbook = &self.active.playbook;
         let mut findings = Vec::new();
-        let mut find = |severity, code, offer: Option<&Offer>, text: String| {
+        let mut add_finding = |severity, code, offer: Option<&Offer>, text: String| {
             findings.push(Finding { severity, code, offer: offer.map(|offer| Name::clone(&offer.id)), text });
         };
         if self.customers == 0 {
-            find(Gravity::Warn, "no_customers", None, "there are no customers to evaluate".into());
+            add_finding(
+                FindingSeverity::Warn,
+                "no_customers",
+                None,
+                "there are no customers to evaluate".into(),
+            );
         }
         if self.decisions > 0 && self.empty_decisions == self.decisions {
-            // Of many, somebody should get something, even if they are not all.
-            let severity = if self.customers >= MANY { Gravity::Fail } else { Gravity::Warn };
+            // With enough customers this is a failure, even if they are only a sample.
+            let severity = if self.customers >= SIGNIFICANT_CUSTOMERS_MIN {
+                FindingSeverity::Fail
+            } else {
+                FindingSeverity::Warn
+            };
             let text = format!("none of {} customers would get any offer in any channel", self.customers);
-            find(severity, "no_decision", None, text);
+            add_finding(severity, "no_decision", None, text);
         }
         for (offer, count) in playbook.offers.iter().zip(&self.counts).filter(|_| self.customers > 0) {
-            self.look_at(offer, count, extent, &mut find);
+            self.check_offer(offer, count, extent, &mut add_finding);
             let is_sent = sending_channels(playbook)
                 .any(|channel| offer.channels.is_empty() || offer.channels.contains(channel));
             let reach_min = self.limits.reach_min.filter(|_| is_sent && offer.kind != OfferKind::Nothing);
@@ -281,16 +289,22 @@ impl Preflight {
                     "messages with it would reach {} customers, fewer than {reach_min}",
                     count.would_get
                 );
-                find(Gravity::Fail, "reach_below_min", Some(offer), text);
+                add_finding(FindingSeverity::Fail, "reach_below_min", Some(offer), text);
             }
         }
-        let starved =
-            findings.iter().filter(|one| one.code == "never_shown" && one.severity == Gravity::Warn);
+        let starved = findings
+            .iter()
+            .filter(|finding| finding.code == "never_shown" && finding.severity == FindingSeverity::Warn);
         let starved = starved.count() as u64;
-        if let Some(most) = self.limits.starved_max.filter(|most| starved > *most) {
+        if let Some(limit) = self.limits.starved_max.filter(|limit| starved > *limit) {
             let text =
-                format!("{starved} offers are never presented although customers qualify, more than {most}");
-            findings.push(Finding { severity: Gravity::Fail, code: "too_many_starved", offer: None, text });
+                format!("{starved} offers are never presented although customers qualify, more than {limit}");
+            findings.push(Finding {
+                severity: FindingSeverity::Fail,
+                code: "too_many_starved",
+                offer: None,
+                text,
+            });
         }
         findings.shared_sort_by(|a, b| {
             let key = |finding: &Finding| (finding.severity, finding.code);
@@ -302,41 +316,47 @@ impl Preflight {
             decisions: self.decisions,
             empty_decisions: self.empty_decisions,
             offers: offers.map(|(offer, count)| (Name::clone(&offer.id), *count)).collect(),
-            meetings: self.meetings.current(self.now).copied().collect(),
+            calendar_overlaps: self.calendar_overlaps.current(self.now).copied().collect(),
             coverage: self.coverage.report(),
             findings,
         }
     }
 
-    fn look_at(
+    fn check_offer(
         &self,
         offer: &Offer,
         count: &OfferCount,
         extent: Extent,
-        find: &mut impl FnMut(Gravity, &'static str, Option<&Offer>, String),
+        add_finding: &mut impl FnMut(FindingSeverity, &'static str, Option<&Offer>, String),
     ) {
         let audience_min = offer.extras.as_ref().map_or(0, |extras| extras.audience_min);
-        // What is said of nobody, or of few, is certain only when all were asked, and there were many.
-        let (grave, rests_on) = match extent {
-            Extent::All if self.customers >= MANY => (Gravity::Fail, String::new()),
-            Extent::All => (Gravity::Warn, format!(" (there are only {} customers yet)", self.customers)),
-            Extent::Some => (Gravity::Warn, format!(" (of {} customers evaluated, not all)", self.customers)),
+        // An empty or small audience is conclusive only if all customers were evaluated and there are enough of them.
+        let (audience_severity, caveat) = match extent {
+            Extent::All if self.customers >= SIGNIFICANT_CUSTOMERS_MIN => {
+                (FindingSeverity::Fail, String::new())
+            }
+            Extent::All => {
+                (FindingSeverity::Warn, format!(" (there are only {} customers yet)", self.customers))
+            }
+            Extent::Sample => {
+                (FindingSeverity::Warn, format!(" (of {} customers evaluated, not all)", self.customers))
+            }
         };
-        if count.audience == 0 {
-            if rules_need_moment(offer) {
+        if count.eligible == 0 {
+            if rules_need_context(offer) {
                 let text = "no customer passes its rules, which depend on the request context; test it with \
                     a decision request";
-                find(Gravity::Note, "needs_moment", Some(offer), text.into());
+                add_finding(FindingSeverity::Note, "needs_moment", Some(offer), text.into());
             } else {
-                let text = self.why_unreachable(offer, count) + &rests_on;
-                find(grave, "unreachable", Some(offer), text);
+                let text = self.unreachable_reason(offer, count) + &caveat;
+                add_finding(audience_severity, "unreachable", Some(offer), text);
             }
-        } else if count.audience < audience_min {
+        } else if count.eligible < audience_min {
             let text = format!(
-                "its rules match only {} customers, fewer than {audience_min}: widen them{rests_on}",
-                count.audience
+                "its rules match only {} customers, fewer than {audience_min}: widen them{caveat}",
+                count.eligible
             );
-            find(grave, "audience_below_min", Some(offer), text);
+            add_finding(audience_severity, "audience_below_min", Some(offer), text);
         }
         if count.not_finite > 0 {
             let text = format!(
@@ -344,58 +364,59 @@ impl Preflight {
                  formula divides by zero or overflows",
                 count.not_finite, self.customers
             );
-            find(Gravity::Warn, "not_finite", Some(offer), text);
+            add_finding(FindingSeverity::Warn, "not_finite", Some(offer), text);
         }
-        for (layer, holds) in LAYERS.iter().zip(count.holds) {
+        for (layer, matched) in LAYERS.iter().zip(count.rule_matches) {
             let Some(rule) = layer.rule(offer) else { continue };
-            if holds == self.customers && self.customers >= MANY {
+            if matched == self.customers && self.customers >= SIGNIFICANT_CUSTOMERS_MIN {
                 let text = format!(
                     "{} `{}` is true for every customer: is that intended?",
-                    word(*layer),
+                    layer_name(*layer),
                     rule.text()
                 );
-                find(Gravity::Warn, "wide_rule", Some(offer), text);
+                add_finding(FindingSeverity::Warn, "wide_rule", Some(offer), text);
             }
         }
-        if count.audience > count.not_finite && count.shown == 0 && self.decisions > 0 {
-            let (severity, why) = match waits_for(offer, self.now) {
-                Some(what) => (Gravity::Note, what),
-                None => {
-                    (Gravity::Warn, "other offers always outrank it, or nobody consented: check its priority")
-                }
+        if count.eligible > count.not_finite && count.shown == 0 && self.decisions > 0 {
+            let (severity, reason) = match untestable_reason(offer, self.now) {
+                Some(reason) => (FindingSeverity::Note, reason),
+                None => (
+                    FindingSeverity::Warn,
+                    "other offers always outrank it, or nobody consented: check its priority",
+                ),
             };
             let text =
-                format!("{} customers qualify for it but no decision presents it: {why}", count.audience);
-            find(severity, "never_shown", Some(offer), text);
+                format!("{} customers qualify for it but no decision presents it: {reason}", count.eligible);
+            add_finding(severity, "never_shown", Some(offer), text);
         }
     }
 
-    /// The first rule that nobody passes, or that they exclude each other.
-    fn why_unreachable(&self, offer: &Offer, count: &OfferCount) -> String {
-        let dead = LAYERS.iter().zip(count.holds).find(|(_, holds)| *holds == 0);
-        match dead.and_then(|(layer, _)| Some((layer, layer.rule(offer)?))) {
+    /// Names the first rule that no customer passes, or reports that the rules exclude everyone in combination.
+    fn unreachable_reason(&self, offer: &Offer, count: &OfferCount) -> String {
+        let unmatched = LAYERS.iter().zip(count.rule_matches).find(|(_, matched)| *matched == 0);
+        match unmatched.and_then(|(layer, _)| Some((layer, layer.rule(offer)?))) {
             Some((layer, rule)) => {
-                format!("nobody can get it: {} `{}` is true for no customer", word(*layer), rule.text())
+                format!("nobody can get it: {} `{}` is true for no customer", layer_name(*layer), rule.text())
             }
             None => "nobody can get it: its rules, relations and fit together exclude every customer".into(),
         }
     }
 }
 
-/// Whether rules, relations and fit let the customer have the offer, whatever was consented to.
-pub(crate) fn rules_let_through(offer: &Offer, facts: &DecisionInputs<'_>) -> bool {
-    LAYERS.iter().all(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(facts) == Some(true)))
-        && fits(offer, facts).is_ok()
+/// Whether the customer passes the offer's rules, relations and usage fit, regardless of consent.
+pub(crate) fn passes_offer_rules(offer: &Offer, inputs: &DecisionInputs<'_>) -> bool {
+    LAYERS.iter().all(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(inputs) == Some(true)))
+        && check_extras(offer, inputs).is_ok()
 }
 
-fn fits(offer: &Offer, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
+fn check_extras(offer: &Offer, inputs: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
     offer.extras.as_deref().map_or(Ok(()), |extras| {
-        relations::check(&extras.relations, facts)?;
-        extras::check(Layer::Suitable, extras, facts)
+        relations::check(&extras.relations, inputs)?;
+        extras::check(Layer::Suitable, extras, inputs)
     })
 }
 
-fn word(layer: Layer) -> &'static str {
+fn layer_name(layer: Layer) -> &'static str {
     match layer {
         Layer::Eligible => "eligible",
         Layer::Applicable => "applicable",
@@ -403,20 +424,25 @@ fn word(layer: Layer) -> &'static str {
     }
 }
 
-/// Why no decision of a preflight can show the offer, although customers could get it.
-fn waits_for(offer: &Offer, now: Timestamp) -> Option<&'static str> {
+/// The reason why a preflight cannot show the offer, although customers could get it.
+fn untestable_reason(offer: &Offer, now: Timestamp) -> Option<&'static str> {
     let extras = offer.extras.as_deref();
     if offer.kind == OfferKind::Nothing {
         Some("it is the option to send nothing")
-    } else if extras.is_some_and(|it| it.journey_only) {
+    } else if extras.is_some_and(|extras| extras.journey_only) {
         Some("only journeys offer it, to customers at one of their steps")
-    } else if extras.and_then(|it| it.use_case.as_ref()).is_some_and(|it| it.wave != RolloutStage::Scale) {
+    } else if extras
+        .and_then(|extras| extras.use_case.as_ref())
+        .is_some_and(|use_case| use_case.wave != RolloutStage::Scale)
+    {
         Some("its use case is a draft or a pilot and includes few customers so far")
-    } else if rules_need_moment(offer)
+    } else if rules_need_context(offer)
         || offer.campaign().is_some()
         || offer.valid.from().is_some_and(|from| now < from)
         || offer.valid.to().is_some_and(|to| now >= to)
-        || extras.is_some_and(|it| it.place.is_some() || it.trigger.is_some() || !it.hours.is_empty())
+        || extras.is_some_and(|extras| {
+            extras.place.is_some() || extras.trigger.is_some() || !extras.hours.is_empty()
+        })
     {
         Some("it depends on a place, trigger or time that does not apply now")
     } else {
@@ -424,23 +450,23 @@ fn waits_for(offer: &Offer, now: Timestamp) -> Option<&'static str> {
     }
 }
 
-/// Whether the offer's rules ask for what only a question at the right moment brings.
-fn rules_need_moment(offer: &Offer) -> bool {
-    let asks = |rule: &Rule| !rule.reads_context().is_empty();
-    LAYERS.iter().any(|layer| layer.rule(offer).is_some_and(asks))
+/// Whether the offer's rules read request context, which a preflight does not supply.
+fn rules_need_context(offer: &Offer) -> bool {
+    let reads_context = |rule: &Rule| !rule.reads_context().is_empty();
+    LAYERS.iter().any(|layer| layer.rule(offer).is_some_and(reads_context))
 }
 
-fn question(channel: Name) -> DecisionRequest {
+fn inbound_request(channel: Name) -> DecisionRequest {
     DecisionRequest::plain(channel, Direction::Inbound)
 }
 
-/// The channels of the playbook: the declared ones, else those that offers name, else one.
+/// The playbook's declared channels, or else those that its offers name, or else `app`.
 pub(super) fn channels(playbook: &Playbook) -> Vec<Name> {
     let named: BTreeSet<&Name> = match playbook.channels.is_empty() {
         true => playbook.offers.iter().flat_map(|offer| &*offer.channels).collect(),
         false => {
-            let speaks = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
-            speaks.map(|(name, _)| name).collect()
+            let customer_facing = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
+            customer_facing.map(|(name, _)| name).collect()
         }
     };
     match named.is_empty() {

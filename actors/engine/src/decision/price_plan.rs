@@ -15,42 +15,42 @@ use playbook::price_plans::{PricePlan, in_unit};
 use playbook::rules::explain::PRIVATE_IS_OTHERWISE;
 use playbook::{Facts, Formula, Scalar, TagNumber, TagValue};
 
-/// What a plan comes to for a customer.
+/// A price plan's volume and price for one customer.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Quote {
-    /// How much it holds, in its unit.
+    /// In the plan's unit.
     pub volume: f64,
-    /// What it costs, in the currency's smallest parts.
+    /// In minor currency units.
     pub price_minor: i64,
 }
 
-/// What the plan comes to.
+/// Evaluates the plan's volume and price.
 ///
 /// # Errors
-/// [`ExclusionReason::PlanUnknown`] when a tag that a formula reads is missing, or a month of it, [`ExclusionReason::PlanNotFinite`] when one gives no number,
-/// [`ExclusionReason::PlanVolume`] and [`ExclusionReason::PlanPrice`] when what it gives is out of bounds.
-pub fn quote(plan: &PricePlan, facts: &DecisionInputs<'_>) -> Result<Quote, ExclusionReason> {
-    let exact = number(&plan.volume.formula, &UsageFacts { facts, volume: None })?;
+/// [`ExclusionReason::PlanUnknown`] if a tag that a formula reads is missing or lacks a month, [`ExclusionReason::PlanNotFinite`] if a
+/// result is not finite, and [`ExclusionReason::PlanVolume`] or [`ExclusionReason::PlanPrice`] if it is out of bounds.
+pub fn quote(plan: &PricePlan, inputs: &DecisionInputs<'_>) -> Result<Quote, ExclusionReason> {
+    let exact = evaluate(&plan.volume.formula, &UsageInputs { inputs, volume: None })?;
     let volume = plan.volume.in_unit(plan.volume.parts_of(exact).ok_or(ExclusionReason::PlanVolume)?);
-    let price = number(&plan.price.formula, &UsageFacts { facts, volume: Some(volume) })?;
+    let price = evaluate(&plan.price.formula, &UsageInputs { inputs, volume: Some(volume) })?;
     let price_minor = plan.price.parts_of(price).ok_or(ExclusionReason::PlanPrice)?;
     Ok(Quote { volume, price_minor })
 }
 
-/// What was needed of a plan that can't be made, and what was found, for people.
-pub fn refusal_words(
+/// Describes why a plan cannot be quoted, as readable `(needed, actual)` texts.
+pub fn describe_failure(
     plan: &PricePlan,
     reason: ExclusionReason,
-    facts: &DecisionInputs<'_>,
+    inputs: &DecisionInputs<'_>,
 ) -> (String, String) {
-    let exact_volume = plan.volume.formula.value(&UsageFacts { facts, volume: None });
+    let exact_volume = plan.volume.formula.value(&UsageInputs { inputs, volume: None });
     let volume = exact_volume.and_then(|exact| plan.volume.parts_of(exact));
-    // Where there is no volume yet, it is what went wrong.
-    let (measure, unit, exact) = match volume.map(|parts| plan.volume.in_unit(parts)) {
+    // Without a valid volume, the volume formula failed; otherwise the price formula did.
+    let (measure, unit, exact) = match volume.map(|steps| plan.volume.in_unit(steps)) {
         None => (&plan.volume, &plan.unit, exact_volume),
         Some(volume) => {
-            let known = UsageFacts { facts, volume: Some(volume) };
-            (&plan.price, &plan.currency, plan.price.formula.value(&known))
+            let with_volume = UsageInputs { inputs, volume: Some(volume) };
+            (&plan.price, &plan.currency, plan.price.formula.value(&with_volume))
         }
     };
     let (from, to) = (measure.in_unit(measure.min), measure.in_unit(measure.max));
@@ -70,8 +70,8 @@ pub fn refusal_words(
     (needed, actual)
 }
 
-fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason> {
-    formula.value(facts).ok_or_else(|| match has_all_inputs(formula, facts) {
+fn evaluate(formula: &Formula, inputs: &impl Facts) -> Result<f64, ExclusionReason> {
+    formula.value(inputs).ok_or_else(|| match has_all_inputs(formula, inputs) {
         true => ExclusionReason::PlanNotFinite,
         false => ExclusionReason::PlanUnknown,
     })
@@ -79,14 +79,19 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
 
 /// The terms already presented for this plan, with any offer, or else new ones. `None`: the offer has no plan, or it can't be
 /// quoted.
-pub fn terms(offer: &Offer, facts: &DecisionInputs<'_>, decision_id: &str) -> Option<PlanTerms> {
+pub fn terms(offer: &Offer, inputs: &DecisionInputs<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
-    let mut told =
-        facts.customer.recommendations.presented(facts.now).filter_map(|told| told.original.plan.as_ref());
-    if let Some(told) = told.find(|told| told.plan == plan.id && told.line == facts.request.line) {
-        return Some(told.clone());
+    let mut presented_terms = inputs
+        .customer
+        .recommendations
+        .presented(inputs.now)
+        .filter_map(|presented| presented.original.plan.as_ref());
+    if let Some(existing) =
+        presented_terms.find(|existing| existing.plan == plan.id && existing.line == inputs.request.line)
+    {
+        return Some(existing.clone());
     }
-    let quote = quote(plan, facts).ok()?;
+    let quote = quote(plan, inputs).ok()?;
     let instance = xxhash_rust::xxh3::xxh3_128(format!("{decision_id}\n{}", offer.id).as_bytes());
     Some(PlanTerms {
         instance: format!("p-{instance:032x}").into(),
@@ -97,81 +102,81 @@ pub fn terms(offer: &Offer, facts: &DecisionInputs<'_>, decision_id: &str) -> Op
         price_minor: quote.price_minor,
         price_decimals: plan.price.decimals,
         currency: Name::clone(&plan.currency),
-        line: facts.request.line.clone(),
-        playbook: Name::clone(&facts.playbook.id),
-        valid_from: facts.now,
-        valid_to: facts.now.plus_ms(plan.lasts_ms),
-        accept_until: facts.now.plus_ms(plan.accept_within_ms),
+        line: inputs.request.line.clone(),
+        playbook: Name::clone(&inputs.playbook.id),
+        valid_from: inputs.now,
+        valid_to: inputs.now.plus_ms(plan.lasts_ms),
+        accept_until: inputs.now.plus_ms(plan.accept_within_ms),
     })
 }
 
-/// What a formula that measures a customer's usage may read: a month without any usage is not known to be one of no usage. Of a plan
-/// its price may read the volume.
-pub struct UsageFacts<'a, 'b> {
-    pub facts: &'a DecisionInputs<'b>,
-    /// What the plan holds, as soon as that is known.
+/// The inputs of a usage formula. A tag that lacks a month counts as missing, since no data does not prove no usage. A plan's price formula
+/// may also read the volume.
+pub struct UsageInputs<'a, 'b> {
+    pub inputs: &'a DecisionInputs<'b>,
+    /// The plan's volume, once it has been computed.
     pub volume: Option<f64>,
 }
 
-impl Facts for UsageFacts<'_, '_> {
+impl Facts for UsageInputs<'_, '_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        let DecisionInputs { customer, playbook, now, .. } = self.facts;
-        self.facts.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
+        let DecisionInputs { customer, playbook, now, .. } = self.inputs;
+        self.inputs.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         let volume = self.volume.filter(|_| path == "volume").map(Scalar::Number);
-        volume.or_else(|| self.facts.context(path))
+        volume.or_else(|| self.inputs.context(path))
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.facts.owns(product)
+        self.inputs.owns(product)
     }
 
     fn now(&self) -> Timestamp {
-        self.facts.now
+        self.inputs.now
     }
 }
 
-/// The facts of a case and what is known of the plan at hand.
-pub struct PlanFacts<'a> {
-    facts: &'a DecisionInputs<'a>,
+/// A decision's rule inputs, extended with the volume and price of the offer's plan.
+pub struct PlanInputs<'a> {
+    inputs: &'a DecisionInputs<'a>,
     volume: Option<f64>,
     price: Option<f64>,
 }
 
-impl<'a> PlanFacts<'a> {
+impl<'a> PlanInputs<'a> {
     /// The inputs of an offer's formula. The plan is quoted only if the formula reads it.
-    pub fn of(offer: &Offer, formula: &Formula, facts: &'a DecisionInputs<'a>) -> Self {
-        let asked = offer.price_plan().filter(|_| reads_the_plan(formula, offer));
-        let told = asked.and_then(|plan| Some((plan, quote(plan, facts).ok()?)));
-        PlanFacts {
-            facts,
-            volume: told.map(|(_, quote)| quote.volume),
-            price: told.map(|(plan, quote)| in_unit(quote.price_minor, plan.price.decimals)),
+    pub fn new(offer: &Offer, formula: &Formula, inputs: &'a DecisionInputs<'a>) -> Self {
+        let needed_plan = offer.price_plan().filter(|_| reads_the_plan(formula, offer));
+        let quoted = needed_plan.and_then(|plan| Some((plan, quote(plan, inputs).ok()?)));
+        PlanInputs {
+            inputs,
+            volume: quoted.map(|(_, quote)| quote.volume),
+            price: quoted.map(|(plan, quote)| in_unit(quote.price_minor, plan.price.decimals)),
         }
     }
 }
 
-impl Facts for PlanFacts<'_> {
+impl Facts for PlanInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.facts.tag(tag)
+        self.inputs.tag(tag)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let of_plan = match path {
+        let plan_field = match path {
             "volume" => self.volume,
             "price" => self.price,
             _ => None,
         };
-        of_plan.map(Scalar::Number).or_else(|| self.facts.context(path))
+        plan_field.map(Scalar::Number).or_else(|| self.inputs.context(path))
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.facts.owns(product)
+        self.inputs.owns(product)
     }
 
     fn now(&self) -> Timestamp {
-        self.facts.now
+        self.inputs.now
     }
 }

@@ -1,7 +1,7 @@
 //! P: the probability that this customer accepts this offer in this channel.
 //!
-//! Every model expresses its log-odds as a prior plus additive contributions, so explanations always add up. The base tier (RULES
-//! "Arbitration") is `logit P = logit p0(offer, channel) + sum of w * (logit affinity - logit mean)`; missing tags add nothing.
+//! Every model expresses its log-odds as a prior plus additive contributions, so explanations always add up. The base tier is `logit P =
+//! logit p0(offer, channel) + sum of w * (logit affinity - logit mean)`; missing tags add nothing.
 
 use learning::offer_model::CustomerFeatures;
 use learning::{OfferModel, PriorTable};
@@ -14,25 +14,24 @@ use smallvec::SmallVec;
 /// The natural logarithm of the smallest probability, rounded down.
 pub const PROPENSITY_LOGARITHM_MIN: f32 = -13.82;
 
-/// One offer for one customer at one moment, as a model sees it.
+/// The input to a propensity model: one offer, customer and context.
 #[derive(Clone, Copy, Debug)]
-pub struct OfferAtMoment<'a, F> {
+pub struct PropensityInput<'a, F> {
     pub offer: &'a Offer,
-    /// Its place in the playbook.
+    /// The offer's index in the playbook.
     pub offer_ix: usize,
-    /// Where it would be shown.
     pub channel: &'a str,
-    /// What may be known of customer and moment.
-    pub facts: &'a F,
+    /// The customer data and context that the model may use.
+    pub inputs: &'a F,
     /// The decision id, which seeds randomised models so that they can be replayed.
     pub seed: &'a str,
 }
 
-/// A part of the log-odds.
+/// The source of a contribution to the log-odds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Term {
     Tag(TagNumber),
-    /// Something that is no single tag's: an interaction, a draw. Named for people.
+    /// A labelled term that belongs to no single tag, such as an interaction or a random sample.
     Named(&'static str),
 }
 
@@ -41,16 +40,16 @@ pub trait PropensityModel {
     /// Names the model and its version in explanations.
     fn id(&self) -> String;
 
-    /// The log-odds it starts from.
-    fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64;
+    /// The prior log-odds.
+    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64;
 
-    /// Calls `each` with every part of the log-odds beyond the prior's.
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, each: impl FnMut(Term, f64));
+    /// Calls `visit` with every contribution to the log-odds apart from the prior.
+    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, visit: impl FnMut(Term, f64));
 
     /// The probability, within [1e-6, 1 - 1e-6]. Not a number only if weights overflow.
-    fn propensity(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
-        let mut logit = self.prior_logit(seen);
-        self.contributions(seen, |_, contribution| logit += contribution);
+    fn propensity(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+        let mut logit = self.prior_logit(input);
+        self.contributions(input, |_, contribution| logit += contribution);
         probability(logit)
     }
 }
@@ -58,9 +57,7 @@ pub trait PropensityModel {
 /// The base tier: prior log-odds plus affinities.
 #[derive(Clone, Copy, Debug)]
 pub struct AffinityModel<'a> {
-    /// The priors it starts from.
     pub priors: &'a PriorTable,
-    /// What offers look at.
     pub affinity: &'a AffinityIndex,
 }
 
@@ -69,13 +66,13 @@ impl PropensityModel for AffinityModel<'_> {
         "affinity-1".to_owned()
     }
 
-    fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
-        self.priors.prior_logit(seen.offer_ix, seen.channel)
+    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+        self.priors.prior_logit(input.offer_ix, input.channel)
     }
 
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
-        let each = |tag, contribution| each(Term::Tag(tag), contribution);
-        affinities(self.affinity, seen.offer_ix, seen.facts, each);
+    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, mut visit: impl FnMut(Term, f64)) {
+        let visit = |tag, contribution| visit(Term::Tag(tag), contribution);
+        affinities(self.affinity, input.offer_ix, input.inputs, visit);
     }
 }
 
@@ -84,19 +81,18 @@ impl PropensityModel for AffinityModel<'_> {
 pub struct LearnedModel<'a> {
     pub model: &'a OfferModel,
     /// The customer's active features.
-    pub held: &'a CustomerFeatures,
-    /// What offers look at.
+    pub features: &'a CustomerFeatures,
     pub affinity: &'a AffinityIndex,
 }
 
 impl LearnedModel<'_> {
-    /// The probability, when the affinities add these terms: as [`PropensityModel::propensity`], to the last bit.
+    /// The probability for precomputed affinity terms. Bit-identical to [`PropensityModel::propensity`].
     pub fn propensity_with(
         &self,
         (offer, offer_ix, channel): (&Offer, usize, &str),
         terms: impl Iterator<Item = f64>,
     ) -> f64 {
-        probability(self.model.logit((offer, offer_ix, channel), self.held, terms))
+        probability(self.model.logit((offer, offer_ix, channel), self.features, terms))
     }
 }
 
@@ -105,19 +101,23 @@ impl PropensityModel for LearnedModel<'_> {
         format!("{}-1", self.model.scorer().tier().word())
     }
 
-    fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
-        self.model.start(seen.offer, seen.offer_ix, seen.channel, self.held)
+    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+        self.model.start(input.offer, input.offer_ix, input.channel, self.features)
     }
 
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
-        affinities(self.affinity, seen.offer_ix, seen.facts, |tag, part| each(Term::Tag(tag), part));
-        self.model.contributions(seen.offer_ix, self.held, |tag, part| each(Term::Tag(tag), part));
+    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, mut visit: impl FnMut(Term, f64)) {
+        affinities(self.affinity, input.offer_ix, input.inputs, |tag, contribution| {
+            visit(Term::Tag(tag), contribution)
+        });
+        self.model.contributions(input.offer_ix, self.features, |tag, contribution| {
+            visit(Term::Tag(tag), contribution)
+        });
     }
 
-    fn propensity(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
+    fn propensity(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
         let mut terms: SmallVec<[f64; 32]> = SmallVec::new();
-        affinities(self.affinity, seen.offer_ix, seen.facts, |_, part| terms.push(part));
-        self.propensity_with((seen.offer, seen.offer_ix, seen.channel), terms.into_iter())
+        affinities(self.affinity, input.offer_ix, input.inputs, |_, contribution| terms.push(contribution));
+        self.propensity_with((input.offer, input.offer_ix, input.channel), terms.into_iter())
     }
 }
 
@@ -125,44 +125,44 @@ impl PropensityModel for LearnedModel<'_> {
 #[derive(Clone, Copy, Debug)]
 pub enum TopTier<'a> {
     /// Priors and affinities.
-    First(AffinityModel<'a>),
+    Base(AffinityModel<'a>),
     Learned(LearnedModel<'a>),
 }
 
 impl PropensityModel for TopTier<'_> {
     fn id(&self) -> String {
         match self {
-            TopTier::First(model) => model.id(),
+            TopTier::Base(model) => model.id(),
             TopTier::Learned(model) => model.id(),
         }
     }
 
-    fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
         match self {
-            TopTier::First(model) => model.prior_logit(seen),
-            TopTier::Learned(model) => model.prior_logit(seen),
+            TopTier::Base(model) => model.prior_logit(input),
+            TopTier::Learned(model) => model.prior_logit(input),
         }
     }
 
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, each: impl FnMut(Term, f64)) {
+    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, visit: impl FnMut(Term, f64)) {
         match self {
-            TopTier::First(model) => model.contributions(seen, each),
-            TopTier::Learned(model) => model.contributions(seen, each),
+            TopTier::Base(model) => model.contributions(input, visit),
+            TopTier::Learned(model) => model.contributions(input, visit),
         }
     }
 }
 
-/// Calls `each` with what each affinity of the offer at a place in the playbook adds to the log-odds.
+/// Calls `visit` with the contribution of each of the offer's affinities to the log-odds.
 pub fn affinities(
     index: &AffinityIndex,
     offer_ix: usize,
-    facts: &impl Facts,
-    mut each: impl FnMut(TagNumber, f64),
+    inputs: &impl Facts,
+    mut visit: impl FnMut(TagNumber, f64),
 ) {
     for (feature, weight) in index.exact_row(offer_ix as u32) {
         let feature = &index.features[feature as usize];
-        if let Some(strength) = facts.tag(feature.tag).and_then(|value| feature.strength(value)) {
-            each(feature.tag, weight * strength);
+        if let Some(strength) = inputs.tag(feature.tag).and_then(|value| feature.strength(value)) {
+            visit(feature.tag, weight * strength);
         }
     }
 }

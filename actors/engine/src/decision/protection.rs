@@ -7,27 +7,27 @@ use playbook::base::value::Name;
 use playbook::contact_rules::CalendarEntry;
 use playbook::{Facts, Pause, Playbook};
 
-/// Service and regulatory messages go on in control groups, during exclusive campaigns and beside other campaigns.
+/// Service and regulatory messages are exempt from control groups, exclusive campaigns and off-limits periods.
 pub fn is_service(purpose: &str) -> bool {
     matches!(purpose, "service" | "regulatory")
 }
 
-/// Campaigns that have the customer to themselves now.
+/// The campaigns that currently have exclusive use of the customer.
 pub fn exclusive_campaigns<'a>(
     playbook: &'a Playbook,
-    facts: &impl Facts,
+    inputs: &impl Facts,
     now: Timestamp,
 ) -> Vec<&'a CalendarEntry> {
-    let meant = |entry: &CalendarEntry| {
-        entry.segment.as_ref().is_none_or(|segment| segment.holds(facts) == Some(true))
+    let is_member = |entry: &CalendarEntry| {
+        entry.segment.as_ref().is_none_or(|segment| segment.holds(inputs) == Some(true))
     };
-    let in_force =
-        |entry: &&CalendarEntry| entry.exclusive && entry.from <= now && now < entry.to && meant(entry);
-    playbook.calendar.iter().filter(in_force).collect()
+    let is_active =
+        |entry: &&CalendarEntry| entry.exclusive && entry.from <= now && now < entry.to && is_member(entry);
+    playbook.calendar.iter().filter(is_active).collect()
 }
 
-/// The campaign that keeps a contact of this purpose and campaign away: of several the one that lasts longest.
-pub fn kept_away_by<'a>(
+/// The exclusive campaign that blocks a contact with this purpose and campaign. If several do, the one that ends last.
+pub fn blocking_campaign<'a>(
     exclusive: &[&'a CalendarEntry],
     purpose: &str,
     campaign: Option<&Name>,
@@ -38,7 +38,7 @@ pub fn kept_away_by<'a>(
     exclusive.iter().copied().max_by_key(|entry| entry.to)
 }
 
-/// Pauses that are on. `facts` know the tags whatever was consented to: a pause protects.
-pub fn pauses_on<'a>(playbook: &'a Playbook, facts: &impl Facts) -> impl Iterator<Item = &'a Pause> {
-    playbook.pauses.iter().filter(|pause| pause.when.holds(facts) == Some(true))
+/// The active pauses. Pauses protect the customer, so `inputs` must expose tags regardless of consent.
+pub fn active_pauses<'a>(playbook: &'a Playbook, inputs: &impl Facts) -> impl Iterator<Item = &'a Pause> {
+    playbook.pauses.iter().filter(|pause| pause.when.holds(inputs) == Some(true))
 }

@@ -9,8 +9,8 @@ use crate::decision::contact_policy::{is_capped, protective_rule_applies};
 use crate::decision::context::DecisionInputs;
 use crate::decision::holdout::MarketingAction;
 use crate::decision::main_reason::main_reason;
-use crate::decision::offer_checks::Case;
-use crate::decision::preflight::rules_let_through;
+use crate::decision::offer_checks::DecisionContext;
+use crate::decision::preflight::passes_offer_rules;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
@@ -32,80 +32,75 @@ use std::sync::Arc;
 /// How many customers a request reaches. Each excluded customer counts under one reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reach {
-    /// Customers looked at.
+    /// The number of customers evaluated.
     pub customers: u64,
-    /// Whom the rules let have an offer, whatever was consented to.
+    /// Customers who pass some offer's rules, regardless of consent.
     pub could_get: u64,
-    /// Who would get one now, if its use case had reached everybody.
+    /// Customers who would get an offer now at full rollout.
     pub would_get: u64,
-    /// Who gets one now.
+    /// Customers who get an offer at the current rollout stage.
     pub gets_now: u64,
-    /// The others, by the reason of the offer that came furthest.
-    pub out: BTreeMap<String, u64>,
-    /// Messages that are paid for, for those who get one now.
+    /// All other customers, by the reason that excluded the offer that passed the most stages.
+    pub excluded: BTreeMap<String, u64>,
+    /// The billable message parts for the customers in `gets_now`.
     pub parts: u64,
 }
 
-/// What a customer may expect of an offer, or of several.
+/// Whether one customer can get an offer, or any of several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OfferReach {
-    /// Rules let one through.
+    /// The customer passes the offer's rules.
     pub could_get: bool,
-    /// Nothing speaks against it but that its use case has not come that far.
+    /// The customer would get the offer at full rollout.
     pub would_get: bool,
-    /// Nothing does.
+    /// The customer gets the offer at the current rollout stage.
     pub gets_now: bool,
 }
 
 impl Reach {
-    /// Counts a customer, brought up to `now`. `question` is as a campaign would ask it.
-    pub fn count(
-        &mut self,
-        customer: &Customer,
-        question: &DecisionRequest,
-        active: &Active,
-        now: Timestamp,
-    ) {
+    /// Counts a customer, who must be refreshed to `now`, for a campaign's request.
+    pub fn count(&mut self, customer: &Customer, request: &DecisionRequest, active: &Active, now: Timestamp) {
         self.customers += 1;
         let playbook = &*active.playbook;
-        let channels = match *question.channel == *PREFERRED {
+        let channels = match *request.channel == *PREFERRED {
             true => customer.preferred_channels(playbook),
-            false => vec![Name::clone(&question.channel)],
+            false => vec![Name::clone(&request.channel)],
         };
-        let moment = moment(active, now);
-        let mut chances = OfferReach::default();
-        let mut why_not = None;
+        let env = simulated_env(active, now);
+        let mut reach = OfferReach::default();
+        let mut exclusion = None;
         for channel in channels.into_iter().filter(|channel| playbook.adapter(channel).is_some()) {
-            let asked = DecisionRequest { channel, request_id: None, ..question.clone() };
-            let outlook = Outlook::new(customer, playbook, &asked, &moment);
+            let channel_request = DecisionRequest { channel, request_id: None, ..request.clone() };
+            let evaluator = ReachEvaluator::new(customer, playbook, &channel_request, &env);
             let mut withheld = Withholding::default();
             for (ix, offer) in
-                playbook.offers.iter().enumerate().filter(|(_, offer)| outlook.is_asked_for(offer))
+                playbook.offers.iter().enumerate().filter(|(_, offer)| evaluator.is_requested(offer))
             {
-                let (chance, reason) = outlook.of(ix, offer);
-                chances.add(chance);
+                let (offer_reach, reason) = evaluator.evaluate(ix, offer);
+                reach.add(offer_reach);
                 if let Some(reason) = reason {
-                    withheld.note(&outlook.case, offer, reason, 1);
+                    withheld.note(&evaluator.cx, offer, reason, 1);
                 }
             }
-            if chances.gets_now {
-                let decided = decide(customer, playbook, &asked, &moment).decision;
-                let message = decided.items.first();
-                let link_chars = question.run.as_ref().map_or(0, |terms| terms.link_chars);
-                let parts = message
-                    .map(|item| parts_sent(&asked.channel, &item.content, &item.offer, link_chars, active));
+            if reach.gets_now {
+                let decision = decide(customer, playbook, &channel_request, &env).decision;
+                let message = decision.items.first();
+                let link_chars = request.run.as_ref().map_or(0, |params| params.link_chars);
+                let parts = message.map(|item| {
+                    parts_sent(&channel_request.channel, &item.content, &item.offer, link_chars, active)
+                });
                 self.parts += u64::from(parts.unwrap_or(0));
                 break;
             }
-            let basis = outlook.case.facts.basis;
-            why_not.get_or_insert_with(|| main_reason(&withheld.finish(&outlook.case).0, basis).to_owned());
+            let basis = evaluator.cx.inputs.basis;
+            exclusion.get_or_insert_with(|| main_reason(&withheld.finish(&evaluator.cx).0, basis).to_owned());
         }
-        self.could_get += u64::from(chances.could_get);
-        self.would_get += u64::from(chances.would_get);
-        self.gets_now += u64::from(chances.gets_now);
-        if !chances.gets_now {
+        self.could_get += u64::from(reach.could_get);
+        self.would_get += u64::from(reach.would_get);
+        self.gets_now += u64::from(reach.gets_now);
+        if !reach.gets_now {
             let no_channel = || ExclusionReason::Channel.code().1.to_owned();
-            *self.out.entry(why_not.unwrap_or_else(no_channel)).or_default() += 1;
+            *self.excluded.entry(exclusion.unwrap_or_else(no_channel)).or_default() += 1;
         }
     }
 }
@@ -117,14 +112,14 @@ impl Reach {
         self.would_get += other.would_get;
         self.gets_now += other.gets_now;
         self.parts += other.parts;
-        for (code, count) in &other.out {
-            *self.out.entry(code.clone()).or_default() += count;
+        for (code, count) in &other.excluded {
+            *self.excluded.entry(code.clone()).or_default() += count;
         }
     }
 }
 
 impl OfferReach {
-    /// Those of several offers together.
+    /// Merges in the reach of another offer.
     pub fn add(&mut self, other: OfferReach) {
         self.could_get |= other.could_get;
         self.would_get |= other.would_get;
@@ -133,62 +128,64 @@ impl OfferReach {
 }
 
 /// Evaluates offers one at a time for a customer and a request.
-pub(crate) struct Outlook<'a> {
-    pub case: Case<'a>,
-    moment: &'a DecisionEnv,
-    /// As if every use case had reached everybody; made when an offer asks for it.
-    rolled_out: OnceCell<Case<'a>>,
+pub(crate) struct ReachEvaluator<'a> {
+    pub cx: DecisionContext<'a>,
+    env: &'a DecisionEnv,
+    /// The context at full rollout, created on first use.
+    rolled_out: OnceCell<DecisionContext<'a>>,
     /// The presented offer that leads, regardless of why it was chosen.
-    told: Option<usize>,
+    presented_ix: Option<usize>,
 }
 
-impl<'a> Outlook<'a> {
+impl<'a> ReachEvaluator<'a> {
     pub fn new(
         customer: &'a Customer,
         playbook: &'a Playbook,
         request: &'a DecisionRequest,
-        moment: &'a DecisionEnv,
+        env: &'a DecisionEnv,
     ) -> Self {
-        let case = Case::new(customer, playbook, request, moment);
-        let told = presented::find_leading(&case).map(|(_, told)| told.ix);
-        Outlook { case, moment, rolled_out: OnceCell::new(), told }
+        let cx = DecisionContext::new(customer, playbook, request, env);
+        let presented_ix = presented::find_leading(&cx).map(|(_, scored)| scored.ix);
+        ReachEvaluator { cx, env, rolled_out: OnceCell::new(), presented_ix }
     }
 
-    fn is_asked_for(&self, offer: &Offer) -> bool {
-        let purpose = self.case.facts.request.purpose.as_ref();
-        self.case.passes_choice(offer).is_ok() && purpose.is_none_or(|purpose| *purpose == offer.purpose)
+    fn is_requested(&self, offer: &Offer) -> bool {
+        let purpose = self.cx.inputs.request.purpose.as_ref();
+        self.cx.passes_request_filter(offer).is_ok()
+            && purpose.is_none_or(|purpose| *purpose == offer.purpose)
     }
 
-    /// What the customer may expect of the offer at this place, and what keeps it away now.
-    pub fn of(&self, ix: usize, offer: &'a Offer) -> (OfferReach, Option<ExclusionReason>) {
-        if self.told == Some(ix) {
+    /// The offer's reach for this customer, and the reason that currently excludes it.
+    pub fn evaluate(&self, ix: usize, offer: &'a Offer) -> (OfferReach, Option<ExclusionReason>) {
+        if self.presented_ix == Some(ix) {
             return (OfferReach { could_get: true, would_get: true, gets_now: true }, None);
         }
-        let known = DecisionInputs { basis: Basis::Full, ..self.case.facts };
-        let could_get = rules_let_through(offer, &known.with_offer(offer));
-        let against = stands_against(&self.case, offer);
-        let gets_now = could_get && against.is_none();
+        let with_tags = DecisionInputs { basis: Basis::Full, ..self.cx.inputs };
+        let could_get = passes_offer_rules(offer, &with_tags.with_offer(offer));
+        let exclusion = find_exclusion(&self.cx, offer);
+        let gets_now = could_get && exclusion.is_none();
         let waits_for_rollout = || {
-            let DecisionInputs { customer, playbook, request, .. } = self.case.facts;
-            let later = || Case::new(customer, playbook, request, self.moment).rolled_out();
-            against == Some(ExclusionReason::NotRolledOut)
-                && stands_against(self.rolled_out.get_or_init(later), offer).is_none()
+            let DecisionInputs { customer, playbook, request, .. } = self.cx.inputs;
+            let at_full_rollout =
+                || DecisionContext::new(customer, playbook, request, self.env).with_full_rollout();
+            exclusion == Some(ExclusionReason::NotRolledOut)
+                && find_exclusion(self.rolled_out.get_or_init(at_full_rollout), offer).is_none()
         };
         let would_get = gets_now || could_get && waits_for_rollout();
-        (OfferReach { could_get, would_get, gets_now }, against)
+        (OfferReach { could_get, would_get, gets_now }, exclusion)
     }
 }
 
-/// What keeps the offer from being sent now.
-fn stands_against<'a>(case: &Case<'a>, offer: &'a Offer) -> Option<ExclusionReason> {
-    let is_worth = |()| match value(case, offer)? {
+/// The reason, if any, why the offer cannot be sent now.
+fn find_exclusion<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> Option<ExclusionReason> {
+    let check_value = |()| match value(cx, offer)? {
         value if value > 0.0 => Ok(()),
         _ => Err(ExclusionReason::NoValue),
     };
-    case.screen(offer).and_then(is_worth).err()
+    cx.screen(offer).and_then(check_value).err()
 }
 
-/// The question by which a preflight asks for the reach of each offer.
+/// The request that a preflight uses to estimate each offer's reach.
 pub(crate) fn request_for(channel: Name) -> DecisionRequest {
     DecisionRequest {
         delivery: Delivery::Outbox,
@@ -197,40 +194,41 @@ pub(crate) fn request_for(channel: Name) -> DecisionRequest {
     }
 }
 
-/// Channels by which messages leave to customers.
+/// The channels that send messages to customers.
 pub(crate) fn sending_channels(playbook: &Playbook) -> impl Iterator<Item = &Name> {
     let sends = |(_, channel): &(&Name, &Channel)| channel.adapter.is_some() && !channel.orders_only;
     playbook.channels.iter().filter(sends).map(|(name, _)| name)
 }
 
-/// Whether some customers are held out of what the question is about, so that its effect can be measured. Service needs no such group.
-pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> bool {
-    let is_asked_for = |offer: &&Offer| {
-        let chosen = question
+/// Whether a holdout covers any of the requested offers, so that their effect can be measured. Also true if all are service offers, which
+/// need none.
+pub fn has_control_group(request: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> bool {
+    let is_requested = |offer: &&Offer| {
+        let chosen = request
             .about
             .as_ref()
-            .is_none_or(|about| about.includes(&offer.id, offer.use_case().map(|it| &it.id)));
-        chosen && question.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)
+            .is_none_or(|filter| filter.includes(&offer.id, offer.use_case().map(|use_case| &use_case.id)));
+        chosen && request.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)
     };
-    let mut sold =
-        playbook.offers.iter().filter(is_asked_for).filter(|offer| !is_service(&offer.purpose)).peekable();
+    let mut marketed =
+        playbook.offers.iter().filter(is_requested).filter(|offer| !is_service(&offer.purpose)).peekable();
     let is_held_out = |offer: &Offer| {
         MarketingAction::from_offer(offer, playbook, now).holdouts().any(|holdout| holdout.buckets > 0)
     };
-    sold.peek().is_none() || sold.any(is_held_out)
+    marketed.peek().is_none() || marketed.any(is_held_out)
 }
 
 /// Whether a cap counts an offer that is sent by a channel, at least for some customers.
 pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbook, now: Timestamp) -> bool {
     let customer = &Customer::new(&CustomerId::new("anybody").expect("a valid id"));
     let request = &request_for(Name::clone(channel));
-    let facts =
+    let inputs =
         DecisionInputs { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
-    is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &facts)
+    is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &inputs)
 }
 
-/// The moment of a decision that nobody takes.
-pub(crate) fn moment(active: &Active, now: Timestamp) -> DecisionEnv {
+/// The environment of a simulated decision.
+pub(crate) fn simulated_env(active: &Active, now: Timestamp) -> DecisionEnv {
     DecisionEnv {
         units_left: Vec::new(),
         now,

@@ -14,118 +14,113 @@ pub const NO_TEXT: &str = "no_text";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExclusionReason {
-    /// It is for other channels.
+    /// The offer is for other channels.
     Channel,
-    /// Another purpose was asked for.
+    /// The request is for another purpose.
     Purpose,
-    /// The channel can't be used to begin a conversation.
+    /// The channel does not allow outbound contacts.
     InboundOnly,
-    /// Its time has not come.
     NotYetValid,
-    /// Its time is over.
     NoLongerValid,
-    /// It is for journeys only, and none of the customer's offers it now.
+    /// The offer is for journeys only, and none of the customer's journeys offers it now.
     NotInJourney,
-    /// Its use case does not reach the customer yet.
+    /// The rollout of the offer's use case does not include the customer yet.
     NotRolledOut,
     /// The request is for other offers.
-    NotAskedFor,
-    /// Its trigger has not fired.
+    NotRequested,
+    /// The offer's trigger has not fired.
     NoTrigger,
-    /// Its trigger expired at this time.
+    /// The offer's trigger expired at this time.
     Expired(Timestamp),
     /// The customer has not consented.
     NoConsent,
-    /// It can't go to the customer's address.
+    /// The offer cannot be sent to the customer's address.
     Address(AddressExclusion),
-    /// Another campaign has the customer to itself.
+    /// Another campaign has exclusive use of the customer.
     Calendar,
     /// Another campaign has just contacted the customer.
     OffLimits(Timestamp),
-    /// Offers of its purpose are paused.
+    /// Offers with this purpose are paused.
     Paused,
-    /// A rule of this layer says no.
+    /// The rule of this layer is false.
     Rule(Layer),
     /// A rule of this layer needs a tag that is missing.
     MissingTag(Layer),
     /// The required product at this index is not owned.
     Requires(u16),
-    /// None of what it follows was taken.
+    /// The customer has taken none of the offers in `follows`.
     Follows,
     /// The excluded product at this index is owned.
     Excluded(u16),
-    /// This one of its components is owned already.
+    /// The component at this index is already owned.
     ComponentOwned(u16),
-    /// This one of the bundles that hold it is owned already.
+    /// The containing bundle at this index is already owned.
     InOwnedBundle(u16),
-    /// Nobody said where the customer is.
+    /// The request has no location.
     PlaceUnknown,
-    /// Its place is too far away.
+    /// The offer's place is too far away.
     OutOfReach {
-        /// How far, in metres.
-        far_m: u32,
+        distance_m: u32,
     },
-    /// Its place is closed.
+    /// The offer's place is closed.
     Closed {
-        /// When it opens next.
         opens_at: Option<Timestamp>,
     },
-    /// A formula of its plan reads a tag that is missing.
+    /// A price plan formula reads a missing tag.
     PlanUnknown,
-    /// A formula of its plan gives no number.
+    /// A price plan formula has no finite result.
     PlanNotFinite,
-    /// Its plan would hold less or more than there is.
+    /// The price plan's volume is out of bounds.
     PlanVolume,
-    /// Its plan would cost less or more than it may.
+    /// The price plan's price is out of bounds.
     PlanPrice,
-    /// What the customer uses is not known.
     UsageUnknown,
-    /// It holds more than the customer uses.
+    /// The offer's volume is too large for the customer's usage.
     Oversized,
-    /// It holds less than the customer uses.
+    /// The offer's volume is too small for the customer's usage.
     Undersized,
-    /// Its text for the channel is missing, or has a placeholder without a value.
+    /// The offer's text for the channel is missing, or has a placeholder without a value.
     NoText,
-    /// The customer refused it for good.
+    /// The customer refused the offer permanently.
     Refused,
-    /// It is suppressed until then.
+    /// The offer is suppressed until this time.
     Suppressed(Timestamp),
-    /// An override blocks it until then.
+    /// An override blocks the offer until this time.
     Blocked(Timestamp),
-    /// Its sending is stopped by hand.
+    /// A hold has paused sending.
     Held,
-    /// This cap (by place among those that bind) has no room.
+    /// The cap at this index in `DecisionContext::caps` is full.
     Cap(usize),
-    /// So many contacts of the customer are still needed that there is no room for another.
+    /// The contact history is full, and none of its entries can be evicted yet.
     ContactsFull,
-    /// Quiet hours last until then.
+    /// Quiet hours last until this time.
     QuietHours(Timestamp),
     /// The customer is in a control group.
     Holdout,
-    /// It is worth nothing for the active KPI.
+    /// The offer has no positive value in the active KPI.
     NoValue,
-    /// Its score is not a number.
+    /// The offer's score is not finite.
     NotFinite,
-    /// Better ones of its family fill the family's places.
+    /// Better offers of the same family have reached `family_max`.
     FamilyMax,
-    /// This offer (by its place in the playbook) is in the list and never stands beside it.
+    /// The mutually exclusive offer at this playbook index is already listed.
     Rival(usize),
-    /// The last room in this cap (by place among those that bind) is kept for something worth more.
+    /// The last slot of the cap at this index in `DecisionContext::caps` is reserved for a higher priority.
     ReservePrice(usize),
-    /// To say nothing is worth more than what is left.
+    /// Staying silent outranks all remaining offers.
     Silence,
-    /// Better ones fill the list, or silence is better.
+    /// Better offers fill the list, or silence ranks higher.
     Outranked,
-    /// It was chosen, and is sent at a better hour, which begins then.
+    /// The offer was chosen, but is deferred to a better hour that starts at this time.
     BestHour(Timestamp),
-    /// By the central policy it costs more later than it brings now.
+    /// The central policy expects the long-term cost to exceed the immediate value.
     BetterLater,
-    /// Its expected incremental value does not cover its cost.
+    /// The offer's expected incremental value does not cover its cost.
     NegativeEffect,
     /// Exploration chose silence.
-    SilenceTried,
-    /// Better ones in the same list take the last room in a cap on what is shown.
-    ShownBefore,
+    SilenceExplored,
+    /// Better offers in the same list took the last slots of an impression cap.
+    CapFilledByList,
 }
 
 impl ExclusionReason {
@@ -149,11 +144,11 @@ impl ExclusionReason {
             ExclusionReason::NoLongerValid => (DecisionStage::Validity, "no_longer_valid"),
             ExclusionReason::NotInJourney => (DecisionStage::Validity, "not_in_journey"),
             ExclusionReason::NotRolledOut => (DecisionStage::Validity, "not_rolled_out"),
-            ExclusionReason::NotAskedFor => (DecisionStage::Validity, "not_asked_for"),
+            ExclusionReason::NotRequested => (DecisionStage::Validity, "not_asked_for"),
             ExclusionReason::NoTrigger => (DecisionStage::Validity, "no_trigger"),
             ExclusionReason::Expired(_) => (DecisionStage::Validity, "expired"),
             ExclusionReason::NoConsent => (DecisionStage::Consent, "consent"),
-            ExclusionReason::Address(obstacle) => (DecisionStage::Consent, obstacle.code()),
+            ExclusionReason::Address(exclusion) => (DecisionStage::Consent, exclusion.code()),
             ExclusionReason::Calendar => (DecisionStage::Calendar, "calendar"),
             ExclusionReason::OffLimits(_) => (DecisionStage::Calendar, "off_limits"),
             ExclusionReason::Paused => (DecisionStage::Calendar, "paused"),
@@ -196,8 +191,8 @@ impl ExclusionReason {
             ExclusionReason::BestHour(_) => (DecisionStage::Top, best_hour::CODE),
             ExclusionReason::BetterLater => (DecisionStage::Top, "better_later"),
             ExclusionReason::NegativeEffect => (DecisionStage::Top, "negative_effect"),
-            ExclusionReason::SilenceTried => (DecisionStage::Top, "silence_tried"),
-            ExclusionReason::ShownBefore => (DecisionStage::Top, "cap_in_list"),
+            ExclusionReason::SilenceExplored => (DecisionStage::Top, "silence_tried"),
+            ExclusionReason::CapFilledByList => (DecisionStage::Top, "cap_in_list"),
         }
     }
 }

@@ -1,20 +1,21 @@
-//! What a decision would present if no treatment had a say in it. Reports expose customers by this, in treated and control groups alike.
+//! The offer that a decision would present without the influence of any treatment. Reports use it to determine exposure, in treated and
+//! control groups alike.
 //!
-//! The decision itself can't serve: treated customers reject offers, fill caps, buy and opt out, and a control group never does.
+//! The actual decision would be biased: treated customers reject offers, fill caps, buy and opt out, and a control group never does.
 
 use crate::customer::Customer;
 use crate::decision::kernel::Kernel;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::{DecisionEnv, Ranker};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::offer::{Offer, OfferKind};
 
-/// Which of the customer's history counts.
+/// The part of the customer's history to use.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum History {
-    /// All of it. Right until the first treatment.
+    /// The entire history, which is unbiased until the first treatment.
     Whole,
     /// Without contacts, responses, journeys, opt-outs, and changes of products since the first treatment.
     Untreated,
@@ -26,24 +27,27 @@ pub(crate) fn best_offer<'p>(
     history: History,
     playbook: &'p Playbook,
     request: &DecisionRequest,
-    moment: &DecisionEnv,
+    env: &DecisionEnv,
 ) -> Option<&'p Offer> {
-    let best = |case: Case<'_>| {
+    let best = |cx: DecisionContext<'_>| {
         Kernel::for_current_thread()
-            .select(&case.unassigned().undeferred(), None)
+            .select(&cx.without_assignments().without_deferral(), None)
             .list
             .first()
             .map(|best| best.ix)
     };
     let ix = match history {
-        History::Whole => best(Case::new(customer, playbook, request, moment)),
+        History::Whole => best(DecisionContext::new(customer, playbook, request, env)),
         History::Untreated => {
             let mut untreated = Customer::new(customer.customer_id());
             untreated.tags = customer.tags.clone();
             untreated.derivations = customer.derivations.clone();
             untreated.consents = customer.consents.clone();
             untreated.products.extend(customer.experiments.results.baseline_products().iter().cloned());
-            best(Case::new(&untreated, playbook, request, moment).consenting_to(opted_out_of(customer)))
+            best(
+                DecisionContext::new(&untreated, playbook, request, env)
+                    .with_consent_to(withdrawn_purposes(customer)),
+            )
         }
     };
     ix.map(|ix| &playbook.offers[ix])
@@ -54,36 +58,37 @@ pub(crate) fn best_priority(
     customer: &Customer,
     playbook: &Playbook,
     request: &DecisionRequest,
-    moment: &DecisionEnv,
+    env: &DecisionEnv,
 ) -> Option<f64> {
-    let case = Case::new(customer, playbook, request, moment).unassigned();
-    Kernel::for_current_thread().select(&case, None).list.first().map(|best| best.priority.max(0.0))
+    let cx = DecisionContext::new(customer, playbook, request, env).without_assignments();
+    Kernel::for_current_thread().select(&cx, None).list.first().map(|best| best.priority.max(0.0))
 }
 
-/// The offers of a request that the customer is eligible for by what no treatment changes: the channel, the rollout, the rule
-/// `eligible` unless it reads products or responses, and a consent, though it was withdrawn.
+/// The requested offers for which the customer is eligible by criteria that no treatment changes: the channel, the rollout, the `eligible`
+/// rule unless it reads products or responses, and consent, even if since withdrawn.
 pub(crate) fn eligible_offers<'p>(
     customer: &Customer,
     playbook: &'p Playbook,
     request: &DecisionRequest,
-    moment: &DecisionEnv,
+    env: &DecisionEnv,
 ) -> Vec<&'p Offer> {
-    let case = Case::new(customer, playbook, request, moment).consenting_to(opted_out_of(customer));
+    let cx =
+        DecisionContext::new(customer, playbook, request, env).with_consent_to(withdrawn_purposes(customer));
     let is_eligible = |ix: &usize| {
         let offer = &playbook.offers[*ix];
         let rule = offer.eligible.as_ref().filter(|rule| !rule.reads_history());
         offer.kind != OfferKind::Nothing
-            && case.passes_choice(offer).is_ok()
-            && case.is_meant(offer).is_ok()
+            && cx.passes_request_filter(offer).is_ok()
+            && cx.passes_request_and_dates(offer).is_ok()
             && offer.use_case().is_none_or(|use_case| use_case.lets_in(customer.id()))
-            && case.consented(offer)
-            && rule.is_none_or(|rule| rule.holds(&case.facts.with_offer(offer)) == Some(true))
+            && cx.has_consent(offer)
+            && rule.is_none_or(|rule| rule.holds(&cx.inputs.with_offer(offer)) == Some(true))
     };
     (0..playbook.offers.len()).filter(is_eligible).map(|ix| &playbook.offers[ix]).collect()
 }
 
 /// Purposes whose consent was withdrawn, perhaps because of a message.
-fn opted_out_of(customer: &Customer) -> impl Iterator<Item = &str> {
+fn withdrawn_purposes(customer: &Customer) -> impl Iterator<Item = &str> {
     let withdrawn =
         customer.consents.history().iter().filter(|record| record.state == ConsentState::Withdrawn);
     withdrawn.map(|record| &*record.purpose)

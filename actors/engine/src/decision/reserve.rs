@@ -1,7 +1,7 @@
 //! The contact that an outbound decision takes, and the units of totals with it.
 
 use crate::customer::contact_history::{Contact, Reservation};
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::result::Decision;
 use crate::decision::totals::{TakenUnit, is_total};
 use crate::decision::{ListedOffer, contact_policy, ends_at};
@@ -13,12 +13,12 @@ use playbook::contact_rules::{Cap, CountedContacts};
 
 /// Takes the slots: for the top recommendation of an outbound decision, and for everything shown that some cap counts.
 pub(crate) fn reserve(
-    case: &Case<'_>,
+    case: &DecisionContext<'_>,
     list: &[ListedOffer],
     decision: &mut Decision,
 ) -> (Vec<Contact>, Vec<TakenUnit>) {
-    let playbook = case.facts.playbook;
-    let outbound = case.facts.request.direction == Direction::Outbound;
+    let playbook = case.inputs.playbook;
+    let outbound = case.inputs.request.direction == Direction::Outbound;
     let (mut contacts, mut taken) = (Vec::new(), Vec::new());
     let counted: Vec<&Cap> =
         playbook.caps.iter().filter(|cap| cap.counts == CountedContacts::Shown).collect();
@@ -28,7 +28,7 @@ pub(crate) fn reserve(
     for (item, listed) in decision.items.iter_mut().zip(list) {
         let offer = &playbook.offers[listed.scored.ix];
         let lives_until = decision.at.plus_ms(CONTACT_LIVES_MS);
-        let facts = case.facts.with_offer(offer);
+        let facts = case.inputs.with_offer(offer);
         let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &facts);
         let takes_slot = match outbound {
             true => item.rank == 1,
@@ -42,8 +42,8 @@ pub(crate) fn reserve(
             .iter()
             .filter(|cap| !is_total(cap) && contact_policy::is_evaluated_on_reservation(cap))
             .filter(matching);
-        let takings = case.takings(offer);
-        let key = case.facts.request.contact_key.filter(|_| outbound);
+        let takings = case.units_to_take(offer);
+        let key = case.inputs.request.contact_key.filter(|_| outbound);
         let id = contact_id(key.unwrap_or_else(|| key_of_item(&decision.decision_id, item.rank)));
         item.contact_id = Some(id.clone());
         let mut contact = Contact::reserve(

@@ -5,7 +5,7 @@
 use crate::decision::context::DecisionInputs;
 use crate::decision::filters::Operand;
 use crate::decision::localiser::Voice;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::renderer::{Rendered, Renderer};
 use crate::decision::targets::target_of;
 use crate::decision::template::{GapPolicy, RenderError};
@@ -23,9 +23,14 @@ const REASONS_MAX: usize = 3;
 
 /// The strongest tags that speak for an offer, strongest first, in plain words of one language: the playbook's own, unless the offer
 /// and each of these tags have words in the customer's.
-pub fn reasons(case: &Case<'_>, offer_ix: usize, way: &impl Ranker, voice: &Voice<'_>) -> Vec<ReasonText> {
-    let playbook = case.facts.playbook;
-    let facts = case.facts.with_offer(&playbook.offers[offer_ix]);
+pub fn reasons(
+    case: &DecisionContext<'_>,
+    offer_ix: usize,
+    way: &impl Ranker,
+    voice: &Voice<'_>,
+) -> Vec<ReasonText> {
+    let playbook = case.inputs.playbook;
+    let facts = case.inputs.with_offer(&playbook.offers[offer_ix]);
     let mut found: Vec<(TagNumber, f64)> = Vec::with_capacity(32);
     way.contributions(case, offer_ix, |number, contribution| {
         match found.iter_mut().find(|(known, _)| *known == number) {
@@ -54,15 +59,15 @@ pub fn reasons(case: &Case<'_>, offer_ix: usize, way: &impl Ranker, voice: &Voic
 
 /// The channel's content with its texts filled; just the title where the offer has none for the channel.
 pub(crate) fn content(
-    case: &Case<'_>,
+    case: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
     voice: &Voice<'_>,
 ) -> Rendered {
-    let (renderer, channel) = (renderer(case, offer, plan, voice), &case.facts.request.channel);
+    let (renderer, channel) = (renderer(case, offer, plan, voice), &case.inputs.request.channel);
     // An arm's text that can't be filled gives way to the offer's own, so that all arms present the offer to the same customers.
     let of_arm =
-        case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
+        case.assignment.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
     let of_arm =
         of_arm.and_then(|content| renderer.content(content).ok()).filter(|one| !one.content.is_blank());
     let rendered =
@@ -75,13 +80,13 @@ pub(crate) fn content(
 
 /// The content of the arm, or else of the offer, as [`Renderer::preview`] gives it. `None`: there is none for the channel.
 pub(crate) fn preview(
-    case: &Case<'_>,
+    case: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
     arm: Option<AssignedArm<'_>>,
     voice: &Voice<'_>,
 ) -> Option<(Value, Vec<String>)> {
-    let channel = &case.facts.request.channel;
+    let channel = &case.inputs.request.channel;
     let of_arm = arm.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
     let content = of_arm.or_else(|| voice.content(&offer.content, offer.variants(), channel))?;
     Some(renderer(case, offer, plan, voice).preview(content))
@@ -89,8 +94,12 @@ pub(crate) fn preview(
 
 /// Whether the offer can be rendered for the channel. Without content its title is used; a message that we send never falls back
 /// to the id.
-pub(crate) fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), RenderError> {
-    let request = case.facts.request;
+pub(crate) fn check_text(
+    case: &DecisionContext<'_>,
+    offer: &Offer,
+    voice: &Voice<'_>,
+) -> Result<(), RenderError> {
+    let request = case.inputs.request;
     let leaves = request.delivery.leaves();
     let Renderer { facts, event, voice, conditions, fields, gaps } = renderer(case, offer, None, voice);
     // An offer that names its plan passes only when one can be made.
@@ -111,7 +120,7 @@ pub(crate) fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> R
 
 /// What an agent can say: the offer's script (else its title), then those reasons that have words in its language.
 pub fn script(
-    case: &Case<'_>,
+    case: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
     reasons: &[ReasonText],
@@ -120,7 +129,7 @@ pub fn script(
     let renderer = renderer(case, offer, plan, voice);
     let voice = &renderer.voice;
     let of_arm =
-        case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), "desk"));
+        case.assignment.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), "desk"));
     let mut contents = of_arm.into_iter().chain(voice.content(&offer.content, offer.variants(), "desk"));
     let template = contents.find_map(|(content, language)| Some((content.text_at("script")?, language)));
     let filled = template.and_then(|text| renderer.text(text).ok());
@@ -129,8 +138,8 @@ pub fn script(
         [title.trim_end_matches('.'), "."].concat()
     });
     let translated = |reason: &ReasonText| {
-        let tag = case.facts.playbook.tag(reason.tag.as_ref()?).filter(|tag| voice.has_words_for(tag))?;
-        Some(Cow::Owned(voice.reason(tag, case.facts.tag(tag.number))))
+        let tag = case.inputs.playbook.tag(reason.tag.as_ref()?).filter(|tag| voice.has_words_for(tag))?;
+        Some(Cow::Owned(voice.reason(tag, case.inputs.tag(tag.number))))
     };
     let told: SmallVec<[Cow<'_, str>; REASONS_MAX]> = match voice.needs_translation() {
         true => reasons.iter().filter_map(translated).collect(),
@@ -145,12 +154,12 @@ pub fn script(
 }
 
 fn renderer<'a>(
-    case: &'a Case<'_>,
+    case: &'a DecisionContext<'_>,
     offer: &'a Offer,
     plan: Option<&'a PlanTerms>,
     voice: &Voice<'a>,
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let (facts, voice): (DecisionInputs<'a>, _) = (case.facts.with_offer(offer), voice.about(offer));
+    let (facts, voice): (DecisionInputs<'a>, _) = (case.inputs.with_offer(offer), voice.about(offer));
     let fields = move |name: &str| {
         let number = |number: f64| Operand::number(number, voice.number(number));
         match name {

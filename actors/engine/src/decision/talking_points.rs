@@ -4,7 +4,7 @@
 //! never named. For excluded offers, see [`super::explanation`].
 
 use crate::decision::localiser::Voice;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::result::Item;
 use playbook::extras::TriggerTime;
 use playbook::offer::Offer;
@@ -14,10 +14,10 @@ use playbook::{Facts, Rule, TagNumber, TagValue};
 const WHY_MAX: usize = 3;
 
 /// What speaks for an offer, the strongest first; empty where nothing is known that does.
-pub(crate) fn why(case: &Case<'_>, offer: &Offer, item: &Item) -> Vec<String> {
-    let playbook = case.facts.playbook;
-    let facts = case.facts.with_offer(offer);
-    let voice = Voice::of(&case.facts);
+pub(crate) fn why(case: &DecisionContext<'_>, offer: &Offer, item: &Item) -> Vec<String> {
+    let playbook = case.inputs.playbook;
+    let facts = case.inputs.with_offer(offer);
+    let voice = Voice::of(&case.inputs);
     let given = item.reasons.iter().filter_map(|reason| Some(playbook.tag(reason.tag.as_deref()?)?.number));
     let mut told: Vec<TagNumber> = given.collect();
     let mut why: Vec<String> = item.reasons.iter().map(|reason| reason.text.clone()).collect();

@@ -10,7 +10,7 @@ use crate::decision::holdout::{MarketingAction, withholding_run};
 use crate::decision::incremental::{choose_and_steer, is_marketing};
 use crate::decision::kernel::Kernel;
 use crate::decision::log::LoggedDecision;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recommendation_key};
@@ -67,7 +67,7 @@ impl Trial {
             let supplies_trials =
                 is_only_marketing || run.is_some() && withholding_run(request, customer.id()).is_some();
             let case = (is_held_out && supplies_trials)
-                .then(|| Case::new(customer, playbook, request, moment).unassigned())?;
+                .then(|| DecisionContext::new(customer, playbook, request, moment).without_assignments())?;
             let (leading, mut way) =
                 (LeadingOffer::new(&case, &recommendation_key(&case)), Kernel::for_current_thread());
             let mut selection = way.select(&case, leading.lead);

@@ -3,7 +3,7 @@
 //! Both rankers fill it, one offer at a time or in bulk, so they report the same.
 
 use crate::decision::Withheld;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
@@ -29,7 +29,13 @@ struct WithheldEntry {
 
 impl Withholding {
     /// Notes that so many offers like this one left for this reason.
-    pub fn note(&mut self, case: &Case<'_>, offer: &Offer, reason: ExclusionReason, offers: usize) {
+    pub fn note(
+        &mut self,
+        case: &DecisionContext<'_>,
+        offer: &Offer,
+        reason: ExclusionReason,
+        offers: usize,
+    ) {
         match reason {
             ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => {
                 self.record_obstacles(case, offer, offers);
@@ -51,7 +57,7 @@ impl Withholding {
     }
 
     /// An offer that was noted for this reason leads all the same.
-    pub fn take_back(&mut self, case: &Case<'_>, offer: &Offer, reason: ExclusionReason) {
+    pub fn take_back(&mut self, case: &DecisionContext<'_>, offer: &Offer, reason: ExclusionReason) {
         let mut noted = Withholding::default();
         noted.note(case, offer, reason, 1);
         for gone in &noted.entries {
@@ -64,7 +70,7 @@ impl Withholding {
     }
 
     /// The entries in a fixed order, and when the first offer that only time holds back becomes possible.
-    pub fn finish(mut self, case: &Case<'_>) -> (Vec<Withheld>, Option<Timestamp>) {
+    pub fn finish(mut self, case: &DecisionContext<'_>) -> (Vec<Withheld>, Option<Timestamp>) {
         self.entries.sort_unstable_by_key(|entry| (entry.code, entry.cap));
         let told = self.entries.iter().map(|entry| Withheld {
             code: entry.code.into(),
@@ -76,14 +82,14 @@ impl Withholding {
     }
 
     /// Everything that holds the offer back is named; it becomes possible when the last of it ends.
-    fn record_obstacles(&mut self, case: &Case<'_>, offer: &Offer, offers: usize) {
-        for cap in case.full_caps_against(offer) {
+    fn record_obstacles(&mut self, case: &DecisionContext<'_>, offer: &Offer, offers: usize) {
+        for cap in case.matching_full_caps(offer) {
             // A cap that has room from midnight on lets nothing out before the morning.
             let has_room = case.full_cap(cap).next_free_at;
-            let ends = has_room.map(|at| case.rests_until(offer, at).unwrap_or(at));
+            let ends = has_room.map(|at| case.quiet_end_at(offer, at).unwrap_or(at));
             self.count("cap", Some(cap), ends, offers);
         }
-        if let Some(until) = case.quiet_for(offer) {
+        if let Some(until) = case.current_quiet_end(offer) {
             self.count("quiet_hours", None, Some(until), offers);
         }
         self.next_free_at = [self.next_free_at, case.free_at(offer)].into_iter().flatten().min();

@@ -15,7 +15,7 @@ use crate::customer::outbox::OpenResponseWindow;
 use crate::customer::tags::TagWrite;
 use crate::decision::DecisionEnv;
 use crate::decision::holdout::MarketingAction;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -426,7 +426,7 @@ impl Customer {
         let env = DecisionEnv { decision_id: String::new(), ..self.decision_env(turn) };
         let is_full = |channel: &Name| {
             let request = outbound_request(channel);
-            let cx = Case::new(self, playbook, &request, &env);
+            let cx = DecisionContext::new(self, playbook, &request, &env);
             let exclusion = cx.find_full_cap_or_quiet_hours(offer);
             matches!(exclusion, Some(ExclusionReason::Cap(_) | ExclusionReason::ContactsFull))
         };

@@ -9,7 +9,7 @@ use crate::decision::arbitration::{
     Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
 };
 use crate::decision::incremental;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
 use crate::decision::withheld::Withholding;
 use learning::scoring_time::RESCORED_MAX;
@@ -33,19 +33,24 @@ pub struct Candidate {
 }
 
 /// Computes C for every class of offers, if any weight is active.
-pub fn compute_context_bounds(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     let weights = active_weights(cx);
     if weights.is_empty() {
         return;
     }
     for representative in index.scopes.examples() {
-        let offer = &cx.facts.playbook.offers[*representative as usize];
+        let offer = &cx.inputs.playbook.offers[*representative as usize];
         scratch.context.push(Factor::of(context_weight(offer, &weights)).ceiling());
     }
 }
 
 /// Drops survivors whose score is not finite. This runs first so that reporting them does not depend on how full the list is.
-pub fn drop_not_finite(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld: &mut Withholding) {
+pub fn drop_not_finite(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    withheld: &mut Withholding,
+) {
     scratch.marked.copy_from(&index.worth.odd);
     if !index.worth.varying.is_empty() {
         for offer in index.worth.varying.iter() {
@@ -71,7 +76,7 @@ pub fn drop_not_finite(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch,
 
 /// Lists the best `limit` offers of `remaining`, and removes the examined offers from that set.
 pub fn select_best<'a>(
-    cx: &Case<'a>,
+    cx: &DecisionContext<'a>,
     index: &OfferIndex,
     scratch: &mut Scratch,
     remaining: &mut Bits,
@@ -84,7 +89,7 @@ pub fn select_best<'a>(
     let leading = lead.and_then(|lead| match lead {
         Lead::Presented(scored_offer) => Some(scored_offer),
         Lead::Chosen(id) => {
-            let offer_ix = cx.facts.playbook.offer_ix(id)? as u32;
+            let offer_ix = cx.inputs.playbook.offer_ix(id)? as u32;
             let result =
                 remaining.contains(offer_ix).then(|| exact_score(cx, index, scratch, offer_ix, &weights))?;
             result.ok().map(|scored_offer| model_score(cx, index, scratch, &scored_offer))
@@ -125,7 +130,7 @@ pub fn select_best<'a>(
                 model_score(cx, index, scratch, scored_offer)
             };
             if let Some(reason) = builder.try_push(cx, scored_offer).filter(|reason| reason.is_reported()) {
-                withheld.note(cx, &cx.facts.playbook.offers[scored_offer.ix], reason, 1);
+                withheld.note(cx, &cx.inputs.playbook.offers[scored_offer.ix], reason, 1);
             }
         }
         if !builder.is_full() {
@@ -142,7 +147,7 @@ pub fn select_best<'a>(
 /// The most valuable offers come first and raise the floor. A probability is at most 1, so an offer whose other factors are below the floor
 /// is skipped without computing its sum.
 fn find_candidates(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,
     remaining: &Bits,
@@ -195,14 +200,14 @@ fn find_candidates(
 }
 
 /// Upper bound of the logarithm of C x V x L.
-fn factor_ceiling(cx: &Case<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
+fn factor_ceiling(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
     let ix = offer as usize;
     let mut factor = index.worth.ceilings[ix];
     if !scratch.context.is_empty() {
         factor += scratch.context[index.scopes.class_of()[ix] as usize];
     }
     if !cx.levers().is_empty() {
-        factor += lever_shift(cx, &cx.facts.playbook.offers[ix]);
+        factor += lever_shift(cx, &cx.inputs.playbook.offers[ix]);
     }
     if index.worth.formulas > 0 && index.worth.varying.contains(offer) {
         factor += scratch.values[index.worth.formula_of[&offer] as usize].ceiling();
@@ -221,7 +226,7 @@ fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
 }
 
 /// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
-fn lever_shift(cx: &Case<'_>, offer: &Offer) -> f32 {
+fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
     let (base, effective) = (offer.lever_factor(), cx.lever(offer));
     if base == effective {
         return 0.0;
@@ -235,11 +240,16 @@ fn lever_shift(cx: &Case<'_>, offer: &Offer) -> f32 {
 
 /// Removes offers whose family or cap is full, since they can no longer be listed. Offers of `kind: nothing` stay: they need no slot, and
 /// end the list.
-fn drop_blocked(cx: &Case<'_>, index: &OfferIndex, builder: &RankedListBuilder<'_>, remaining: &mut Bits) {
-    let offers = &cx.facts.playbook.offers;
+fn drop_blocked(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    builder: &RankedListBuilder<'_>,
+    remaining: &mut Bits,
+) {
+    let offers = &cx.inputs.playbook.offers;
     let silences: SmallVec<[u32; 4]> =
         index.silences.iter().filter(|offer| remaining.contains(*offer)).collect();
-    for family in builder.full_families(cx.facts.playbook.family_max) {
+    for family in builder.full_families(cx.inputs.playbook.family_max) {
         for offer in index.families.all(offers, |offer| &offer.family, family) {
             remaining.remove(*offer);
         }
@@ -256,13 +266,13 @@ fn drop_blocked(cx: &Case<'_>, index: &OfferIndex, builder: &RankedListBuilder<'
 
 /// The score by the learned models, if there are any.
 fn model_score(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &Scratch,
     scored_offer: &ScoredOffer,
 ) -> ScoredOffer {
-    let Some(learned) = cx.learned() else { return incremental::rescore_by_effect(cx, *scored_offer) };
-    let offer = (&cx.facts.playbook.offers[scored_offer.ix], scored_offer.ix, &*cx.facts.request.channel);
+    let Some(learned) = cx.learned_model() else { return incremental::rescore_by_effect(cx, *scored_offer) };
+    let offer = (&cx.inputs.playbook.offers[scored_offer.ix], scored_offer.ix, &*cx.inputs.request.channel);
     let row = index.affinity.exact_row(scored_offer.ix as u32);
     let terms = row.map(|(feature, weight)| weight * scratch.strengths[feature as usize]);
     incremental::rescore_by_effect(cx, scored_offer.with_propensity(learned.propensity_with(offer, terms)))
@@ -270,7 +280,7 @@ fn model_score(
 
 /// The exact score, with the same additions in the same order as the full scan.
 fn exact_score(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &Scratch,
     offer: u32,

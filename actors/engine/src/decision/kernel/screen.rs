@@ -2,7 +2,7 @@
 
 use super::{Scratch, ValueBound};
 use crate::decision::arbitration::value;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::Withholding;
 use playbook::contact_rules::SuppressScope;
@@ -11,8 +11,13 @@ use playbook::layers::Layer;
 
 /// Fills `survivors` with the offers that pass and `held_out` with those that only a holdout excludes. Records each exclusion in
 /// `withheld`.
-pub fn screen(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld: &mut Withholding) {
-    let offers = &cx.facts.playbook.offers;
+pub fn screen(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    withheld: &mut Withholding,
+) {
+    let offers = &cx.inputs.playbook.offers;
     for class in index.frames.iter() {
         let representative = &offers[class.example as usize];
         match cx.passes_validity_and_consent(representative) {
@@ -20,9 +25,9 @@ pub fn screen(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld
             Err(reason) => withheld.note(cx, representative, reason, class.size),
         }
     }
-    if cx.facts.request.about.is_some() {
+    if cx.inputs.request.about.is_some() {
         scratch.marked.fill(index.offers);
-        check_marked(cx, scratch, withheld, |offer| cx.passes_choice(offer).err());
+        check_marked(cx, scratch, withheld, |offer| cx.passes_request_filter(offer).err());
     }
     for layer in Layer::ALL.into_iter().filter(|layer| index.rules.asked[*layer as usize]) {
         let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
@@ -32,13 +37,13 @@ pub fn screen(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld
     }
     for ix in index.rules.unindexed.iter() {
         let offer = &offers[ix as usize];
-        let precheck = cx.passes_validity_and_consent(offer).and_then(|()| cx.passes_choice(offer));
+        let precheck = cx.passes_validity_and_consent(offer).and_then(|()| cx.passes_request_filter(offer));
         match precheck.and_then(|()| cx.passes_rules(offer)) {
             Ok(()) => scratch.survivors.insert(ix),
             Err(reason) => withheld.note(cx, offer, reason, 1),
         }
     }
-    if cx.facts.request.delivery.leaves() {
+    if cx.inputs.request.delivery.leaves() {
         for class in index.plain_texts.iter() {
             if let Err(reason) = cx.passes_text(&offers[class.example as usize]) {
                 withheld.record_lasting(reason, class.members.take_from(&mut scratch.survivors));
@@ -48,8 +53,8 @@ pub fn screen(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld
     scratch.marked.copy_from(&index.templates);
     check_marked(cx, scratch, withheld, |offer| cx.passes_text(offer).err());
     mark_refused(cx, index, scratch);
-    check_marked(cx, scratch, withheld, |offer| cx.refused(offer));
-    if cx.has_obstacles() {
+    check_marked(cx, scratch, withheld, |offer| cx.find_refusal_or_block(offer));
+    if cx.has_contact_limits() {
         for class in index.contacts.iter() {
             let representative = &offers[class.example as usize];
             if let Some(reason) = cx.find_full_cap_or_quiet_hours(representative) {
@@ -64,7 +69,7 @@ pub fn screen(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld
         scratch.held_out.copy_from(&scratch.survivors);
         let mut excluded = 0;
         for class in index.contacts.iter() {
-            if cx.held_out(&offers[class.example as usize]) {
+            if cx.is_held_out(&offers[class.example as usize]) {
                 excluded += class.members.take_from(&mut scratch.survivors);
             }
         }
@@ -75,7 +80,7 @@ pub fn screen(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withheld
 
 /// Drops offers without a positive value. Held-out offers were already recorded as withheld, so they are not recorded again.
 pub fn drop_without_value(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,
     withheld: &mut Withholding,
@@ -89,7 +94,7 @@ pub fn drop_without_value(
         for offer in scratch.marked.iter() {
             let bound = &mut scratch.values[index.worth.formula_of[&offer] as usize];
             if *bound == ValueBound::Unevaluated {
-                *bound = ValueBound::from_result(value(cx, &cx.facts.playbook.offers[offer as usize]));
+                *bound = ValueBound::from_result(value(cx, &cx.inputs.playbook.offers[offer as usize]));
             }
             if let ValueBound::Excluded(reason) = *bound {
                 if scratch.survivors.contains(offer) {
@@ -104,14 +109,14 @@ pub fn drop_without_value(
 
 /// Checks each marked survivor individually, and drops those that fail.
 fn check_marked(
-    cx: &Case<'_>,
+    cx: &DecisionContext<'_>,
     scratch: &mut Scratch,
     withheld: &mut Withholding,
     check: impl Fn(&playbook::offer::Offer) -> Option<ExclusionReason>,
 ) {
     scratch.marked.intersect(&scratch.survivors);
     for ix in scratch.marked.iter() {
-        let offer = &cx.facts.playbook.offers[ix as usize];
+        let offer = &cx.inputs.playbook.offers[ix as usize];
         if let Some(reason) = check(offer) {
             withheld.note(cx, offer, reason, 1);
             scratch.survivors.remove(ix);
@@ -120,11 +125,11 @@ fn check_marked(
 }
 
 /// Marks every offer that an active refusal, suppression or override could match.
-fn mark_refused(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
-    let inputs = &cx.facts;
+fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    let inputs = &cx.inputs;
     let offers = &inputs.playbook.offers;
     scratch.marked.reset(index.offers);
-    for offer in cx.blocked().filter_map(|id| inputs.playbook.offer_ix(id)) {
+    for offer in cx.blocked_offers().filter_map(|id| inputs.playbook.offer_ix(id)) {
         scratch.marked.insert(offer as u32);
     }
     let suppressions = inputs.customer.refusals.in_effect(&inputs.request.channel, inputs.now);

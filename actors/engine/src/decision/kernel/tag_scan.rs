@@ -3,19 +3,19 @@
 use super::{ActiveFeature, Scratch};
 use crate::customer::is_stale;
 use crate::decision::Basis;
-use crate::decision::offer_checks::Case;
+use crate::decision::offer_checks::DecisionContext;
 use playbook::index::OfferIndex;
 use playbook::index::rules::apply_shared;
 
 /// Finds the offers that fail each rule layer, and the strength of every feature.
-pub fn scan_tags(cx: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     scratch.reset(index);
-    let inputs = &cx.facts;
+    let inputs = &cx.inputs;
     if inputs.basis == Basis::Full {
         inputs.customer.tags.for_each(|entry| {
             let Some(slot) = index.slots.of(entry.number) else { return };
             let age_max_ms = index.slots.age_max_ms(entry.number);
-            if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.is_barred(entry.number) {
+            if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.lacks_lawful_basis(entry.number) {
                 return;
             }
             for number in slot.groups.clone() {

@@ -53,8 +53,8 @@ fn number_tag(playbook: &Playbook, id: &str) -> TagNumber {
     playbook.tag(id).expect("declared").number
 }
 
-fn seen<'a>(playbook: &'a Playbook, channel: &'a str, facts: &'a FactsMap) -> OfferAtMoment<'a, FactsMap> {
-    OfferAtMoment { offer: &playbook.offers[0], offer_ix: 0, channel, facts, seed: "d-1" }
+fn seen<'a>(playbook: &'a Playbook, channel: &'a str, facts: &'a FactsMap) -> PropensityInput<'a, FactsMap> {
+    PropensityInput { offer: &playbook.offers[0], offer_ix: 0, channel, inputs: facts, seed: "d-1" }
 }
 
 fn facts(playbook: &Playbook, usage: Option<f64>, prepaid: Option<bool>) -> FactsMap {
@@ -148,13 +148,13 @@ impl PropensityModel for Linear {
         "linear".into()
     }
 
-    fn prior_logit(&self, _seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, _seen: &PropensityInput<'_, impl Facts>) -> f64 {
         self.bias
     }
 
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
+    fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
         for (tag, weight) in &self.weights {
-            if let Some(x) = seen.facts.tag(*tag).and_then(number) {
+            if let Some(x) = seen.inputs.tag(*tag).and_then(number) {
                 each(Term::Tag(*tag), weight * x);
             }
         }
@@ -174,14 +174,14 @@ impl PropensityModel for Trees {
         "trees".into()
     }
 
-    fn prior_logit(&self, _seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, _seen: &PropensityInput<'_, impl Facts>) -> f64 {
         self.base
     }
 
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
-        let heavy = seen.facts.tag(self.usage).and_then(number).is_some_and(|x| x > self.threshold);
+    fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
+        let heavy = seen.inputs.tag(self.usage).and_then(number).is_some_and(|x| x > self.threshold);
         each(Term::Tag(self.usage), if heavy { 0.7 } else { -0.2 });
-        let prepaid = seen.facts.tag(self.prepaid) == Some(&TagValue::Bool(true));
+        let prepaid = seen.inputs.tag(self.prepaid) == Some(&TagValue::Bool(true));
         if heavy && prepaid {
             each(Term::Named("usage with prepaid"), -0.9);
         } else {
@@ -201,11 +201,11 @@ impl PropensityModel for Bandit<'_> {
         "bandit".into()
     }
 
-    fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, seen: &PropensityInput<'_, impl Facts>) -> f64 {
         self.priors.prior_logit(seen.offer_ix, seen.channel)
     }
 
-    fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
+    fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
         let draw = playbook::arms::tie_break(&seen.offer.id, seen.seed) as f64 / u64::MAX as f64;
         each(Term::Named("draw"), (draw - 0.5) * self.width);
     }
@@ -213,7 +213,7 @@ impl PropensityModel for Bandit<'_> {
 
 #[test]
 fn every_model_adds_up() {
-    fn check(model: &impl PropensityModel, seen: &OfferAtMoment<'_, FactsMap>) {
+    fn check(model: &impl PropensityModel, seen: &PropensityInput<'_, FactsMap>) {
         let mut sum = model.prior_logit(seen);
         model.contributions(seen, |_, contribution| sum += contribution);
         let p = model.propensity(seen);
@@ -230,7 +230,7 @@ fn every_model_adds_up() {
         check(&Linear { bias: -3.0, weights: vec![(usage, 1e-4)] }, &seen);
         check(&Trees { base: -3.0, usage, prepaid, threshold: 8_000.0 }, &seen);
         check(&Bandit { priors: &priors, width: 0.5 }, &seen);
-        let other = OfferAtMoment { seed: "d-2", ..seen };
+        let other = PropensityInput { seed: "d-2", ..seen };
         assert_ne!(
             Bandit { priors: &priors, width: 0.5 }.propensity(&seen),
             Bandit { priors: &priors, width: 0.5 }.propensity(&other)
