@@ -85,12 +85,12 @@ use central::Steering;
 use exploration::ExplorationSampler;
 use incremental::{SteeredChoice, choose_and_steer};
 use kernel::Kernel;
-use localiser::Voice;
+use localiser::Localiser;
 use playbook::arms;
 pub use revision::Revision;
 use std::sync::Arc;
 use totals::{TakenUnit, UnitsLeft};
-use withheld::Withholding;
+use withheld::WithheldCounts;
 
 /// A decision's time, random seed and other external inputs.
 #[derive(Clone, Debug)]
@@ -165,7 +165,7 @@ pub struct Selection {
     /// Best first.
     pub list: RankedList,
     /// The reasons why other offers were withheld.
-    pub withheld: Withholding,
+    pub withheld: WithheldCounts,
     /// For a control group: the playbook index of the offer that the customer would have received.
     pub counterfactual: Option<usize>,
     /// The number of offers that passed all checks and have a positive value, including the lead.
@@ -212,7 +212,7 @@ pub fn decide_with(
     // A repeated top recommendation keeps the terms it was presented with.
     let presented_terms =
         leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|repeated| repeated.plan.as_ref());
-    let writer = ItemWriter { cx: &cx, ranker, localiser: Voice::of(&cx.inputs) };
+    let writer = ItemWriter { cx: &cx, ranker, localiser: Localiser::new(&cx.inputs) };
     let item_at = |(position, listed)| {
         let mut item = writer.render(listed, position, presented_terms.filter(|_| position == 0));
         presented::present_again(
@@ -363,13 +363,13 @@ struct Choice {
 }
 
 impl Choice {
-    fn apply_steering(&mut self, steering: Steering, withheld: &mut Withholding) {
+    fn apply_steering(&mut self, steering: Steering, withheld: &mut WithheldCounts) {
         match steering {
             Steering::Send(probability) => {
                 self.list.iter_mut().for_each(|listed| listed.shown_probability *= probability)
             }
             Steering::Silent(reason, _) => {
-                withheld.record_lasting(reason, self.list.len());
+                withheld.record_indefinite(reason, self.list.len());
                 self.list.clear();
                 self.lineage = None;
             }
@@ -550,14 +550,14 @@ impl<'a> LeadingOffer<'a> {
     }
 
     /// Removes the leading offer from the withheld counts, in case screening excluded it.
-    fn record_lead(cx: &DecisionContext<'a>, scored: ScoredOffer, withheld: &mut Withholding) {
+    fn record_lead(cx: &DecisionContext<'a>, scored: ScoredOffer, withheld: &mut WithheldCounts) {
         let offer = &cx.inputs.playbook.offers[scored.ix];
         let check_value = |()| match arbitration::value(cx, offer)? {
             value if value > 0.0 => Ok(()),
             _ => Err(reason::ExclusionReason::NoValue),
         };
         if let Err(reason) = cx.screen(offer).and_then(check_value) {
-            withheld.take_back(cx, offer, reason);
+            withheld.retract(cx, offer, reason);
         }
     }
 }

@@ -3,70 +3,76 @@
 //!
 //! Expanding a reference needs no customer data, so a retry and the log give the text that was first rendered.
 
-use crate::decision::renderer::Rendered;
-use crate::decision::template::{GapPolicy, Input, RenderError, Resolve, fill_content};
+use crate::decision::renderer::RenderedContent;
+use crate::decision::template::{Input, MissingValuePolicy, RenderError, Resolve, fill_content};
 use playbook::contents::{Content, REFERENCE};
 use playbook::{Contents, Playbook, Value};
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-/// Kept beside a reference, for the contact history.
+/// Fields stored alongside a reference, for the contact history.
 const HEADINGS: [&str; 2] = ["subject", "title"];
 
-/// The id of the playbook that has the template; `None` if the content is no reference.
+/// The id of the playbook that has the template; `None` if the content is not a reference.
 pub fn playbook_of(content: &Value) -> Option<&str> {
-    fields_of(content)?.first()?.as_text()
+    reference_fields(content)?.first()?.as_text()
 }
 
 /// The full content; `None` for a reference to a template that this playbook lacks.
 pub fn expand<'a>(content: &'a Value, playbook: &Playbook) -> Option<Cow<'a, Value>> {
-    let Some([_, Value::Int(key), Value::Bool(is_whole), values @ ..]) = fields_of(content) else {
+    let Some([_, Value::Int(key), Value::Bool(is_strict), values @ ..]) = reference_fields(content) else {
         return Some(Cow::Borrowed(content));
     };
     let template = Contents::of([("", playbook.large_contents.get(&key.cast_unsigned())?)]);
-    let gaps = if *is_whole { GapPolicy::RenderNothing } else { GapPolicy::LeaveSentenceOut };
+    let on_missing =
+        if *is_strict { MissingValuePolicy::RenderNothing } else { MissingValuePolicy::OmitSentence };
     let mut values = values.iter().cloned();
-    fill_once_each(template.get("")?, gaps, &mut |_| values.next().unwrap_or_default()).ok().map(Cow::Owned)
+    fill_memoised(template.get("")?, on_missing, &mut |_| values.next().unwrap_or_default())
+        .ok()
+        .map(Cow::Owned)
 }
 
 pub(crate) fn render(
     template: Content<'_>,
-    gaps: GapPolicy,
+    on_missing: MissingValuePolicy,
     playbook: &Playbook,
     resolve: Resolve<'_>,
-) -> Result<Rendered, RenderError> {
+) -> Result<RenderedContent, RenderError> {
     let Some(key) = template.large_key().filter(|key| playbook.large_contents.contains_key(key)) else {
-        return Ok(Rendered { content: fill_content(template, gaps, resolve)?, reference: None });
+        return Ok(RenderedContent {
+            content: fill_content(template, on_missing, resolve)?,
+            reference: None,
+        });
     };
-    let is_whole = gaps == GapPolicy::RenderNothing;
+    let is_strict = on_missing == MissingValuePolicy::RenderNothing;
     let mut fields =
-        vec![Value::Text(playbook.id.to_string()), Value::Int(key.cast_signed()), Value::Bool(is_whole)];
-    let content = fill_once_each(template, gaps, &mut |input| {
+        vec![Value::Text(playbook.id.to_string()), Value::Int(key.cast_signed()), Value::Bool(is_strict)];
+    let content = fill_memoised(template, on_missing, &mut |input| {
         let value = resolve(input);
         fields.push(value.clone());
         value
     })?;
     let headings = HEADINGS.into_iter().filter_map(|name| Some((name, content.at(name)?.clone())));
     let reference = Value::Map(headings.chain([(REFERENCE, Value::List(fields))]).collect());
-    Ok(Rendered { content, reference: Some(reference) })
+    Ok(RenderedContent { content, reference: Some(reference) })
 }
 
-fn fields_of(content: &Value) -> Option<&[Value]> {
+fn reference_fields(content: &Value) -> Option<&[Value]> {
     let Value::List(fields) = content.at(REFERENCE)? else { return None };
     Some(fields)
 }
 
-fn fill_once_each(
+fn fill_memoised(
     template: Content<'_>,
-    gaps: GapPolicy,
+    on_missing: MissingValuePolicy,
     resolve: Resolve<'_>,
 ) -> Result<Value, RenderError> {
-    let mut known: HashMap<String, Value> = HashMap::new();
-    fill_content(template, gaps, &mut |input| {
+    let mut cache: HashMap<String, Value> = HashMap::new();
+    fill_content(template, on_missing, &mut |input| {
         let source = match input {
             Input::Placeholder(placeholder) => placeholder.source,
             Input::Condition(rule) => rule,
         };
-        known.entry(source.to_owned()).or_insert_with(|| resolve(input)).clone()
+        cache.entry(source.to_owned()).or_insert_with(|| resolve(input)).clone()
     })
 }

@@ -2,7 +2,7 @@
 //!
 //! * [`customer`]: everything stored about one subscriber.
 //! * [`decision`]: the next best action, a function of customer and playbook.
-//! * [`command`]: what can be asked of a customer, one file per command.
+//! * [`command`]: the operations on a customer, one file per command.
 //! * [`links`]: the links of a message that become short links.
 //!
 //! Everything here is a pure function of its arguments: no clock, no IO and no random number generator.

@@ -1,4 +1,4 @@
-//! Which URLs of a message become short links, and what a text message costs once they have.
+//! Selects the URLs of a message that become short links, and counts a text message's billable parts after shortening.
 //!
 //! For signing links and storing their targets, see `node_delivery`.
 
@@ -7,44 +7,43 @@ mod authored;
 
 use crate::large_content::expand;
 use authored::AuthoredUrls;
-use find::{each_text, links_in};
+use find::{links_in, visit_link_fields};
 use learning::active::Active;
 use playbook::base::value::{Name, Value};
 use playbook::text_message::{count_parts, texts_of};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 
-/// What `{{ unsubscribe_url }}` renders as. It leads nowhere, and is replaced as the message leaves, so previews and logs hold
-/// no link that works.
+/// The dummy URL that `{{ unsubscribe_url }}` renders as. It is replaced at dispatch, so previews and logs never contain a working link.
 pub const UNSIGNED_LINK: &str = "https://example.invalid/unsubscribe";
-/// The same as a parameter of another URL.
+/// The dummy URL, percent-encoded as a parameter of another URL.
 const ENCODED_LINK: &str = "https%3A%2F%2Fexample.invalid%2Funsubscribe";
-/// An unsubscribe link has no target, which takes at least so many characters of a short link.
+/// The minimum length of the target within a short link. Unsubscribe links have no target, so they are shorter by this much.
 const TARGET_CHARS: u16 = 5;
 
 /// The URLs of a message that become short links.
 #[derive(Debug, Default)]
 pub struct ShortenedUrls {
-    /// The same for every customer.
+    /// URLs that are the same for every customer.
     pub shared: Vec<String>,
-    /// With the customer's data in them.
+    /// URLs that contain customer data.
     pub personal: Vec<String>,
 }
 
 impl ShortenedUrls {
-    /// Those in the content of the offer or journey `about`.
-    pub fn of(content: &Value, about: &Name, active: &Active) -> Self {
+    /// Finds the URLs to shorten in the content of the offer or journey `source_id`.
+    pub fn from_content(content: &Value, source_id: &Name, active: &Active) -> Self {
         let mut urls = BTreeSet::new();
-        each_text(&mut content.clone(), "", &mut |field, text| {
+        visit_link_fields(&mut content.clone(), "", &mut |field, text| {
             urls.extend(links_in(field, text).into_iter().map(|link| link.url));
         });
         if urls.is_empty() {
             return ShortenedUrls::default();
         }
-        let authored = AuthoredUrls::of(about, active);
+        let authored = AuthoredUrls::new(source_id, active);
         let (shared, mut personal): (Vec<_>, Vec<_>) =
             urls.into_iter().partition(|url| authored.is_literal(url));
-        personal.retain(|url| authored.is_filled(url));
+        personal.retain(|url| authored.matches_template(url));
         ShortenedUrls { shared, personal }
     }
 }
@@ -52,7 +51,7 @@ impl ShortenedUrls {
 /// The content with the short link in place of each of these URLs.
 pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Value {
     let mut content = content.clone();
-    each_text(&mut content, "", &mut |field, text| {
+    visit_link_fields(&mut content, "", &mut |field, text| {
         let (mut shortened, mut copied) = (String::new(), 0);
         for link in links_in(field, text) {
             if let Some((before, short)) = text.get(copied..link.span.start).zip(short_links.get(&link.url)) {
@@ -77,7 +76,7 @@ pub fn with_signed_link(content: &Value, url: &str) -> Value {
     content.filled("", &mut |_, text| text.replace(UNSIGNED_LINK, url).replace(ENCODED_LINK, &encoded))
 }
 
-/// The length of a short link to this customer: the prefix, and a token in base64. Without a prefix there are none, and it is 0.
+/// The length of a short link for this customer: the prefix plus a base64 token. Returns 0 without a prefix, which disables short links.
 pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
     /// The token's header, target, contact and signature.
     const FIXED_BYTES: usize = 1 + 4 + 8 + 8;
@@ -90,14 +89,14 @@ pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
     prefix_chars.saturating_add(((FIXED_BYTES + id_bytes) * 4).div_ceil(3) as u16)
 }
 
-/// The parts that an offer's content is charged for as it leaves. `link_chars` is the length of a short link; 0: there are none.
+/// The number of billable parts of an offer's content as sent. `link_chars` is the length of a short link, or 0 if they are disabled.
 pub fn parts_sent(channel: &str, content: &Value, offer: &Name, link_chars: u16, active: &Active) -> u32 {
     let Some(alphabet) = active.playbook.sms_alphabet(channel) else { return 1 };
     let content = &*expand(content, &active.playbook).unwrap_or(Cow::Borrowed(content));
     if link_chars == 0 {
         return count_parts(content, alphabet) as u32;
     }
-    let ShortenedUrls { shared, personal } = ShortenedUrls::of(content, offer, active);
+    let ShortenedUrls { shared, personal } = ShortenedUrls::from_content(content, offer, active);
     let short_links = shared.into_iter().chain(personal).map(|url| (url, "x".repeat(link_chars.into())));
     let unsubscribe_link = "x".repeat(link_chars.saturating_sub(TARGET_CHARS).into());
     count_parts(&with_signed_link(&with_links(content, &short_links.collect()), &unsubscribe_link), alphabet)

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_with, request, response};
 use engine::command::Command;
 use engine::command::respond::Response;
-use engine::decision::totals::{UnitMoves, UnitsLeft};
+use engine::decision::totals::{UnitChanges, UnitsLeft};
 use engine::decision::{Arm, Decision};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
@@ -18,14 +18,14 @@ fn with_total(window: &str, counts: &str) -> Subject {
     Subject::consenting(playbook_with(&[("caps:", &cap), ("limit: 4", "limit: 99")]))
 }
 
-fn outbound(subject: &mut Subject) -> (Decision, UnitMoves) {
+fn outbound(subject: &mut Subject) -> (Decision, UnitChanges) {
     let mut question = request("sms", Direction::Outbound);
     question.purpose = Some("marketing".into());
     let outcome = subject.apply(&Command::Decide(Box::new(question)));
     ((*outcome.decisions[0].decision).clone(), outcome.units)
 }
 
-fn report_response(subject: &mut Subject, contact: &str, kind: ResponseKind) -> UnitMoves {
+fn report_response(subject: &mut Subject, contact: &str, kind: ResponseKind) -> UnitChanges {
     let about = Response { contact_id: Some(contact.into()), at: Some(subject.now), ..response(kind) };
     subject.apply(&Command::Respond(about)).units
 }
@@ -41,7 +41,7 @@ fn a_contact_takes_one_unit_and_failure_gives_it_back_once() {
     let contact = decision.items[0].contact_id.clone().expect("reserved");
     let check = |ann: &mut Subject, kind: ResponseKind, given_back: usize, owed: usize| {
         let moves = report_response(ann, &contact, kind);
-        assert_eq!((moves.given_back.len(), moves.owed.len()), (given_back, owed), "{kind:?}");
+        assert_eq!((moves.released.len(), moves.owed.len()), (given_back, owed), "{kind:?}");
         assert!(moves.taken.is_empty());
     };
     check(&mut ann, ResponseKind::Sent, 0, 0);
@@ -60,7 +60,7 @@ fn a_contact_holds_a_unit_of_each_month_it_may_be_sent_in_until_it_is_sent() {
     assert_eq!(moves.taken.len(), 2);
     let contact = decision.items[0].contact_id.clone().expect("reserved");
     let moves = report_response(&mut ann, &contact, ResponseKind::Sent);
-    let months: Vec<_> = moves.given_back.iter().map(|unit| unit.from).collect();
+    let months: Vec<_> = moves.released.iter().map(|unit| unit.from).collect();
     assert_eq!(months, [Some(at("2026-11-30T23:00:00Z"))], "it left in November");
 }
 
@@ -120,7 +120,7 @@ fn a_list_takes_no_more_units_than_there_are() {
 fn what_is_shown_takes_no_unit_unless_the_total_says_so() {
     let mut ann = with_total("", "reserved");
     let outcome = ann.apply(&Command::Decide(Box::new(request("app", Direction::Inbound))));
-    assert_eq!(outcome.units, UnitMoves::default());
+    assert_eq!(outcome.units, UnitChanges::default());
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn ghosts_of_the_control_group_are_logged_and_take_no_unit() {
     let mut ann = Subject::consenting(playbook_with(&[("caps:", cap), everybody]));
     let (decision, moves) = outbound(&mut ann);
     assert_eq!((decision.arm, decision.counterfactual.as_deref()), (Arm::Control, Some("coupon")));
-    assert_eq!(moves, UnitMoves::default());
+    assert_eq!(moves, UnitChanges::default());
 }
 
 #[test]
@@ -139,5 +139,5 @@ fn a_silent_contact_keeps_its_unit() {
     let (decision, _) = outbound(&mut ann);
     let contact = decision.items[0].contact_id.clone().expect("reserved");
     ann.wait(40 * DAY_MS + HOUR_MS);
-    assert_eq!(report_response(&mut ann, &contact, ResponseKind::Seen), UnitMoves::default());
+    assert_eq!(report_response(&mut ann, &contact, ResponseKind::Seen), UnitChanges::default());
 }

@@ -7,7 +7,7 @@ use super::run::{CampaignRun, RunQuestion};
 use engine::command::campaign::Forecast;
 use engine::customer::Customer;
 use engine::customer::dedupe::IdHash;
-use engine::decision::segment::{is_hidden, is_in};
+use engine::decision::segment::{is_member, lacks_profiling_consent};
 use learning::active::Active;
 use node_api::campaign::audience_rule;
 use node_delivery::gateway::MessageLinks;
@@ -68,9 +68,9 @@ impl Selector {
             was_asked_as(&ids[0]) || run.entry().is_some_and(|entry| customer.has_entered_since(&entry));
         // The evaluation may have changed what the rule reads.
         if let Some(rule) = self.rule.as_ref().filter(|_| !was_asked)
-            && !is_in(rule, &customer, playbook, &run.question.channel, now)
+            && !is_member(rule, &customer, playbook, &run.question.channel, now)
         {
-            return is_hidden(rule, &customer, playbook, &run.question.channel, now)
+            return lacks_profiling_consent(rule, &customer, playbook, &run.question.channel, now)
                 .then_some(Finding::Hidden);
         }
         if ids[1..].iter().any(was_asked_as) {

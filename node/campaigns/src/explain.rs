@@ -14,7 +14,7 @@ use engine::command::journey::entry::RunEntry;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use engine::decision::main_reason::PROFILING;
-use engine::decision::segment::{is_hidden, is_in};
+use engine::decision::segment::{is_member, lacks_profiling_consent};
 use learning::active::Active;
 use node_api::campaign::audience_rule;
 use node_api::delivery::RunExplanation;
@@ -122,8 +122,8 @@ fn reason_now(
 ) -> String {
     let (playbook, channel) = (&active.playbook, &run.question.channel);
     customer.refresh(playbook, now);
-    if let Some(rule) = rule.filter(|rule| !is_in(rule, &customer, playbook, channel, now)) {
-        let lacks_consent = is_hidden(rule, &customer, playbook, channel, now);
+    if let Some(rule) = rule.filter(|rule| !is_member(rule, &customer, playbook, channel, now)) {
+        let lacks_consent = lacks_profiling_consent(rule, &customer, playbook, channel, now);
         return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
     }
     let obstacle = match run.entry() {

@@ -5,8 +5,8 @@ use actix_web::{HttpRequest, web};
 use engine::command::journey::entry::{ENTRY_CONDITION, RunEntry};
 use engine::customer::Customer;
 use engine::decision::reach::Reach;
-use engine::decision::script::outside_value;
-use engine::decision::segment::{is_hidden, is_in};
+use engine::decision::script::external_value;
+use engine::decision::segment::{is_member, lacks_profiling_consent};
 use learning::active::Active;
 use node_api::campaign::{CampaignAsk, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
 use node_api::job::ScanState;
@@ -186,9 +186,9 @@ impl DryRun {
         customer.refresh(playbook, now);
         let mut reach = Reach::default();
         if let Some(rule) =
-            self.segment.as_ref().filter(|rule| !is_in(rule, customer, playbook, channel, now))
+            self.segment.as_ref().filter(|rule| !is_member(rule, customer, playbook, channel, now))
         {
-            return is_hidden(rule, customer, playbook, channel, now).then_some(reach);
+            return lacks_profiling_consent(rule, customer, playbook, channel, now).then_some(reach);
         }
         if let Some(entry) = &self.entry {
             let obstacle = customer.entry_refusal_code(entry, &self.active, now);
@@ -282,7 +282,7 @@ fn show_example(
     let read = segment.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
     let told = read.filter(|tag| mask.shows_in_example(tag)).filter_map(|tag| {
         let value = customer.fresh_tag(tag.number, playbook, now)?;
-        Some((tag.id.clone(), to_json(&outside_value(playbook, tag.number, value))))
+        Some((tag.id.clone(), to_json(&external_value(playbook, tag.number, value))))
     });
     let pseudonym = CustomerId::new(customer.id()).map_or_else(String::new, |id| id.pseudonym());
     SegmentExample { pseudonym, tags: told.collect() }

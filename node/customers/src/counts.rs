@@ -2,7 +2,7 @@
 
 use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
-use engine::decision::segment::{is_hidden, is_in};
+use engine::decision::segment::{is_member, lacks_profiling_consent};
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
 use node_runtime::jobs::JobResult;
@@ -111,7 +111,7 @@ impl Segment {
     pub fn has(&self, customer: &mut Customer) -> Option<bool> {
         let Segment { rule: Some(rule), playbook, channel, now } = self else { return Some(true) };
         customer.refresh(playbook, *now);
-        let is_member = is_in(rule, customer, playbook, channel, *now);
-        (is_member || is_hidden(rule, customer, playbook, channel, *now)).then_some(is_member)
+        let is_member = is_member(rule, customer, playbook, channel, *now);
+        (is_member || lacks_profiling_consent(rule, customer, playbook, channel, *now)).then_some(is_member)
     }
 }

@@ -17,7 +17,7 @@ use crate::customer::results::{
 };
 use crate::decision::context::DecisionInputs;
 use crate::decision::holdout::{MarketingAction, ordered_holdouts, withholding_run};
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::reference::{History, best_offer, eligible_offers};
 use crate::decision::{Arm, Decision, DecisionEnv, Treatment};
 use playbook::arms::{BUCKETS, is_in, is_in_run_control};
@@ -136,7 +136,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> bool {
         let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
-        let localiser = Voice::of(&inputs);
+        let localiser = Localiser::new(&inputs);
         let is_tested = |offer: &Offer| {
             experiment.arms.iter().any(|arm| {
                 localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()

@@ -11,7 +11,7 @@ use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
-use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
+use crate::decision::totals::{CONTACT_CAPACITY, UnitChanges, UnitsLeft};
 use crate::decision::trial::Trial;
 use crate::decision::{
     Decision, DecisionEffects, DecisionEnv, QuietHold, Revision, best_hour, central, decide,
@@ -148,7 +148,7 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let origin = self.attribute_contacts(&mut effects, &request, turn);
         // Must run before the decision changes the customer.
-        let trial = Trial::of(self, playbook, &request, &env, &effects);
+        let trial = Trial::from_decision(self, playbook, &request, &env, &effects);
         let counts = self.record_decision_exposures(&effects.decision, pending, &env, turn);
         *self.decision_count += 1;
         if ClusterVersion::TEST.is_active() {
@@ -208,7 +208,7 @@ impl Customer {
             contacts: effects.contacts,
             decisions: vec![logged],
             evidence: evidence.into_iter().collect(),
-            units: UnitMoves { taken: effects.taken_units, required, ..UnitMoves::default() },
+            units: UnitChanges { taken: effects.taken_units, required, ..UnitChanges::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
         if pending.request.delivery.leaves() {

@@ -6,7 +6,7 @@
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
-use crate::decision::totals::UnitMoves;
+use crate::decision::totals::UnitChanges;
 use playbook::base::decision_request::DecisionRequest;
 
 /// The id prefix of dry runs. Decisions use `d-`.
@@ -19,10 +19,10 @@ impl Customer {
         let request = DecisionRequest { request_id: None, ..request.clone() };
         let mut outcome = self.clone().on_decide(&request, turn);
         let Some(logged) = outcome.decisions.pop() else { return Outcome::unchanged(outcome.reply) };
-        let UnitMoves { taken, required, .. } = outcome.units;
+        let UnitChanges { taken, required, .. } = outcome.units;
         let released = taken.iter().map(|taken| taken.unit.clone()).collect();
         Outcome {
-            units: UnitMoves { taken, required, given_back: released, owed: Vec::new() },
+            units: UnitChanges { taken, required, released, owed: Vec::new() },
             ..Outcome::unchanged(Reply::DryRun(Box::new(logged)))
         }
     }

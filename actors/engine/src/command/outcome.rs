@@ -10,7 +10,7 @@ use crate::customer::orders::Order;
 use crate::customer::plans::LedgerEntry;
 use crate::customer::trace::TraceStep;
 use crate::decision::log::{Frame, LoggedDecision};
-use crate::decision::totals::{UnitMoves, UnitsLeft};
+use crate::decision::totals::{UnitChanges, UnitsLeft};
 use learning::OutcomeChange;
 use learning::active::Active;
 use playbook::TagNumber;
@@ -48,7 +48,7 @@ pub struct Outcome {
     /// Changes to the outcome counts, saved with the facts.
     pub evidence: Vec<OutcomeChange>,
     /// Units of totals taken and released.
-    pub units: UnitMoves,
+    pub units: UnitChanges,
     /// Timer changes; filled in when the command is done.
     pub timers: TimerChanges,
     /// Whether the customer has gained an unsent message; filled in when the command is done.
@@ -86,7 +86,7 @@ impl Outcome {
             decisions: Vec::new(),
             frames: Vec::new(),
             evidence: Vec::new(),
-            units: UnitMoves::default(),
+            units: UnitChanges::default(),
             timers: TimerChanges::default(),
             has_new_unsent: false,
             plans: Vec::new(),
@@ -113,7 +113,7 @@ impl Outcome {
         }
         self.decisions.extend(other.decisions);
         self.evidence.extend(other.evidence);
-        self.units.absorb(other.units);
+        self.units.merge(other.units);
         self.plans.extend(other.plans);
         self.dispatches.extend(other.dispatches);
         self.recipients.extend(other.recipients);

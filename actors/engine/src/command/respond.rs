@@ -20,7 +20,7 @@ use crate::customer::recommendations::TopRecommendation;
 use crate::customer::suppression::{ResponseSubject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
-use crate::decision::totals::UnitMoves;
+use crate::decision::totals::UnitChanges;
 use learning::audience::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
@@ -104,12 +104,12 @@ impl Customer {
             self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
         let before = contact.as_ref().map(|contact| contact.outcomes());
-        let mut units = UnitMoves::default();
+        let mut units = UnitChanges::default();
         let (effect, updated_contact) = match contact {
             Some(contact) => {
                 let held: Vec<Unit> = contact.units_held().cloned().collect();
                 let effect = contact.record(response.kind, at);
-                units.given_back.extend(
+                units.released.extend(
                     held.iter()
                         .filter(|unit| !contact.units_held().any(|still_held| still_held == *unit))
                         .cloned(),

@@ -6,7 +6,7 @@ use crate::decision::arbitration::ScoredOffer;
 use crate::decision::explanation::explain;
 use crate::decision::full_scan::FullScan;
 use crate::decision::item::ItemWriter;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::main_reason::PROFILING;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::NO_TEXT;
@@ -42,7 +42,7 @@ impl Customer {
         let env = self.decision_env(turn);
         let mut cx = DecisionContext::new(self, playbook, request, &env);
         cx.assignment = arm.or(cx.assignment.filter(|_| self.is_known()));
-        let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Voice::of(&cx.inputs) };
+        let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs) };
         let scored =
             ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
         let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);

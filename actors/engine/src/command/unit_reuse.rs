@@ -27,7 +27,7 @@ impl Customer {
         replace: impl FnOnce(&mut Customer, Turn<'_>, &mut Outcome) -> T,
     ) -> T {
         let mut reusable = self.units_within_limits(contact_id, &turn.active.playbook);
-        reusable.retain(|unit| outcome.units.given_back.contains(unit));
+        reusable.retain(|unit| outcome.units.released.contains(unit));
         let mut units_left = turn.units_left.to_vec();
         for total in &mut units_left {
             total.units += u32::from(reusable.iter().any(|unit| unit.name() == total.name));

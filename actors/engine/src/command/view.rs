@@ -14,7 +14,7 @@ use crate::customer::tags::TagEntry;
 use crate::customer::trace::{TraceEvent, TraceStep};
 use crate::decision::CapUse;
 use crate::decision::contact_policy::{RequestedSlot, SendingSpan, cap_use};
-use crate::decision::script::outside_value;
+use crate::decision::script::external_value;
 use crate::decision::totals::is_total;
 use playbook::Playbook;
 use playbook::base::consent::ConsentRecord;
@@ -313,7 +313,7 @@ impl Customer {
         let tag = playbook.tags.get(&entry.number)?;
         Some(TagView {
             id: Name::clone(&tag.id),
-            value: outside_value(playbook, entry.number, &entry.value),
+            value: external_value(playbook, entry.number, &entry.value),
             as_of: entry.as_of,
             source: Name::clone(self.tags.source(entry)),
             stale: self.fresh_tag(entry.number, playbook, now).is_none(),

@@ -3,13 +3,13 @@
 use crate::customer::Customer;
 use crate::decision::arbitration::{ScoredOffer, value};
 use crate::decision::full_scan::{rank, screen_all};
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::{PropensityModel, Term, logit};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
-use crate::decision::talking_points::why;
-use crate::decision::withheld::Withholding;
+use crate::decision::talking_points::talking_points;
+use crate::decision::withheld::WithheldCounts;
 use crate::decision::{
     CapUse, Decision, DecisionEnv, LeadingOffer, Selection, best_hour, central, choose, incremental,
     price_plan, recommendation_key,
@@ -151,7 +151,7 @@ pub(crate) fn explain(
     let selection = Selection {
         lead: ranking.lead,
         list: ranking.list.clone(),
-        withheld: Withholding::default(),
+        withheld: WithheldCounts::default(),
         counterfactual,
         candidate_count: ranking.candidate_count,
         sampled_ix: ranking.sampled_ix,
@@ -187,7 +187,7 @@ pub(crate) fn explain(
                 code: "shown",
                 rank: Some(item.rank),
                 score,
-                reasons: why(&cx, &playbook.offers[candidate.ix], item),
+                reasons: talking_points(&cx, &playbook.offers[candidate.ix], item),
                 ..result
             },
             None => OfferExplanation { score, ..result },
@@ -251,7 +251,7 @@ fn explain_exclusion(cx: &DecisionContext<'_>, ix: usize, reason: ExclusionReaso
     };
     OfferExplanation {
         offer: Name::clone(&offer.id),
-        title: Name::clone(Voice::of(&cx.inputs).title(offer).0),
+        title: Name::clone(Localiser::new(&cx.inputs).title(offer).0),
         reasons: Vec::new(),
         stage,
         code,
@@ -300,7 +300,7 @@ fn describe_exclusion(
             }
         }
         ExclusionReason::NoText => {
-            let error = check_text(cx, offer, &Voice::of(&cx.inputs)).err();
+            let error = check_text(cx, offer, &Localiser::new(&cx.inputs)).err();
             mismatch(
                 format!("a text for {}", request.channel),
                 error.map_or_else(String::new, |error| error.detail()),

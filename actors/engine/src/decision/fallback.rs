@@ -7,7 +7,7 @@ use crate::customer::Customer;
 use crate::decision::arbitration::Lead;
 use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::presented::present_again;
 use crate::decision::protection::is_service;
@@ -61,7 +61,7 @@ pub fn decide_without_turn(
     });
     let ranking = rank(&cx, &shown, request.limit, lead);
     let repeated = recommendation.filter(|_| ranking.lead.is_some());
-    let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Voice::of(&cx.inputs) };
+    let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs) };
     let item = |(position, scored)| {
         let repeated = repeated.filter(|_| position == 0);
         let shown_probability = repeated.map_or(1.0, |recommendation| recommendation.shown_probability);

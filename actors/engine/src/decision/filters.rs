@@ -1,6 +1,6 @@
 //! Applies a placeholder's filters to its value. For their syntax, see [`playbook::placeholder`].
 
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use playbook::locale::{DAY_DIRECTIVES, has_only_directives};
 use playbook::placeholder::{Filter, Placeholder};
 use playbook::{Timestamp, Value};
@@ -34,7 +34,7 @@ impl Operand {
     }
 
     /// An event's field. Integers have no digit grouping: most are order, trip or ticket numbers.
-    pub fn from_event_field(value: &Value, localiser: &Voice<'_>) -> Option<Self> {
+    pub fn from_event_field(value: &Value, localiser: &Localiser<'_>) -> Option<Self> {
         Some(match value {
             Value::Text(text) if Timestamp::parse(text).is_some() => {
                 Operand::time(parse_time(text, localiser)?)
@@ -42,8 +42,8 @@ impl Operand {
             Value::Text(text) => Operand::text(text),
             Value::Int(int) => Operand::number(*int as f64, int.to_string()),
             Value::Number(number) => Operand::number(*number, localiser.number(*number)),
-            Value::Bool(true) => Operand::text(&*localiser.words.yes),
-            Value::Bool(false) => Operand::text(&*localiser.words.no),
+            Value::Bool(true) => Operand::text(&*localiser.phrases.yes),
+            Value::Bool(false) => Operand::text(&*localiser.phrases.no),
             Value::Null | Value::List(_) | Value::Map(_) => return None,
         })
     }
@@ -54,7 +54,7 @@ impl Operand {
 pub(crate) fn apply_filters(
     placeholder: Placeholder<'_>,
     value: Option<Operand>,
-    localiser: &Voice<'_>,
+    localiser: &Localiser<'_>,
     language: Option<&str>,
 ) -> Option<String> {
     let mut value = value.filter(|value| !value.text.trim().is_empty());
@@ -73,7 +73,7 @@ pub(crate) fn apply_filters(
 fn apply(
     filter: Filter<'_>,
     value: &Operand,
-    localiser: &Voice<'_>,
+    localiser: &Localiser<'_>,
     language: Option<&str>,
 ) -> Option<Operand> {
     Some(match filter {
@@ -109,7 +109,7 @@ fn apply(
 
 /// Parses a time. With a local offset or none, midnight means a plain date. A UTC time may have been converted, so it needs a separate
 /// check.
-fn parse_time(text: &str, localiser: &Voice<'_>) -> Option<TimeValue> {
+fn parse_time(text: &str, localiser: &Localiser<'_>) -> Option<TimeValue> {
     let at = Timestamp::parse_in(text, &localiser.zone())?;
     Some(match text.parse::<jiff::civil::DateTime>() {
         Ok(local) if local.time() == jiff::civil::Time::midnight() => TimeValue { at, day: local.date() },

@@ -9,7 +9,7 @@ use crate::decision::incremental::rescore_by_effect;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::{PropensityModel, Term};
 use crate::decision::reason::ExclusionReason;
-use crate::decision::withheld::Withholding;
+use crate::decision::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
 use playbook::TagNumber;
 use playbook::base::limits::ITEMS_MAX;
@@ -23,12 +23,12 @@ impl Ranker for FullScan {
     fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
         let screened = screen_all(cx);
         let ranking = rank(cx, &screened.survivors, ITEMS_MAX, lead);
-        let mut withheld = Withholding::default();
+        let mut withheld = WithheldCounts::default();
         for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored) {
-            withheld.note(cx, &cx.inputs.playbook.offers[*ix], *reason, 1);
+            withheld.record(cx, &cx.inputs.playbook.offers[*ix], *reason, 1);
         }
         for (candidate, reason) in ranking.unlisted.iter().filter(|(_, reason)| reason.is_reported()) {
-            withheld.note(cx, &cx.inputs.playbook.offers[candidate.ix], *reason, 1);
+            withheld.record(cx, &cx.inputs.playbook.offers[candidate.ix], *reason, 1);
         }
         let Ranking { lead, list, candidate_count, sampled_ix, .. } = ranking;
         Selection {

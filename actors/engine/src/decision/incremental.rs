@@ -84,7 +84,7 @@ pub(super) fn choose_and_steer(
         // The rest of a displayed list stays, or its gains would be credited to the first offer.
         Some(Steering::Silent(reason, _)) if has_useful_runner_up(cx, &choice) => {
             choice.list.remove(0);
-            selection.withheld.record_lasting(reason, 1);
+            selection.withheld.record_indefinite(reason, 1);
         }
         Some(Steering::Silent(reason, _)) => {
             withhold_marketing(cx, selection, reason);
@@ -96,7 +96,7 @@ pub(super) fn choose_and_steer(
     // Keep a harmful offer in first position: it is either the current top recommendation or being explored.
     let (len_before, mut is_first) = (choice.list.len(), !is_silent);
     choice.list.retain(|listed| std::mem::take(&mut is_first) || !is_harmful(cx, &listed.scored));
-    selection.withheld.record_lasting(ExclusionReason::NegativeEffect, len_before - choice.list.len());
+    selection.withheld.record_indefinite(ExclusionReason::NegativeEffect, len_before - choice.list.len());
     let trial = steering.and_then(|(Steering::Send(probability) | Steering::Silent(_, probability))| {
         Some(Trial::new(non_exempt_offer(cx, &first)?, &first, probability, !is_silent))
     });
@@ -194,7 +194,7 @@ fn withhold_marketing(cx: &DecisionContext<'_>, selection: &mut Selection, reaso
     let len_before = selection.list.len() + usize::from(selection.lead.take().is_some());
     selection.list.retain(|scored| non_exempt_offer(cx, scored).is_none());
     // Count at least one, since the withheld offer may have been explored from outside the list.
-    selection.withheld.record_lasting(reason, (len_before - selection.list.len()).max(1));
+    selection.withheld.record_indefinite(reason, (len_before - selection.list.len()).max(1));
     (selection.candidate_count, selection.sampled_ix) = (selection.list.len(), None);
 }
 

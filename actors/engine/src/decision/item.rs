@@ -1,7 +1,7 @@
 //! Renders a decision's items in the customer's language.
 
 use crate::customer::plans::PlanTerms;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::result::Item;
 use crate::decision::{ListedOffer, Ranker, incremental, price_plan, script};
@@ -12,7 +12,7 @@ use std::sync::LazyLock;
 pub(crate) struct ItemWriter<'a, 'b, W> {
     pub(crate) cx: &'a DecisionContext<'b>,
     pub(crate) ranker: &'a W,
-    pub(crate) localiser: Voice<'a>,
+    pub(crate) localiser: Localiser<'a>,
 }
 
 impl<W: Ranker> ItemWriter<'_, '_, W> {

@@ -15,7 +15,7 @@ mod best;
 use crate::decision::arbitration::{Lead, ScoredOffer, sample_candidate};
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::ExclusionReason;
-use crate::decision::withheld::Withholding;
+use crate::decision::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
 use best::Candidate;
 use playbook::TagNumber;
@@ -145,7 +145,7 @@ impl Ranker for Kernel {
     fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
         let index = &cx.inputs.playbook.index;
         let scratch = &mut self.scratch;
-        let mut withheld = Withholding::default();
+        let mut withheld = WithheldCounts::default();
         tag_scan::scan_tags(cx, index, scratch);
         screen::screen(cx, index, scratch, &mut withheld);
         let is_control = !scratch.held_out.is_empty();
@@ -165,7 +165,7 @@ impl Ranker for Kernel {
         scratch.survivors = survivors;
         let counterfactual = is_control.then(|| {
             let mut candidates = std::mem::take(&mut scratch.held_out);
-            let ignored = &mut Withholding::default();
+            let ignored = &mut WithheldCounts::default();
             let counterfactual = best::select_best(cx, index, scratch, &mut candidates, 1, None, ignored);
             scratch.held_out = candidates;
             counterfactual.list.first().map(|best| best.ix)

@@ -18,77 +18,86 @@ use playbook::{Facts, Playbook, Scalar, Tag, TagNumber, TagValue, Timestamp};
 static NO_OVERRIDES: FormatOverrides =
     FormatOverrides { thousands: None, decimal: None, date: None, money: None };
 
-/// A text with the language of its variant; `None`: it is no translation.
+/// A text with the language of its variant; `None` if it is not a translation.
 pub type Localised<'a, T> = (T, Option<&'a str>);
 
 /// The language and tone of one decision.
 #[derive(Clone, Copy, Debug)]
-pub struct Voice<'a> {
+pub struct Localiser<'a> {
     pub playbook: &'a Playbook,
     customer: &'a Customer,
     now: Timestamp,
-    /// The customer's language.
-    spoken: Option<&'a str>,
-    /// That of reasons and fixed words; `None`: the playbook's own.
+    customer_language: Option<&'a str>,
+    /// The language of reasons and built-in phrases; `None` for the playbook's default.
     language: Option<&'a str>,
     tone: Option<&'a str>,
-    /// The question's placement, where some offer has a content for it: `web:home_banner`.
-    place: Option<&'a str>,
-    pub words: &'a FixedWords,
+    /// The content key for the request's placement, such as `web:home_banner`, if any offer has content for it.
+    placement_key: Option<&'a str>,
+    pub phrases: &'a FixedWords,
 }
 
-impl<'a> Voice<'a> {
-    /// The voice for a customer at a moment.
-    pub fn of(facts: &'a DecisionInputs<'_>) -> Voice<'a> {
-        let DecisionInputs { customer, playbook, now, .. } = *facts;
+impl<'a> Localiser<'a> {
+    pub fn new(inputs: &'a DecisionInputs<'_>) -> Localiser<'a> {
+        let DecisionInputs { customer, playbook, now, .. } = *inputs;
         let languages = &playbook.languages;
-        let spoken = match facts.context("language") {
+        let customer_language = match inputs.context("language") {
             Some(Scalar::Text(text)) => Some(text),
-            _ => languages.tag.and_then(|tag| text_of(playbook, tag, facts.tag(tag)?)),
+            _ => languages.tag.and_then(|tag| text_of(playbook, tag, inputs.tag(tag)?)),
         };
-        let tone = languages.tone_tag.and_then(|tag| text_of(playbook, tag, facts.tag(tag)?));
-        let words = look_up_language(spoken, &languages.words).unwrap_or(&languages.default_words);
-        let place = place_of(facts, playbook);
-        Voice { playbook, customer, now, spoken, language: spoken, tone, place, words }
+        let tone = languages.tone_tag.and_then(|tag| text_of(playbook, tag, inputs.tag(tag)?));
+        let phrases =
+            look_up_language(customer_language, &languages.words).unwrap_or(&languages.default_words);
+        let placement_key = find_placement_key(inputs, playbook);
+        Localiser {
+            playbook,
+            customer,
+            now,
+            customer_language,
+            language: customer_language,
+            tone,
+            placement_key,
+            phrases,
+        }
     }
 
-    /// The voice in which an offer speaks: that of the customer, if the offer has words in their language.
-    pub fn about(&self, offer: &Offer) -> Voice<'a> {
+    /// Uses the customer's language if the offer is translated into it, and otherwise the default language.
+    pub fn for_offer(&self, offer: &Offer) -> Localiser<'a> {
         match self.needs_translation() && !self.is_translated(offer.variants()) {
-            true => self.own(),
+            true => self.in_default_language(),
             false => *self,
         }
     }
 
-    /// Whether the language spoken is another than the playbook's own.
+    /// Whether the current language is one of the playbook's translations.
     pub fn needs_translation(&self) -> bool {
-        self.playbook.languages.translated.iter().any(|language| speaks(self.language, language))
+        self.playbook.languages.translated.iter().any(|language| is_language(self.language, language))
     }
 
     fn is_translated(&self, variants: &[Variant]) -> bool {
         variants
             .iter()
             .filter_map(|variant| variant.language.as_deref())
-            .any(|language| speaks(self.spoken, language))
+            .any(|language| is_language(self.customer_language, language))
     }
 
     pub fn title<'b>(&self, offer: &'b Offer) -> Localised<'b, &'b Name> {
         self.variant(offer.variants(), |variant| variant.title.as_ref()).unwrap_or((&offer.title, None))
     }
 
-    /// The content for the placement that was asked for, else for the channel, else for all that have none of their own.
+    /// The content for the requested placement, or else for the channel, or else the default for all channels.
     pub fn content<'b>(
         &self,
-        own: &'b Contents,
+        base: &'b Contents,
         variants: &'b [Variant],
         channel: &str,
     ) -> Option<Localised<'b, Content<'b>>> {
-        self.pick(channel, &|key| {
-            self.variant(variants, |variant| variant.content.get(key)).or_else(|| Some((own.get(key)?, None)))
+        self.find_most_specific(channel, &|key| {
+            self.variant(variants, |variant| variant.content.get(key))
+                .or_else(|| Some((base.get(key)?, None)))
         })
     }
 
-    /// The same of an experiment's arm, for an offer or a step with these variants. An untranslated text never replaces a
+    /// Like `content`, for an experiment arm's version of an offer or step with these variants. An untranslated text never replaces a
     /// translation.
     pub fn arm_content<'b>(
         &self,
@@ -97,27 +106,30 @@ impl<'a> Voice<'a> {
         variants: &[Variant],
         channel: &str,
     ) -> Option<Localised<'b, Content<'b>>> {
-        let (own, translated) =
+        let (base, translated) =
             (arm.content.get(subject)?, arm.variants.get(subject).map_or(&[][..], Vec::as_slice));
         match self.is_translated(variants) {
-            true => self.pick(channel, &|key| self.variant(translated, |variant| variant.content.get(key))),
-            false => self.content(own, translated, channel),
+            true => self.find_most_specific(channel, &|key| {
+                self.variant(translated, |variant| variant.content.get(key))
+            }),
+            false => self.content(base, translated, channel),
         }
     }
 
-    fn pick<T>(&self, channel: &str, written: &dyn Fn(&str) -> Option<T>) -> Option<T> {
-        let place = self.place.filter(|place| place.split(':').next() == Some(channel));
-        place.and_then(written).or_else(|| written(channel)).or_else(|| written(ANY_CHANNEL))
+    fn find_most_specific<T>(&self, channel: &str, lookup: &dyn Fn(&str) -> Option<T>) -> Option<T> {
+        let placement_key =
+            self.placement_key.filter(|placement_key| placement_key.split(':').next() == Some(channel));
+        placement_key.and_then(lookup).or_else(|| lookup(channel)).or_else(|| lookup(ANY_CHANNEL))
     }
 
     /// Formats a tag and its value as a reason. Without a translation, both use the playbook's default language.
     pub fn reason(&self, tag: &Tag, value: Option<&TagValue>) -> String {
-        if !self.has_words_for(tag) {
-            return self.own().reason(tag, value);
+        if !self.can_describe(tag) {
+            return self.in_default_language().reason(tag, value);
         }
         let translated = look_up_language(self.language, &tag.translations);
         let (text, reason) = match translated {
-            Some(words) => (words.text.as_ref(), words.reason.as_ref()),
+            Some(translation) => (translation.text.as_ref(), translation.reason.as_ref()),
             None => (None, tag.reason.as_ref()),
         };
         let value = value.map_or_else(String::new, |value| self.operand(tag.number, value).text);
@@ -128,30 +140,30 @@ impl<'a> Voice<'a> {
     }
 
     /// Whether a reason for this tag is available in the current language.
-    pub fn has_words_for(&self, tag: &Tag) -> bool {
+    pub fn can_describe(&self, tag: &Tag) -> bool {
         let translated = look_up_language(self.language, &tag.translations);
-        translated.is_some_and(|words| words.reason.is_some() || words.text.is_some())
+        translated.is_some_and(|translation| translation.reason.is_some() || translation.text.is_some())
             || !self.needs_translation()
     }
 
-    /// The voice of the playbook's own words.
-    pub fn own(&self) -> Voice<'a> {
-        Voice { language: None, words: &self.playbook.languages.default_words, ..*self }
+    /// Switches to the playbook's default language.
+    pub fn in_default_language(&self) -> Localiser<'a> {
+        Localiser { language: None, phrases: &self.playbook.languages.default_words, ..*self }
     }
 
-    /// A tag's value for a person to read.
+    /// Formats a tag's value for display.
     pub(crate) fn operand(&self, tag: TagNumber, value: &TagValue) -> Operand {
         let as_money = |amount: f64| {
             self.playbook.tags.get(&tag).filter(|tag| tag.money).and_then(|_| self.price(amount))
         };
         match value {
             TagValue::Int(int) => as_money(*int as f64)
-                .unwrap_or_else(|| Operand::number(*int as f64, self.unfiltered().fixed_point(*int, 0))),
+                .unwrap_or_else(|| Operand::number(*int as f64, self.default_locale().fixed_point(*int, 0))),
             TagValue::Number(number) => {
                 as_money(*number).unwrap_or_else(|| Operand::number(*number, self.number(*number)))
             }
-            TagValue::Bool(true) => Operand::text(&*self.words.yes),
-            TagValue::Bool(false) => Operand::text(&*self.words.no),
+            TagValue::Bool(true) => Operand::text(&*self.phrases.yes),
+            TagValue::Bool(false) => Operand::text(&*self.phrases.no),
             TagValue::Enum(_) => {
                 Operand::text(text_of(self.playbook, tag, value).unwrap_or_default().replace('_', " "))
             }
@@ -160,33 +172,37 @@ impl<'a> Voice<'a> {
         }
     }
 
-    /// An amount with the decimals of the tenant's currency; `None`: it is beyond what anybody pays.
+    /// Formats an amount with the decimals of the tenant's currency; `None` if it is out of range.
     pub(crate) fn price(&self, amount: f64) -> Option<Operand> {
-        Some(Operand::number(amount, self.unfiltered().amount(amount, &self.playbook.tenant.currency)?))
+        Some(Operand::number(amount, self.default_locale().amount(amount, &self.playbook.tenant.currency)?))
     }
 
     /// `12,400`; `3.5`; never more than two decimals.
     pub fn number(&self, number: f64) -> String {
-        self.unfiltered().number(number, 2)
+        self.default_locale().number(number, 2)
     }
 
     /// Without a filter, only `languages.words` changes how numbers are written.
-    pub fn unfiltered(&self) -> Locale<'a> {
-        Locale::of(None, &self.words.formats)
+    pub fn default_locale(&self) -> Locale<'a> {
+        Locale::of(None, &self.phrases.formats)
     }
 
-    /// The formats of filters in a translation, or else in the playbook's own language. The customer's region refines either.
+    /// The locale for filters: the translation's, or else that of the playbook's default language. The customer's region refines either.
     pub fn locale(&self, translation: Option<&str>) -> Locale<'a> {
         let languages = &self.playbook.languages;
-        // A language that has fixed words and no translations is the playbook's own.
+        // A language with built-in phrases but no translations is the playbook's default.
         let implied = self.language.filter(|_| {
             !self.needs_translation() && look_up_language(self.language, &languages.words).is_some()
         });
         let language = translation.or(languages.default.as_deref()).or(implied).unwrap_or("en");
-        let language = if speaks(self.spoken, language) { self.spoken } else { Some(language) };
-        let words = look_up_language(language, &languages.words)
+        let language = if is_language(self.customer_language, language) {
+            self.customer_language
+        } else {
+            Some(language)
+        };
+        let phrases = look_up_language(language, &languages.words)
             .or(translation.is_none().then_some(&languages.default_words));
-        Locale::of(language, words.map_or(&NO_OVERRIDES, |words| &words.formats))
+        Locale::of(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
     }
 
     pub fn zone(&self) -> TimeZone {
@@ -199,12 +215,12 @@ impl<'a> Voice<'a> {
 
     /// A date without a time is stored as midnight in UTC or in the tenant's zone. It names that day in every zone.
     pub(crate) fn date_or_instant(&self, at: Timestamp) -> TimeValue {
-        let day_beginning = |zone: &TimeZone| {
+        let as_date = |zone: &TimeZone| {
             let [before, day] = [at.plus_ms(-1), at].map(|at| zone.to_datetime(at.to_jiff()).date());
             (before != day).then_some(TimeValue { at, day })
         };
-        day_beginning(&self.playbook.tenant.zone)
-            .or_else(|| day_beginning(&TimeZone::UTC))
+        as_date(&self.playbook.tenant.zone)
+            .or_else(|| as_date(&TimeZone::UTC))
             .unwrap_or_else(|| self.instant(at))
     }
 
@@ -213,18 +229,19 @@ impl<'a> Voice<'a> {
     fn variant<'b, T>(
         &self,
         variants: &'b [Variant],
-        says: impl Fn(&'b Variant) -> Option<T>,
+        get_text: impl Fn(&'b Variant) -> Option<T>,
     ) -> Option<Localised<'b, T>> {
-        let suits = |variant: &Variant| {
-            let language = variant.language.as_deref().map(|language| speaks(self.spoken, language));
+        let specificity = |variant: &Variant| {
+            let language =
+                variant.language.as_deref().map(|language| is_language(self.customer_language, language));
             let tone = variant.tone.as_deref().map(|tone| self.tone == Some(tone));
-            let parts = [language, tone].into_iter().flatten();
-            parts.clone().all(|suits| suits).then(|| parts.count())
+            let criteria = [language, tone].into_iter().flatten();
+            criteria.clone().all(|is_match| is_match).then(|| criteria.count())
         };
-        let suiting = variants
-            .iter()
-            .filter_map(|variant| Some((suits(variant)?, variant.language.as_deref(), says(variant)?)));
-        let best = suiting.reduce(|best, next| {
+        let matching = variants.iter().filter_map(|variant| {
+            Some((specificity(variant)?, variant.language.as_deref(), get_text(variant)?))
+        });
+        let best = matching.reduce(|best, next| {
             let is_narrower = best.1.zip(next.1).is_some_and(|(best, next)| next.len() > best.len());
             if (next.0, is_narrower) > (best.0, false) { next } else { best }
         });
@@ -232,23 +249,23 @@ impl<'a> Voice<'a> {
     }
 }
 
-/// The content that some offer has for the question's placement.
-fn place_of<'a>(facts: &impl Facts, playbook: &'a Playbook) -> Option<&'a str> {
+/// The content key for the request's placement, if any offer has content for it.
+fn find_placement_key<'a>(inputs: &impl Facts, playbook: &'a Playbook) -> Option<&'a str> {
     if playbook.content_places.is_empty() {
         return None;
     }
     let (Some(Scalar::Word(channel)), Some(Scalar::Text(placement))) =
-        (facts.context("channel"), facts.context("placement"))
+        (inputs.context("channel"), inputs.context("placement"))
     else {
         return None;
     };
-    let is_asked = |place: &&Name| place.split_once(':') == Some((channel, placement));
-    playbook.content_places.iter().find(is_asked).map(|place| &**place)
+    let is_requested = |key: &&Name| key.split_once(':') == Some((channel, placement));
+    playbook.content_places.iter().find(is_requested).map(|key| &**key)
 }
 
 /// `de` matches both `de` and `de-AT`.
-fn speaks(spoken: Option<&str>, language: &str) -> bool {
-    spoken.is_some_and(|spoken| matches_language(spoken, language))
+fn is_language(customer_language: Option<&str>, language: &str) -> bool {
+    customer_language.is_some_and(|customer_language| matches_language(customer_language, language))
 }
 
 fn text_of<'a>(playbook: &'a Playbook, tag: TagNumber, value: &'a TagValue) -> Option<&'a str> {

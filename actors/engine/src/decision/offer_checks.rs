@@ -14,7 +14,7 @@ use crate::decision::contact_policy::{
 use crate::decision::context::DecisionInputs;
 use crate::decision::holdout::{MarketingAction, withholding_run};
 use crate::decision::holds::offer_hold_attributes;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, PropensityInput, TopTier};
 use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
@@ -399,7 +399,7 @@ impl<'a> DecisionContext<'a> {
 
     /// Whether the offer's text can be rendered for the channel. Reads the offer's title, content and variants.
     pub fn passes_text(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        check_text(self, offer, &Voice::of(&self.inputs)).map_err(|_| ExclusionReason::NoText)
+        check_text(self, offer, &Localiser::new(&self.inputs)).map_err(|_| ExclusionReason::NoText)
     }
 
     /// The usage of each cap that matches the offer.

@@ -2,7 +2,7 @@
 
 use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
-use crate::decision::windows::{later, moment};
+use crate::decision::windows::{add_days, first_instant};
 use jiff::tz::TimeZone;
 use playbook::base::timestamp::Timestamp;
 use playbook::extras::OpenHours;
@@ -62,15 +62,15 @@ fn open_intervals<'a>(
 ) -> impl Iterator<Item = (Timestamp, Timestamp)> + 'a {
     let today = zone.to_datetime(at.to_jiff()).date();
     days.flat_map(move |offset| {
-        let start_date = later(today, offset);
+        let start_date = add_days(today, offset);
         let weekday = start_date.weekday().to_monday_zero_offset() as u8;
         let opens = move |hours: &&OpenHours| {
             (hours.days.is_empty() || hours.days.contains(&weekday)) && !hours.holidays.contains(&start_date)
         };
         hours.iter().filter(opens).flat_map(move |hours| {
             hours.local.iter().map(move |(from, to)| {
-                let end_date = if to > from { start_date } else { later(start_date, 1) };
-                (moment(start_date, *from, zone), moment(end_date, *to, zone))
+                let end_date = if to > from { start_date } else { add_days(start_date, 1) };
+                (first_instant(start_date, *from, zone), first_instant(end_date, *to, zone))
             })
         })
     })

@@ -8,7 +8,7 @@ use crate::customer::recommendations::PresentedOffer;
 use crate::decision::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::context::DecisionInputs;
 use crate::decision::incremental::rescore_by_effect;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::PropensityModel;
 use crate::decision::protection::is_service;
@@ -46,7 +46,7 @@ pub(crate) fn find_leading<'a>(cx: &DecisionContext<'a>) -> Option<(&'a Presente
 /// Restores an item's presented price, and adds when and where it was presented, for the agent.
 pub(crate) fn present_again(
     presented: Option<&PresentedOffer>,
-    localiser: &Voice<'_>,
+    localiser: &Localiser<'_>,
     inputs: &DecisionInputs<'_>,
     item: &mut Item,
 ) {
@@ -57,7 +57,7 @@ pub(crate) fn present_again(
     if let Some(last) = presented.last().filter(|_| inputs.request.direction == Direction::Inbound) {
         let zone = inputs.customer.zone(inputs.playbook, inputs.now);
         let at = zone.to_datetime(last.at.to_jiff()).strftime("%Y-%m-%d %H:%M");
-        item.script.push_str(&format!(" {} {}, {at}.", localiser.words.presented_before, last.channel));
+        item.script.push_str(&format!(" {} {}, {at}.", localiser.phrases.presented_before, last.channel));
     }
 }
 

@@ -13,7 +13,7 @@ use crate::decision::offer_checks::DecisionContext;
 use crate::decision::preflight::passes_offer_rules;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
-use crate::decision::withheld::Withholding;
+use crate::decision::withheld::WithheldCounts;
 use crate::decision::{Basis, DecisionEnv, Revision, decide, presented};
 use crate::links::parts_sent;
 use learning::active::Active;
@@ -72,14 +72,14 @@ impl Reach {
         for channel in channels.into_iter().filter(|channel| playbook.adapter(channel).is_some()) {
             let channel_request = DecisionRequest { channel, request_id: None, ..request.clone() };
             let evaluator = ReachEvaluator::new(customer, playbook, &channel_request, &env);
-            let mut withheld = Withholding::default();
+            let mut withheld = WithheldCounts::default();
             for (ix, offer) in
                 playbook.offers.iter().enumerate().filter(|(_, offer)| evaluator.is_requested(offer))
             {
                 let (offer_reach, reason) = evaluator.evaluate(ix, offer);
                 reach.add(offer_reach);
                 if let Some(reason) = reason {
-                    withheld.note(&evaluator.cx, offer, reason, 1);
+                    withheld.record(&evaluator.cx, offer, reason, 1);
                 }
             }
             if reach.gets_now {

@@ -8,41 +8,40 @@ use crate::decision::reason::ExclusionReason;
 use playbook::extras::Relations;
 use playbook::offer::Offer;
 
-/// Whether what the customer owns and took before leaves room for the offer.
+/// Checks the offer against the customer's products and earlier acceptances.
 ///
 /// # Errors
 /// The first relation that does not hold: requires, follows, excludes, components, bundles.
-pub fn check(relations: &Relations, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
-    let customer = facts.customer;
-    let place_of = |ids: &[playbook::base::value::Name], wanted: &dyn Fn(&str) -> bool| {
-        ids.iter().position(|id| wanted(id)).map(|place| place as u16)
+pub fn check(relations: &Relations, inputs: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
+    let customer = inputs.customer;
+    let index_of = |ids: &[playbook::base::value::Name], predicate: &dyn Fn(&str) -> bool| {
+        ids.iter().position(|id| predicate(id)).map(|ix| ix as u16)
     };
     let owned = |id: &str| customer.owns(id);
-    if let Some(place) = place_of(&relations.requires, &|id| !owned(id)) {
-        return Err(ExclusionReason::Requires(place));
+    if let Some(ix) = index_of(&relations.requires, &|id| !owned(id)) {
+        return Err(ExclusionReason::Requires(ix));
     }
-    if !relations.follows.is_empty() && !relations.follows.iter().any(|id| was_taken(id, facts)) {
+    if !relations.follows.is_empty() && !relations.follows.iter().any(|id| is_owned_or_accepted(id, inputs)) {
         return Err(ExclusionReason::Follows);
     }
-    if let Some(place) = place_of(&relations.excludes, &owned) {
-        return Err(ExclusionReason::Excluded(place));
+    if let Some(ix) = index_of(&relations.excludes, &owned) {
+        return Err(ExclusionReason::Excluded(ix));
     }
-    if let Some(place) = place_of(&relations.components, &owned) {
-        return Err(ExclusionReason::ComponentOwned(place));
+    if let Some(ix) = index_of(&relations.components, &owned) {
+        return Err(ExclusionReason::ComponentOwned(ix));
     }
-    match place_of(&relations.bundles, &owned) {
-        Some(place) => Err(ExclusionReason::InOwnedBundle(place)),
+    match index_of(&relations.bundles, &owned) {
+        Some(ix) => Err(ExclusionReason::InOwnedBundle(ix)),
         None => Ok(()),
     }
 }
 
-/// Owned, or accepted in a contact that is remembered. Without consent to profiling only what is owned counts.
-fn was_taken(id: &str, facts: &DecisionInputs<'_>) -> bool {
-    facts.customer.owns(id) || (facts.basis == Basis::Full && facts.customer.contacts.has_accepted(id))
+/// Whether the customer owns the product or accepted it in a stored contact. Without consent to profiling, only ownership counts.
+fn is_owned_or_accepted(id: &str, inputs: &DecisionInputs<'_>) -> bool {
+    inputs.customer.owns(id) || (inputs.basis == Basis::Full && inputs.customer.contacts.has_accepted(id))
 }
 
-/// The first of the listed offers that never stands in one list with this one. Offers are named by their places in the
-/// playbook.
+/// The first listed offer that is mutually exclusive with `offer`. Offers are given by playbook index.
 pub fn rival_among(offer: &Offer, listed: &[usize]) -> Option<usize> {
     let rivals = &offer.extras.as_ref()?.relations.rivals;
     listed.iter().copied().find(|other| rivals.binary_search(other).is_ok())

@@ -2,8 +2,8 @@
 
 use crate::decision::context::DecisionInputs;
 use crate::decision::filters::{Operand, apply_filters};
-use crate::decision::localiser::{Localised, Voice};
-use crate::decision::template::{GapPolicy, Input, RenderError, fill_content, fill_text};
+use crate::decision::localiser::{Localised, Localiser};
+use crate::decision::template::{Input, MissingValuePolicy, RenderError, fill_content, fill_text};
 use crate::large_content;
 use crate::links::UNSIGNED_LINK;
 use playbook::conditions::Conditions;
@@ -12,42 +12,45 @@ use playbook::fields::LINK_WORDS;
 use playbook::rules::PastResponse;
 use playbook::{Facts, Name, Scalar, TagNumber, TagValue, Timestamp, Value};
 
-/// Unknown values that a preview lists.
-const GAPS_MAX: usize = 50;
+/// The maximum number of missing values that a preview lists.
+const MISSING_VALUES_MAX: usize = 50;
 
 pub(crate) struct Renderer<'a, W> {
-    pub facts: DecisionInputs<'a>,
+    pub inputs: DecisionInputs<'a>,
     /// The event fields that a journey has saved.
     pub event: &'a [(Name, Value)],
-    pub voice: Voice<'a>,
+    pub localiser: Localiser<'a>,
     pub conditions: &'a Conditions,
-    /// Resolves the names that are no tags, such as `price`.
+    /// Resolves placeholders other than tags, such as `price`.
     pub fields: W,
-    pub gaps: GapPolicy,
+    pub on_missing: MissingValuePolicy,
 }
 
-/// A content as the customer reads it.
-pub(crate) struct Rendered {
+/// Content rendered for one customer.
+pub(crate) struct RenderedContent {
     pub content: Value,
-    /// What is stored in its place, if it is large.
+    /// The reference that is stored instead, if the content is large.
     pub reference: Option<Value>,
 }
 
 impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {
-    pub fn content(&self, (content, language): Localised<'_, Content<'_>>) -> Result<Rendered, RenderError> {
-        large_content::render(content, self.gaps, self.voice.playbook, &mut |input| {
+    pub fn content(
+        &self,
+        (content, language): Localised<'_, Content<'_>>,
+    ) -> Result<RenderedContent, RenderError> {
+        large_content::render(content, self.on_missing, self.localiser.playbook, &mut |input| {
             self.resolve(input, language)
         })
     }
 
-    /// Renders a script, which can do without a sentence.
+    /// Renders a script, omitting sentences with missing values.
     pub fn text(&self, (text, language): Localised<'_, &str>) -> Result<String, RenderError> {
-        fill_text("", text, GapPolicy::LeaveSentenceOut, &mut |input| self.resolve(input, language))
+        fill_text("", text, MissingValuePolicy::OmitSentence, &mut |input| self.resolve(input, language))
     }
 
-    /// The same for a title, which has no conditions.
+    /// Renders a title like a script, but without evaluating conditions.
     pub fn title(&self, (title, language): Localised<'_, &Name>) -> Result<String, RenderError> {
-        fill_text("", title, GapPolicy::LeaveSentenceOut, &mut |input| match input {
+        fill_text("", title, MissingValuePolicy::OmitSentence, &mut |input| match input {
             Input::Placeholder(_) => self.resolve(input, language),
             Input::Condition(_) => Value::Null,
         })
@@ -55,45 +58,46 @@ impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {
 
     /// The content with `[label]` for each unknown value, and the names of these placeholders.
     pub fn preview(&self, (content, language): Localised<'_, Content<'_>>) -> (Value, Vec<String>) {
-        let mut gaps: Vec<String> = Vec::new();
-        let filled = fill_content(content, GapPolicy::RenderNothing, &mut |input| match (
+        let mut missing: Vec<String> = Vec::new();
+        let filled = fill_content(content, MissingValuePolicy::RenderNothing, &mut |input| match (
             self.resolve(input, language),
             input,
         ) {
             (Value::Null, Input::Placeholder(placeholder)) => {
                 let name = placeholder.name;
-                if gaps.len() < GAPS_MAX && !gaps.iter().any(|gap| gap == name) {
-                    gaps.push(name.to_owned());
+                if missing.len() < MISSING_VALUES_MAX && !missing.iter().any(|existing| existing == name) {
+                    missing.push(name.to_owned());
                 }
-                let tag = name.strip_prefix("t.").and_then(|id| self.voice.playbook.tag(id));
+                let tag = name.strip_prefix("t.").and_then(|id| self.localiser.playbook.tag(id));
                 Value::Text(format!("[{}]", tag.map_or(name, |tag| &tag.text)))
             }
             (value, _) => value,
         });
-        (filled.unwrap_or_else(|_| content.value()), gaps)
+        (filled.unwrap_or_else(|_| content.value()), missing)
     }
 
     fn resolve(&self, input: Input<'_>, language: Option<&str>) -> Value {
-        let playbook = self.voice.playbook;
+        let playbook = self.localiser.playbook;
         match input {
             Input::Condition(text) => self.conditions.get(text).map_or(Value::Null, |rule| {
                 // A tag may have become private since an earlier version of a journey was compiled.
                 let is_private = |tag: TagNumber| playbook.tags.get(&tag).is_some_and(|tag| tag.private);
                 Value::Bool(!rule.reads_tags().any(is_private) && rule.holds(self) == Some(true))
             }),
-            // Only a message that is sent has the link.
-            Input::Placeholder(one)
-                if self.gaps == GapPolicy::RenderNothing && LINK_WORDS.contains(&one.name) =>
+            // Link placeholders are resolved only in messages that are sent.
+            Input::Placeholder(placeholder)
+                if self.on_missing == MissingValuePolicy::RenderNothing
+                    && LINK_WORDS.contains(&placeholder.name) =>
             {
                 Value::Text(UNSIGNED_LINK.to_owned())
             }
-            Input::Placeholder(one) => {
-                let value = one
+            Input::Placeholder(placeholder) => {
+                let value = placeholder
                     .name
                     .strip_prefix("t.")
-                    .map_or_else(|| (self.fields)(one.name), |id| self.tag_operand(id));
+                    .map_or_else(|| (self.fields)(placeholder.name), |id| self.tag_operand(id));
                 // Data from outside must not place the customer's link, for example in another site's URL.
-                let text = apply_filters(one, value, &self.voice, language)
+                let text = apply_filters(placeholder, value, &self.localiser, language)
                     .filter(|text| !text.contains(UNSIGNED_LINK));
                 text.map_or(Value::Null, Value::Text)
             }
@@ -101,18 +105,18 @@ impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {
     }
 
     fn tag_operand(&self, id: &str) -> Option<Operand> {
-        let tag = self.voice.playbook.tag(id).filter(|tag| !tag.private)?;
-        Some(self.voice.operand(tag.number, self.facts.tag(tag.number)?))
+        let tag = self.localiser.playbook.tag(id).filter(|tag| !tag.private)?;
+        Some(self.localiser.operand(tag.number, self.inputs.tag(tag.number)?))
     }
 }
 
 impl<W> Facts for Renderer<'_, W> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.facts.tag(tag)
+        self.inputs.tag(tag)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        self.facts.context(path)
+        self.inputs.context(path)
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
@@ -120,14 +124,14 @@ impl<W> Facts for Renderer<'_, W> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.facts.owns(product)
+        self.inputs.owns(product)
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.facts.responded(past)
+        self.inputs.responded(past)
     }
 
     fn now(&self) -> Timestamp {
-        self.facts.now
+        self.inputs.now
     }
 }

@@ -1,4 +1,4 @@
-//! The contact that an outbound decision takes, and the units of totals with it.
+//! Reserves a decision's contacts, and their units of global caps.
 
 use crate::customer::contact_history::{Contact, Reservation};
 use crate::decision::offer_checks::DecisionContext;
@@ -11,39 +11,39 @@ use playbook::base::response::ResponseKind;
 use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CountedContacts};
 
-/// Takes the slots: for the top recommendation of an outbound decision, and for everything shown that some cap counts.
+/// Reserves a contact for the top recommendation of an outbound decision, and for each displayed item that a cap counts.
 pub(crate) fn reserve(
-    case: &DecisionContext<'_>,
+    cx: &DecisionContext<'_>,
     list: &[ListedOffer],
     decision: &mut Decision,
 ) -> (Vec<Contact>, Vec<TakenUnit>) {
-    let playbook = case.inputs.playbook;
-    let outbound = case.inputs.request.direction == Direction::Outbound;
-    let (mut contacts, mut taken) = (Vec::new(), Vec::new());
-    let counted: Vec<&Cap> =
+    let playbook = cx.inputs.playbook;
+    let outbound = cx.inputs.request.direction == Direction::Outbound;
+    let (mut contacts, mut taken_units) = (Vec::new(), Vec::new());
+    let impression_caps: Vec<&Cap> =
         playbook.caps.iter().filter(|cap| cap.counts == CountedContacts::Shown).collect();
-    if !outbound && counted.is_empty() {
-        return (contacts, taken);
+    if !outbound && impression_caps.is_empty() {
+        return (contacts, taken_units);
     }
     for (item, listed) in decision.items.iter_mut().zip(list) {
         let offer = &playbook.offers[listed.scored.ix];
-        let lives_until = decision.at.plus_ms(CONTACT_LIVES_MS);
-        let facts = case.inputs.with_offer(offer);
-        let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &facts);
+        let latest_expiry = decision.at.plus_ms(CONTACT_LIVES_MS);
+        let inputs = cx.inputs.with_offer(offer);
+        let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &inputs);
         let takes_slot = match outbound {
             true => item.rank == 1,
-            false => contact_policy::is_capped(&offer.purpose) && counted.iter().any(&matching),
+            false => contact_policy::is_capped(&offer.purpose) && impression_caps.iter().any(&matching),
         };
         if !takes_slot {
             continue;
         }
-        let asked_now = playbook
+        let matched_caps = playbook
             .caps
             .iter()
             .filter(|cap| !is_total(cap) && contact_policy::is_evaluated_on_reservation(cap))
             .filter(matching);
-        let takings = case.units_to_take(offer);
-        let key = case.inputs.request.contact_key.filter(|_| outbound);
+        let units = cx.units_to_take(offer);
+        let key = cx.inputs.request.contact_key.filter(|_| outbound);
         let id = contact_id(key.unwrap_or_else(|| key_of_item(&decision.decision_id, item.rank)));
         item.contact_id = Some(id.clone());
         let mut contact = Contact::reserve(
@@ -55,9 +55,9 @@ pub(crate) fn reserve(
                 provider: playbook.provider(&decision.channel).cloned(),
                 direction: decision.direction,
                 at: decision.at,
-                expires_at: ends_at(case, offer).map_or(lives_until, |ends| ends.min(lives_until)),
-                matched_caps: asked_now.map(|cap| Name::clone(&cap.id)).collect(),
-                units: takings.iter().map(|taking| taking.unit.clone()).collect(),
+                expires_at: ends_at(cx, offer).map_or(latest_expiry, |ends| ends.min(latest_expiry)),
+                matched_caps: matched_caps.map(|cap| Name::clone(&cap.id)).collect(),
+                units: units.iter().map(|claim| claim.unit.clone()).collect(),
                 response_window_ms: offer.answer_within_ms(&decision.channel),
             },
             offer.into(),
@@ -66,9 +66,9 @@ pub(crate) fn reserve(
             contact.record(ResponseKind::Sent, decision.at);
         }
         contacts.push(contact);
-        taken.extend(takings);
+        taken_units.extend(units);
     }
-    (contacts, taken)
+    (contacts, taken_units)
 }
 
 pub(crate) fn contact_id(key: u64) -> String {

@@ -4,11 +4,11 @@
 
 use crate::decision::context::DecisionInputs;
 use crate::decision::filters::Operand;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
-use crate::decision::renderer::{Rendered, Renderer};
+use crate::decision::renderer::{RenderedContent, Renderer};
 use crate::decision::targets::target_of;
-use crate::decision::template::{GapPolicy, RenderError};
+use crate::decision::template::{MissingValuePolicy, RenderError};
 use crate::decision::{PlanTerms, Ranker, ReasonText};
 use playbook::arms::AssignedArm;
 use playbook::base::value::{Name, Value};
@@ -18,39 +18,43 @@ use playbook::{Facts, Playbook, Tag, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
-/// Reasons given for an offer at most.
+/// The maximum number of reasons per offer.
 const REASONS_MAX: usize = 3;
 
-/// The strongest tags that speak for an offer, strongest first, in plain words of one language: the playbook's own, unless the offer
-/// and each of these tags have words in the customer's.
+/// The tags that most favour an offer, strongest first, as readable reasons. They are in the customer's language if the offer and all of
+/// these tags are translated, and otherwise in the playbook's default language.
 pub fn reasons(
-    case: &DecisionContext<'_>,
+    cx: &DecisionContext<'_>,
     offer_ix: usize,
-    way: &impl Ranker,
-    voice: &Voice<'_>,
+    ranker: &impl Ranker,
+    localiser: &Localiser<'_>,
 ) -> Vec<ReasonText> {
-    let playbook = case.inputs.playbook;
-    let facts = case.inputs.with_offer(&playbook.offers[offer_ix]);
-    let mut found: Vec<(TagNumber, f64)> = Vec::with_capacity(32);
-    way.contributions(case, offer_ix, |number, contribution| {
-        match found.iter_mut().find(|(known, _)| *known == number) {
+    let playbook = cx.inputs.playbook;
+    let inputs = cx.inputs.with_offer(&playbook.offers[offer_ix]);
+    let mut contributions: Vec<(TagNumber, f64)> = Vec::with_capacity(32);
+    ranker.contributions(cx, offer_ix, |number, contribution| {
+        match contributions.iter_mut().find(|(existing, _)| *existing == number) {
             Some((_, sum)) => *sum += contribution,
-            None => found.push((number, contribution)),
+            None => contributions.push((number, contribution)),
         }
     });
-    found.retain(|(_, contribution)| *contribution > 0.0);
-    // Tags are looked up for the strongest alone, and for those that are equally strong.
+    contributions.retain(|(_, contribution)| *contribution > 0.0);
+    // Look up tags only to break ties, and for the strongest contributions.
     let id = |number: TagNumber| playbook.tags.get(&number).map(|tag| &tag.id);
-    found.sort_by(|(a, x), (b, y)| y.total_cmp(x).then_with(|| id(*a).cmp(&id(*b))));
+    contributions.sort_by(|(a, x), (b, y)| y.total_cmp(x).then_with(|| id(*a).cmp(&id(*b))));
     let public = |(number, contribution): &(TagNumber, f64)| {
         let tag = playbook.tags.get(number).filter(|tag| !tag.private)?;
         Some((tag, *contribution))
     };
-    let strongest: Vec<(&Tag, f64)> = found.iter().filter_map(public).take(REASONS_MAX).collect();
-    let voice = voice.about(&playbook.offers[offer_ix]);
-    let voice = if strongest.iter().all(|(tag, _)| voice.has_words_for(tag)) { voice } else { voice.own() };
+    let strongest: Vec<(&Tag, f64)> = contributions.iter().filter_map(public).take(REASONS_MAX).collect();
+    let localiser = localiser.for_offer(&playbook.offers[offer_ix]);
+    let localiser = if strongest.iter().all(|(tag, _)| localiser.can_describe(tag)) {
+        localiser
+    } else {
+        localiser.in_default_language()
+    };
     let reason = |(tag, contribution): (&Tag, f64)| ReasonText {
-        text: voice.reason(tag, facts.tag(tag.number)),
+        text: localiser.reason(tag, inputs.tag(tag.number)),
         tag: Some(Name::clone(&tag.id)),
         contribution,
     };
@@ -59,137 +63,145 @@ pub fn reasons(
 
 /// The channel's content with its texts filled; just the title where the offer has none for the channel.
 pub(crate) fn content(
-    case: &DecisionContext<'_>,
+    cx: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
-    voice: &Voice<'_>,
-) -> Rendered {
-    let (renderer, channel) = (renderer(case, offer, plan, voice), &case.inputs.request.channel);
-    // An arm's text that can't be filled gives way to the offer's own, so that all arms present the offer to the same customers.
-    let of_arm =
-        case.assignment.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
-    let of_arm =
-        of_arm.and_then(|content| renderer.content(content).ok()).filter(|one| !one.content.is_blank());
-    let rendered =
-        of_arm.or_else(|| renderer.content(voice.content(&offer.content, offer.variants(), channel)?).ok());
+    localiser: &Localiser<'_>,
+) -> RenderedContent {
+    let (renderer, channel) = (renderer(cx, offer, plan, localiser), &cx.inputs.request.channel);
+    // If the arm's text cannot be rendered, fall back to the offer's, so that all arms present the offer to the same customers.
+    let arm_content = cx
+        .assignment
+        .and_then(|assignment| localiser.arm_content(assignment.arm, &offer.id, offer.variants(), channel));
+    let arm_content = arm_content
+        .and_then(|content| renderer.content(content).ok())
+        .filter(|rendered| !rendered.content.is_blank());
+    let rendered = arm_content
+        .or_else(|| renderer.content(localiser.content(&offer.content, offer.variants(), channel)?).ok());
     rendered.unwrap_or_else(|| {
-        let title = Value::Text(renderer.title(voice.title(offer)).unwrap_or_else(|_| offer.id.to_string()));
-        Rendered { content: Value::Map([("title", title)].into()), reference: None }
+        let title =
+            Value::Text(renderer.title(localiser.title(offer)).unwrap_or_else(|_| offer.id.to_string()));
+        RenderedContent { content: Value::Map([("title", title)].into()), reference: None }
     })
 }
 
 /// The content of the arm, or else of the offer, as [`Renderer::preview`] gives it. `None`: there is none for the channel.
 pub(crate) fn preview(
-    case: &DecisionContext<'_>,
+    cx: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
     arm: Option<AssignedArm<'_>>,
-    voice: &Voice<'_>,
+    localiser: &Localiser<'_>,
 ) -> Option<(Value, Vec<String>)> {
-    let channel = &case.inputs.request.channel;
-    let of_arm = arm.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), channel));
-    let content = of_arm.or_else(|| voice.content(&offer.content, offer.variants(), channel))?;
-    Some(renderer(case, offer, plan, voice).preview(content))
+    let channel = &cx.inputs.request.channel;
+    let arm_content = arm
+        .and_then(|assignment| localiser.arm_content(assignment.arm, &offer.id, offer.variants(), channel));
+    let content = arm_content.or_else(|| localiser.content(&offer.content, offer.variants(), channel))?;
+    Some(renderer(cx, offer, plan, localiser).preview(content))
 }
 
 /// Whether the offer can be rendered for the channel. Without content its title is used; a message that we send never falls back
 /// to the id.
 pub(crate) fn check_text(
-    case: &DecisionContext<'_>,
+    cx: &DecisionContext<'_>,
     offer: &Offer,
-    voice: &Voice<'_>,
+    localiser: &Localiser<'_>,
 ) -> Result<(), RenderError> {
-    let request = case.inputs.request;
-    let leaves = request.delivery.leaves();
-    let Renderer { facts, event, voice, conditions, fields, gaps } = renderer(case, offer, None, voice);
-    // An offer that names its plan passes only when one can be made.
+    let request = cx.inputs.request;
+    let is_sent = request.delivery.leaves();
+    let Renderer { inputs, event, localiser, conditions, fields, on_missing } =
+        renderer(cx, offer, None, localiser);
+    // Assume that plan placeholders resolve: the offer passes screening only if its plan can be quoted.
     let fields =
         |name: &str| if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name) };
-    let renderer = Renderer { facts, event, voice, conditions, fields, gaps };
-    let Some(content) = voice.content(&offer.content, offer.variants(), &request.channel) else {
-        let title = voice.title(offer);
-        let is_id = leaves && *title.0 == offer.id;
+    let renderer = Renderer { inputs, event, localiser, conditions, fields, on_missing };
+    let Some(content) = localiser.content(&offer.content, offer.variants(), &request.channel) else {
+        let title = localiser.title(offer);
+        let is_id = is_sent && *title.0 == offer.id;
         return if is_id { Err(RenderError::Missing) } else { renderer.title(title).map(drop) };
     };
-    if !leaves && !content.0.may_have_placeholders() {
+    if !is_sent && !content.0.may_have_placeholders() {
         return Ok(());
     }
-    let told = renderer.content(content)?.content;
-    if leaves && told.is_blank() { Err(RenderError::Missing) } else { Ok(()) }
+    let rendered = renderer.content(content)?.content;
+    if is_sent && rendered.is_blank() { Err(RenderError::Missing) } else { Ok(()) }
 }
 
-/// What an agent can say: the offer's script (else its title), then those reasons that have words in its language.
+/// The agent's script: the offer's script or else its title, followed by the reasons that are available in the same language.
 pub fn script(
-    case: &DecisionContext<'_>,
+    cx: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
     reasons: &[ReasonText],
-    voice: &Voice<'_>,
+    localiser: &Localiser<'_>,
 ) -> String {
-    let renderer = renderer(case, offer, plan, voice);
-    let voice = &renderer.voice;
-    let of_arm =
-        case.assignment.and_then(|dealt| voice.arm_content(dealt.arm, &offer.id, offer.variants(), "desk"));
-    let mut contents = of_arm.into_iter().chain(voice.content(&offer.content, offer.variants(), "desk"));
+    let renderer = renderer(cx, offer, plan, localiser);
+    let localiser = &renderer.localiser;
+    let arm_content = cx
+        .assignment
+        .and_then(|assignment| localiser.arm_content(assignment.arm, &offer.id, offer.variants(), "desk"));
+    let mut contents =
+        arm_content.into_iter().chain(localiser.content(&offer.content, offer.variants(), "desk"));
     let template = contents.find_map(|(content, language)| Some((content.text_at("script")?, language)));
     let filled = template.and_then(|text| renderer.text(text).ok());
-    let mut said = filled.filter(|said| !said.is_empty()).unwrap_or_else(|| {
-        let title = renderer.title(voice.title(offer)).unwrap_or_else(|_| offer.id.to_string());
+    let mut script = filled.filter(|script| !script.is_empty()).unwrap_or_else(|| {
+        let title = renderer.title(localiser.title(offer)).unwrap_or_else(|_| offer.id.to_string());
         [title.trim_end_matches('.'), "."].concat()
     });
     let translated = |reason: &ReasonText| {
-        let tag = case.inputs.playbook.tag(reason.tag.as_ref()?).filter(|tag| voice.has_words_for(tag))?;
-        Some(Cow::Owned(voice.reason(tag, case.inputs.tag(tag.number))))
+        let tag = cx.inputs.playbook.tag(reason.tag.as_ref()?).filter(|tag| localiser.can_describe(tag))?;
+        Some(Cow::Owned(localiser.reason(tag, cx.inputs.tag(tag.number))))
     };
-    let told: SmallVec<[Cow<'_, str>; REASONS_MAX]> = match voice.needs_translation() {
+    let reason_texts: SmallVec<[Cow<'_, str>; REASONS_MAX]> = match localiser.needs_translation() {
         true => reasons.iter().filter_map(translated).collect(),
         false => reasons.iter().map(|reason| Cow::Borrowed(&*reason.text)).collect(),
     };
-    if !told.is_empty() {
-        let told = told.join("; ");
-        said.reserve(voice.words.why_this.len() + told.len() + 3);
-        said.extend([" ", &*voice.words.why_this, " ", &told, "."]);
+    if !reason_texts.is_empty() {
+        let joined = reason_texts.join("; ");
+        script.reserve(localiser.phrases.why_this.len() + joined.len() + 3);
+        script.extend([" ", &*localiser.phrases.why_this, " ", &joined, "."]);
     }
-    said
+    script
 }
 
 fn renderer<'a>(
-    case: &'a DecisionContext<'_>,
+    cx: &'a DecisionContext<'_>,
     offer: &'a Offer,
     plan: Option<&'a PlanTerms>,
-    voice: &Voice<'a>,
+    localiser: &Localiser<'a>,
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let (facts, voice): (DecisionInputs<'a>, _) = (case.inputs.with_offer(offer), voice.about(offer));
+    let (inputs, localiser): (DecisionInputs<'a>, _) =
+        (cx.inputs.with_offer(offer), localiser.for_offer(offer));
     let fields = move |name: &str| {
-        let number = |number: f64| Operand::number(number, voice.number(number));
+        let number = |number: f64| Operand::number(number, localiser.number(number));
         match name {
-            PRICE => voice.price(offer.price?),
-            TARGET => target_of(&facts, offer).map(number),
+            PRICE => localiser.price(offer.price?),
+            TARGET => target_of(&inputs, offer).map(number),
             "plan.volume" => Some(number(plan?.volume)),
             "plan.unit" => Some(Operand::text(&*plan?.unit)),
             "plan.price" => plan.map(|plan| {
                 Operand::number(
                     plan.price(),
-                    voice.unfiltered().fixed_point(plan.price_minor, plan.price_decimals),
+                    localiser.default_locale().fixed_point(plan.price_minor, plan.price_decimals),
                 )
             }),
             "plan.currency" => Some(Operand::text(&*plan?.currency)),
-            "plan.valid_to" => Some(Operand::time(voice.instant(plan?.valid_to))),
+            "plan.valid_to" => Some(Operand::time(localiser.instant(plan?.valid_to))),
             _ => None,
         }
     };
     Renderer {
-        facts,
+        inputs,
         event: &[],
-        voice,
-        conditions: &facts.playbook.conditions,
+        localiser,
+        conditions: &inputs.playbook.conditions,
         fields,
-        gaps: GapPolicy::of(facts.request),
+        on_missing: MissingValuePolicy::for_request(inputs.request),
     }
 }
 
-/// A tag's value as the outside writes it.
-pub fn outside_value(playbook: &Playbook, number: TagNumber, value: &TagValue) -> Value {
+/// Converts a tag's value to its API representation.
+pub fn external_value(playbook: &Playbook, number: TagNumber, value: &TagValue) -> Value {
     match value {
         TagValue::Int(int) => Value::Int(*int),
         TagValue::Number(number) => Value::Number(*number),

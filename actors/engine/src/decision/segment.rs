@@ -1,4 +1,4 @@
-//! Whether a customer belongs to a segment: a rule over the customer, without an offer or a moment.
+//! Segment membership: a rule evaluated on the customer alone, without an offer or request context.
 
 use crate::customer::Customer;
 use crate::decision::Basis;
@@ -9,7 +9,7 @@ use playbook::base::value::Name;
 use playbook::{Playbook, Rule};
 
 /// Whether membership is unknown: the rule reads tags, and the customer has not consented to profiling in the channel.
-pub fn is_hidden(
+pub fn lacks_profiling_consent(
     rule: &Rule,
     customer: &Customer,
     playbook: &Playbook,
@@ -19,14 +19,19 @@ pub fn is_hidden(
     rule.is_profiling() && !customer.consents.permits_profiling(channel, &playbook.default_bases, now)
 }
 
-/// Whether the rule holds. Where the customer has not consented to profiling by the channel, tags are not looked at: a rule
-/// that needs one does not hold.
-pub fn is_in(rule: &Rule, customer: &Customer, playbook: &Playbook, channel: &Name, now: Timestamp) -> bool {
+/// Whether the rule is true for the customer. Without consent to profiling in the channel, a rule that needs a tag is false.
+pub fn is_member(
+    rule: &Rule,
+    customer: &Customer,
+    playbook: &Playbook,
+    channel: &Name,
+    now: Timestamp,
+) -> bool {
     let basis = match customer.consents.permits_profiling(channel, &playbook.default_bases, now) {
         true => Basis::Full,
         false => Basis::ContextOnly,
     };
     let request = DecisionRequest::plain(Name::clone(channel), Direction::Outbound);
-    let facts = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
-    rule.holds(&facts) == Some(true)
+    let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
+    rule.holds(&inputs) == Some(true)
 }

@@ -10,32 +10,32 @@ use playbook::contents::Content;
 use playbook::escaping::{Escaper, TextFormat};
 use playbook::placeholder::{Piece, Placeholder, pieces};
 
-/// What a template needs to know.
+/// A value that a template needs resolved.
 #[derive(Clone, Copy)]
 pub enum Input<'a> {
     /// Resolves to a text, or to null if it is unknown.
     Placeholder(Placeholder<'a>),
-    /// Resolves to a boolean, or to null if it is no valid rule.
+    /// Resolves to a boolean, or to null if it is not a valid rule.
     Condition(&'a str),
 }
 
 pub type Resolve<'a> = &'a mut dyn FnMut(Input<'_>) -> Value;
 
-/// What is done about a placeholder that has neither a value nor a default.
+/// How to handle a placeholder that has neither a value nor a default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GapPolicy {
+pub enum MissingValuePolicy {
     /// Omit its sentence: in a live interaction the rest is still useful.
-    LeaveSentenceOut,
+    OmitSentence,
     /// Render nothing: half a message is worse than none, and costs as much.
     RenderNothing,
 }
 
-impl GapPolicy {
-    /// What is sent is sent whole. An agent or a voice can do without a sentence.
-    pub fn of(request: &DecisionRequest) -> Self {
+impl MissingValuePolicy {
+    /// Outbound messages must be complete. Inbound content and agent or IVR scripts may omit a sentence.
+    pub fn for_request(request: &DecisionRequest) -> Self {
         match (request.direction, &*request.channel) {
-            (Direction::Inbound, _) | (_, "desk" | "ivr") => GapPolicy::LeaveSentenceOut,
-            (Direction::Outbound, _) => GapPolicy::RenderNothing,
+            (Direction::Inbound, _) | (_, "desk" | "ivr") => MissingValuePolicy::OmitSentence,
+            (Direction::Outbound, _) => MissingValuePolicy::RenderNothing,
         }
     }
 }
@@ -43,9 +43,9 @@ impl GapPolicy {
 /// Why a text can't be rendered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RenderError {
-    /// There is none, or it is empty.
+    /// The text is missing or empty.
     Missing,
-    /// This is not known and has no default.
+    /// This placeholder has no value and no default.
     Unknown(String),
 }
 
@@ -65,63 +65,65 @@ impl RenderError {
 pub fn fill_text(
     field: &str,
     template: &str,
-    gaps: GapPolicy,
+    on_missing: MissingValuePolicy,
     resolve: Resolve<'_>,
 ) -> Result<String, RenderError> {
-    let mut holds = |rule: &str| match resolve(Input::Condition(rule)) {
-        Value::Bool(holds) => Some(holds),
+    let mut evaluate = |rule: &str| match resolve(Input::Condition(rule)) {
+        Value::Bool(result) => Some(result),
         _ => None,
     };
     // Invalid conditions are literal text: stored playbooks may have them.
     let has_conditions = template.contains("{%") && template.contains("endif");
-    let selected = match has_conditions.then(|| select_branches(template, &mut holds)).flatten() {
+    let selected = match has_conditions.then(|| select_branches(template, &mut evaluate)).flatten() {
         Some(selected) => selected,
         None if template.contains("{{") => pieces(template).collect(),
         None => return Ok(template.to_owned()),
     };
     let mut escaper = Escaper::new(TextFormat::of(field, template));
     let mut before_sentence = escaper;
-    let mut told = String::with_capacity(template.len());
+    let mut output = String::with_capacity(template.len());
     let mut unknown = None;
-    // Where the sentence at hand begins in `told`, and whether something in it is not known.
-    let (mut begins, mut lacks) = (0, false);
+    // The start of the current sentence in `output`, and whether it has a missing value.
+    let (mut sentence_start, mut is_incomplete) = (0, false);
     for piece in selected {
         let name = match piece {
-            Piece::Words(mut words) => {
-                while let Some(end) = end_of_sentence(words) {
-                    let (last, after) = words.split_at(end);
-                    told.push_str(last);
-                    if lacks {
-                        told.truncate(begins);
+            Piece::Words(mut literal) => {
+                while let Some(end) = end_of_sentence(literal) {
+                    let (last, after) = literal.split_at(end);
+                    output.push_str(last);
+                    if is_incomplete {
+                        output.truncate(sentence_start);
                         escaper = before_sentence;
-                        escaper.catch_up(&told);
+                        escaper.catch_up(&output);
                     }
                     before_sentence = escaper;
-                    (begins, lacks, words) = (told.len(), false, after);
+                    (sentence_start, is_incomplete, literal) = (output.len(), false, after);
                 }
-                told.push_str(words);
+                output.push_str(literal);
                 continue;
             }
             Piece::Placeholder(placeholder) => {
                 if let Value::Text(text) = resolve(Input::Placeholder(placeholder)) {
-                    escaper.push_value(&mut told, &text);
+                    escaper.push_value(&mut output, &text);
                     continue;
                 }
                 placeholder.name
             }
             Piece::Unclosed => "{{",
         };
-        lacks = true;
+        is_incomplete = true;
         unknown.get_or_insert_with(|| RenderError::Unknown(name.to_owned()));
     }
-    if lacks {
-        told.truncate(begins);
+    if is_incomplete {
+        output.truncate(sentence_start);
     }
     match unknown {
-        Some(unknown) if gaps == GapPolicy::RenderNothing || told.trim().is_empty() => Err(unknown),
+        Some(unknown) if on_missing == MissingValuePolicy::RenderNothing || output.trim().is_empty() => {
+            Err(unknown)
+        }
         _ => {
-            told.truncate(told.trim_end().len());
-            Ok(told)
+            output.truncate(output.trim_end().len());
+            Ok(output)
         }
     }
 }
@@ -132,27 +134,27 @@ pub fn fill_text(
 /// The first text's error, if nothing is left to render.
 pub fn fill_content(
     template: Content<'_>,
-    gaps: GapPolicy,
+    on_missing: MissingValuePolicy,
     resolve: Resolve<'_>,
 ) -> Result<Value, RenderError> {
-    let mut untold = None;
+    let mut first_error = None;
     let content = template.filled(&mut |field, text| {
-        fill_text(field, text, gaps, resolve).unwrap_or_else(|why| {
-            untold.get_or_insert(why);
+        fill_text(field, text, on_missing, resolve).unwrap_or_else(|error| {
+            first_error.get_or_insert(error);
             String::new()
         })
     });
-    match untold {
+    match first_error {
         None => Ok(content),
-        Some(untold) if gaps == GapPolicy::RenderNothing || content.is_blank() => Err(untold),
+        Some(error) if on_missing == MissingValuePolicy::RenderNothing || content.is_blank() => Err(error),
         Some(_) => Ok(content.without_blanks()),
     }
 }
 
-/// The end of the first sentence: after `.`, `!` or `?` and the blank behind it.
-fn end_of_sentence(words: &str) -> Option<usize> {
+/// The offset just after the first `.`, `!` or `?` and its following space.
+fn end_of_sentence(text: &str) -> Option<usize> {
     let ends = |pair: &[u8]| matches!(pair, [b'.' | b'!' | b'?', b' ']);
-    words.as_bytes().windows(2).position(ends).map(|ix| ix + 2)
+    text.as_bytes().windows(2).position(ends).map(|ix| ix + 2)
 }
 
 #[cfg(test)]
@@ -162,9 +164,9 @@ mod tests {
     fn resolve(input: Input<'_>) -> Value {
         let text = match input {
             Input::Condition(rule) => return rule.parse().map_or(Value::Null, Value::Bool),
-            Input::Placeholder(one) if one.name == "t.name" => Some("Ann"),
-            Input::Placeholder(one) if one.name == "t.odd" => Some("{{ t.name }}. مريم 🙂 "),
-            Input::Placeholder(one) => one.default,
+            Input::Placeholder(placeholder) if placeholder.name == "t.name" => Some("Ann"),
+            Input::Placeholder(placeholder) if placeholder.name == "t.odd" => Some("{{ t.name }}. مريم 🙂 "),
+            Input::Placeholder(placeholder) => placeholder.default,
         };
         text.map_or(Value::Null, |text| Value::Text(text.to_owned()))
     }
@@ -173,7 +175,7 @@ mod tests {
     fn the_first_branch_that_holds_is_rendered() {
         let check = |template: &str, expected: &str| {
             assert_eq!(
-                fill_text("", template, GapPolicy::RenderNothing, &mut resolve).as_deref(),
+                fill_text("", template, MissingValuePolicy::RenderNothing, &mut resolve).as_deref(),
                 Ok(expected)
             );
         };
@@ -188,34 +190,34 @@ mod tests {
     }
 
     #[test]
-    fn a_text_never_renders_with_a_gap() {
-        let check = |template: &str, shown: Option<&str>, sent: Option<&str>| {
-            let told = |gaps| fill_text("", template, gaps, &mut resolve).ok();
-            assert_eq!(told(GapPolicy::LeaveSentenceOut).as_deref(), shown, "{template}");
-            assert_eq!(told(GapPolicy::RenderNothing).as_deref(), sent, "{template}");
+    fn text_never_renders_with_a_missing_value() {
+        let check = |template: &str, lenient: Option<&str>, strict: Option<&str>| {
+            let render = |on_missing| fill_text("", template, on_missing, &mut resolve).ok();
+            assert_eq!(render(MissingValuePolicy::OmitSentence).as_deref(), lenient, "{template}");
+            assert_eq!(render(MissingValuePolicy::RenderNothing).as_deref(), strict, "{template}");
         };
-        let both = |template: &str, told: Option<&str>| check(template, told, told);
-        both("2.5 GB. ", Some("2.5 GB. "));
-        both("", Some(""));
-        both("Hi {{ t.name }}!", Some("Hi Ann!"));
-        both("Hi {{ t.name | 'there' }}!", Some("Hi Ann!"));
-        both("Hi {{ t.gone | 'there' }}!", Some("Hi there!"));
-        both("Hi{{ t.gone | '' }}!", Some("Hi!"));
-        both("Hi {{ t.gone }}!", None);
-        both("Hi {{ t.name", None);
+        let check_both = |template: &str, expected: Option<&str>| check(template, expected, expected);
+        check_both("2.5 GB. ", Some("2.5 GB. "));
+        check_both("", Some(""));
+        check_both("Hi {{ t.name }}!", Some("Hi Ann!"));
+        check_both("Hi {{ t.name | 'there' }}!", Some("Hi Ann!"));
+        check_both("Hi {{ t.gone | 'there' }}!", Some("Hi there!"));
+        check_both("Hi{{ t.gone | '' }}!", Some("Hi!"));
+        check_both("Hi {{ t.gone }}!", None);
+        check_both("Hi {{ t.name", None);
         check("Hi {{ t.gone }}! Room for 2.5 GB. Really.", Some("Room for 2.5 GB. Really."), None);
         check("Room. Hi {{ t.gone }} and {{ t.name }}.", Some("Room."), None);
     }
 
     #[test]
-    fn what_is_filled_in_stays_text() {
-        let told = fill_text(
+    fn substituted_values_are_not_expanded() {
+        let rendered = fill_text(
             "",
             "{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}",
-            GapPolicy::RenderNothing,
+            MissingValuePolicy::RenderNothing,
             &mut resolve,
         );
-        assert_eq!(told.as_deref(), Ok("{{ t.name }}. مريم 🙂 | {{ t.name }}"));
+        assert_eq!(rendered.as_deref(), Ok("{{ t.name }}. مريم 🙂 | {{ t.name }}"));
     }
 
     /// With a quadratic renderer, this test takes hours.
@@ -225,7 +227,7 @@ mod tests {
         let check = |field: &str, start: &str, repeated: &str, expected: &str| {
             let template = format!("{start}{}", repeated.repeat(COUNT));
             let text =
-                fill_text(field, &template, GapPolicy::LeaveSentenceOut, &mut resolve).expect("a text");
+                fill_text(field, &template, MissingValuePolicy::OmitSentence, &mut resolve).expect("a text");
             assert!(text == format!("{start}{}", expected.repeat(COUNT)).trim_end(), "{field}: {text:.80}");
         };
         check("text", "", "{{t.name}}", "Ann");
@@ -240,19 +242,19 @@ mod tests {
     fn an_omitted_sentence_does_not_affect_escaping() {
         let template = "Hi. <a href='/{{t.name}}{{x}}. {{x|'a b'}}";
         assert_eq!(
-            fill_text("html", template, GapPolicy::LeaveSentenceOut, &mut resolve).as_deref(),
+            fill_text("html", template, MissingValuePolicy::OmitSentence, &mut resolve).as_deref(),
             Ok("Hi. a b")
         );
     }
 
     #[test]
-    fn what_is_not_known_is_named() {
-        let told = fill_text(
+    fn error_names_the_unknown_placeholder() {
+        let rendered = fill_text(
             "",
             "{{ t.name }} {{ event.order }} {{ t.gone }}",
-            GapPolicy::RenderNothing,
+            MissingValuePolicy::RenderNothing,
             &mut resolve,
         );
-        assert_eq!(told, Err(RenderError::Unknown("event.order".into())));
+        assert_eq!(rendered, Err(RenderError::Unknown("event.order".into())));
     }
 }

@@ -19,50 +19,51 @@ use serde::{Deserialize, Serialize};
 /// The remaining units of a total in one window, as given to a decision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnitsLeft {
-    /// Which total and window: [`Unit::name`].
+    /// Identifies the total and the window; see [`Unit::name`].
     pub name: Name,
-    /// How many this decision may take.
+    /// The number of units available to this decision.
     pub units: u32,
 }
 
 /// Passed with the totals when the customer has no room for another contact. Their names contain `@`, so none collides.
 pub const CONTACT_CAPACITY: &str = "contacts";
 
-/// A unit that a decision takes, and how many there are in all.
+/// A unit that a decision takes, with the limit of its total.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TakenUnit {
     pub unit: Unit,
     pub limit: u32,
 }
 
-/// What a turn moves.
+/// The units that a turn takes and releases.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UnitMoves {
-    /// Taken by new contacts: the turn may be kept only if they were there to take.
+pub struct UnitChanges {
+    /// Units taken by new contacts. The turn may commit only if they are available.
     pub taken: Vec<TakenUnit>,
-    /// Not taken, but an acceptance of what was decided would take them: the turn may be kept only if their totals are not used up.
+    /// Units that accepting the decision would take. The turn may commit only if their totals are not exhausted.
     pub required: Vec<TakenUnit>,
-    /// Given back by contacts that were not sent, or not in this window.
-    pub given_back: Vec<Unit>,
-    /// Taken again by contacts that were given up and arrived after all: owed, whether there are any or not.
+    /// Units released by contacts that were not sent, or were sent in another window.
+    pub released: Vec<Unit>,
+    /// Units retaken by abandoned contacts that were delivered after all. They are charged even if none are left.
     pub owed: Vec<Unit>,
 }
 
-impl UnitMoves {
-    /// Adds what moved besides.
-    pub fn absorb(&mut self, other: UnitMoves) {
+impl UnitChanges {
+    pub fn merge(&mut self, other: UnitChanges) {
         self.taken.extend(other.taken);
         self.required.extend(other.required);
-        self.given_back.extend(other.given_back);
+        self.released.extend(other.released);
         self.owed.extend(other.owed);
     }
 
-    /// Keeps a unit that the turn both gives back and takes, so that it need not be leased.
+    /// Cancels out a unit that the turn both releases and takes, so that it need not be leased.
     pub fn reuse(&mut self, unit: &Unit) {
-        let taken = self.taken.iter().position(|one| one.unit == *unit);
-        if let Some((taken, given)) = taken.zip(self.given_back.iter().position(|one| one == unit)) {
-            self.taken.remove(taken);
-            self.given_back.remove(given);
+        let taken_ix = self.taken.iter().position(|other| other.unit == *unit);
+        if let Some((taken_ix, released_ix)) =
+            taken_ix.zip(self.released.iter().position(|other| other == unit))
+        {
+            self.taken.remove(taken_ix);
+            self.released.remove(released_ix);
         }
     }
 }
@@ -72,10 +73,9 @@ pub fn is_total(cap: &Cap) -> bool {
     matches!(cap.subject, CapSubject::OfferTotal | CapSubject::Shared(_))
 }
 
-/// The units that a contact with this customer, sent within `sending`, takes of a total. Windows are the tenant's: customers
-/// share them.
+/// The units of a total that a contact sent within `sending` takes. Windows use the tenant's time zone, since customers share them.
 pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zone: &TimeZone) -> Vec<Unit> {
-    let Some(name) = name_of(cap, customer) else { return Vec::new() };
+    let Some(name) = counter_name(cap, customer) else { return Vec::new() };
     let last = sending.until.plus_ms(-1).max(sending.from);
     match cap.window {
         CapWindow::Life => vec![Unit { cap: name, from: None, to: None }],
@@ -97,18 +97,18 @@ pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zon
 /// Approximates a rolling window by fixed windows of twice its length, overlapping by half. Every rolling window lies within one
 /// of them, so the cap is never exceeded, but may be underused.
 fn rolling_units(name: &Name, length_ms: i64, (first, last): (Timestamp, Timestamp)) -> Vec<Unit> {
-    let places = first.ms().div_euclid(length_ms) - 1..=last.ms().div_euclid(length_ms);
-    let unit = |place: i64| Unit {
+    let indices = first.ms().div_euclid(length_ms) - 1..=last.ms().div_euclid(length_ms);
+    let unit = |ix: i64| Unit {
         cap: Name::clone(name),
-        from: Some(Timestamp::from_ms(place * length_ms)),
-        to: Some(Timestamp::from_ms((place + 2) * length_ms)),
+        from: Some(Timestamp::from_ms(ix * length_ms)),
+        to: Some(Timestamp::from_ms((ix + 2) * length_ms)),
     };
-    places.map(unit).collect()
+    indices.map(unit).collect()
 }
 
 /// The total's counter name. A shared value appears only as a hash that ignores case and whitespace. A customer without the tag
 /// shares nothing.
-fn name_of(cap: &Cap, customer: &Customer) -> Option<Name> {
+fn counter_name(cap: &Cap, customer: &Customer) -> Option<Name> {
     let CapSubject::Shared(tag) = cap.subject else { return Some(Name::clone(&cap.id)) };
     let shared = match &customer.tags.get(tag)?.value {
         TagValue::Text(text) => {
@@ -126,17 +126,17 @@ fn name_of(cap: &Cap, customer: &Customer) -> Option<Name> {
 
 /// A total's usage as the decision sees it: zero unless it is locally low. It frees up after its last exhausted window; a
 /// lifetime total never does.
-pub fn total_use(cap: &Cap, units: &[Unit], left: &[UnitsLeft]) -> CapUse {
-    let left_of = |unit: &Unit| {
+pub fn total_use(cap: &Cap, units: &[Unit], units_left: &[UnitsLeft]) -> CapUse {
+    let remaining = |unit: &Unit| {
         let name = unit.name();
-        left.iter().find(|told| told.name == name).map(|told| told.units)
+        units_left.iter().find(|total| total.name == name).map(|total| total.units)
     };
-    let least = units.iter().filter_map(left_of).min().unwrap_or(cap.limit).min(cap.limit);
-    let empty = units.iter().filter(|unit| left_of(unit) == Some(0));
-    let ends = empty.map(|unit| unit.to).max_by_key(|to| to.map_or(i64::MAX, Timestamp::ms)).flatten();
+    let min_remaining = units.iter().filter_map(remaining).min().unwrap_or(cap.limit).min(cap.limit);
+    let exhausted = units.iter().filter(|unit| remaining(unit) == Some(0));
+    let ends = exhausted.map(|unit| unit.to).max_by_key(|to| to.map_or(i64::MAX, Timestamp::ms)).flatten();
     CapUse {
         id: Name::clone(&cap.id),
-        used: cap.limit - least,
+        used: cap.limit - min_remaining,
         limit: cap.limit,
         next_free_at: ends.filter(|_| cap.limit > 0),
     }
@@ -165,39 +165,43 @@ mod tests {
         }
     }
 
-    fn nobody() -> Customer {
+    fn blank_customer() -> Customer {
         Customer::new(&CustomerId::new("nobody").expect("an id"))
     }
 
-    /// Wherever a stretch of the length is laid, all contacts in it have a unit in common.
+    /// Any two contacts within one rolling window share a unit.
     #[test]
-    fn a_counter_rolls_by_windows_of_twice_the_length() {
+    fn rolling_total_uses_fixed_windows_of_twice_the_length() {
         let length_ms = 7 * DAY_MS;
-        let of = |at_ms: i64| {
+        let unit_names = |at_ms: i64| {
             let at = Timestamp::from_ms(at_ms);
             let cap = cap(CapWindow::Rolling { length_ms });
-            let units =
-                units_of(&cap, &nobody(), SendingSpan { from: at, until: at.plus_ms(1) }, &TimeZone::UTC);
+            let units = units_of(
+                &cap,
+                &blank_customer(),
+                SendingSpan { from: at, until: at.plus_ms(1) },
+                &TimeZone::UTC,
+            );
             units.iter().map(Unit::name).collect::<Vec<_>>()
         };
         for from in (0..30 * DAY_MS).step_by(5 * 3_600_000) {
             for later in [0, 1, DAY_MS, length_ms - 1] {
-                let (first, last) = (of(from), of(from + later));
+                let (first, last) = (unit_names(from), unit_names(from + later));
                 assert!(first.len() == 2 && first.iter().any(|unit| last.contains(unit)), "{from} {later}");
             }
         }
     }
 
-    fn sending(from: &str, life_ms: i64) -> SendingSpan {
+    fn sending(from: &str, lifetime_ms: i64) -> SendingSpan {
         let from = Timestamp::parse(from).expect("a time");
-        SendingSpan { from, until: from.plus_ms(life_ms) }
+        SendingSpan { from, until: from.plus_ms(lifetime_ms) }
     }
 
     #[test]
     fn a_contact_takes_a_unit_in_every_window_it_may_be_sent_in() {
         let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
-        let check = |window: CapWindow, from: &str, life_ms: i64, expected: usize| {
-            let units = units_of(&cap(window), &nobody(), sending(from, life_ms), &berlin);
+        let check = |window: CapWindow, from: &str, lifetime_ms: i64, expected: usize| {
+            let units = units_of(&cap(window), &blank_customer(), sending(from, lifetime_ms), &berlin);
             assert_eq!(units.len(), expected, "{from}: {units:?}");
             let mut names: Vec<_> = units.iter().map(Unit::name).collect();
             names.dedup();
@@ -214,14 +218,15 @@ mod tests {
     #[test]
     fn a_total_is_as_full_as_its_fullest_window() {
         let cap = cap(CapWindow::Calendar(CalendarUnit::Month));
-        let units = units_of(&cap, &nobody(), sending("2026-11-30T12:00:00Z", DAY_MS), &TimeZone::UTC);
+        let units =
+            units_of(&cap, &blank_customer(), sending("2026-11-30T12:00:00Z", DAY_MS), &TimeZone::UTC);
         let check = |left: [Option<u32>; 2], used: u32, next_free_at: Option<&str>| {
-            let told: Vec<UnitsLeft> = units
+            let units_left: Vec<UnitsLeft> = units
                 .iter()
                 .zip(left)
                 .filter_map(|(unit, left)| Some(UnitsLeft { name: unit.name(), units: left? }))
                 .collect();
-            let found = total_use(&cap, &units, &told);
+            let found = total_use(&cap, &units, &units_left);
             let ends = next_free_at.map(|text| Timestamp::parse(text).expect("a time"));
             assert_eq!((found.used, found.next_free_at), (used, ends), "{left:?}");
         };

@@ -1,8 +1,8 @@
-//! Which decisions the incremental model learns from.
+//! Selects the decisions that the incremental model learns from.
 //!
-//! A *trial* is a customer's first decision in a period that was randomised between one offer and its absence. So treated
-//! customers, whom caps and refusals later exclude, count as often as controls. A control group supplies trials only if that
-//! offer is all that it lacks. For the randomisation, see [`super::incremental`].
+//! A *trial* is a customer's first decision in a period that was randomised between one offer and no offer. Using only the first gives
+//! treated customers, whom caps and refusals later exclude, the same weight as controls. A control group supplies trials only if no other
+//! marketing is withheld from it. For the randomisation, see [`super::incremental`].
 
 use crate::customer::Customer;
 use crate::decision::arbitration::ScoredOffer;
@@ -24,16 +24,16 @@ use playbook::offer::Offer;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// A decision randomised between an offer and silence. Logged by position: add fields at the end.
+/// A decision randomised between an offer and no offer. Fields are serialised by position: add new ones at the end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Trial {
-    /// What was presented, or would have been.
+    /// The offer that was presented or withheld.
     pub offer: Name,
-    /// Its propensity times its value.
+    /// The offer's propensity times its value.
     pub expected: f64,
     /// The probability of treatment, among the customers who supply such trials.
     pub probability: f64,
-    /// Whether it was presented.
+    /// Whether the offer was presented.
     pub is_treated: bool,
 }
 
@@ -47,36 +47,43 @@ impl Trial {
         }
     }
 
-    /// The trial that a decision is. `customer` is as the decision found it.
-    pub(crate) fn of(
+    /// Returns `None` if the decision is not a trial. `customer` is the state before the decision.
+    pub(crate) fn from_decision(
         customer: &Customer,
         playbook: &Playbook,
         request: &DecisionRequest,
-        moment: &DecisionEnv,
-        decided: &DecisionEffects,
+        env: &DecisionEnv,
+        effects: &DecisionEffects,
     ) -> Option<Trial> {
         let window_ms = playbook.objective.window_ms().filter(|_| request.delivery != Delivery::Later)?;
-        let is_only_marketing = markets_one_offer(playbook, moment.now)
-            && playbook.journeys.iter().all(|one| one.is_archived || is_service(&one.purpose));
-        let names_one = matches!(&request.about, Some(OfferChoice::Offers(ids)) if ids.len() == 1);
+        let is_sole_marketing_offer = markets_one_offer(playbook, env.now)
+            && playbook.journeys.iter().all(|journey| journey.is_archived || is_service(&journey.purpose));
+        let requests_single_offer =
+            matches!(&request.about, Some(OfferChoice::Offers(ids)) if ids.len() == 1);
         // The rounds of a run share their control group, and may send different offers.
-        let run = request.run.as_ref().filter(|run| !run.is_recurring || names_one || is_only_marketing);
-        let of_control = || {
-            let is_held_out =
-                decided.decision.withheld.iter().any(|one| *one.code == *ExclusionReason::Holdout.code().1);
+        let run = request
+            .run
+            .as_ref()
+            .filter(|run| !run.is_recurring || requests_single_offer || is_sole_marketing_offer);
+        let control_trial = || {
+            let is_held_out = effects
+                .decision
+                .withheld
+                .iter()
+                .any(|withheld| *withheld.code == *ExclusionReason::Holdout.code().1);
             let supplies_trials =
-                is_only_marketing || run.is_some() && withholding_run(request, customer.id()).is_some();
-            let case = (is_held_out && supplies_trials)
-                .then(|| DecisionContext::new(customer, playbook, request, moment).without_assignments())?;
-            let (leading, mut way) =
-                (LeadingOffer::new(&case, &recommendation_key(&case)), Kernel::for_current_thread());
-            let mut selection = way.select(&case, leading.lead);
-            let trial = choose_and_steer(&case, &leading, &mut selection, moment, &mut way).trial?;
+                is_sole_marketing_offer || run.is_some() && withholding_run(request, customer.id()).is_some();
+            let cx = (is_held_out && supplies_trials)
+                .then(|| DecisionContext::new(customer, playbook, request, env).without_assignments())?;
+            let (leading, mut ranker) =
+                (LeadingOffer::new(&cx, &recommendation_key(&cx)), Kernel::for_current_thread());
+            let mut selection = ranker.select(&cx, leading.lead);
+            let trial = choose_and_steer(&cx, &leading, &mut selection, env, &mut ranker).trial?;
             Some(Trial { is_treated: false, ..trial })
         };
-        let mut trial = decided.trial.clone().or_else(of_control)?;
-        let marketing = MarketingAction::from_offer(playbook.offer(&trial.offer)?, playbook, moment.now);
-        if is_only_marketing {
+        let mut trial = effects.trial.clone().or_else(control_trial)?;
+        let marketing = MarketingAction::from_offer(playbook.offer(&trial.offer)?, playbook, env.now);
+        if is_sole_marketing_offer {
             trial.probability *= marketing.treated_share();
         } else if marketing.holdout_of(customer.id()).is_some() {
             return None;
@@ -84,23 +91,23 @@ impl Trial {
         trial.probability *= run.map_or(1.0, |run| 1.0 - f64::from(run.control_buckets) / BUCKETS as f64);
         let period = |at| arms::period(customer.id(), window_ms, at);
         let last_at = customer.experiments.results.open_trials.last_at(&trial.offer);
-        let is_first = last_at.is_none_or(|at| period(at) < period(moment.now));
+        let is_first = last_at.is_none_or(|at| period(at) < period(env.now));
         (is_first && trial.probability > 0.0 && trial.probability < 1.0).then_some(trial)
     }
 }
 
 impl LoggedDecision {
-    /// Its trial as a training example, before anything is known of what followed; `None`: it was no trial.
+    /// The decision's trial, if any, as a training example without an outcome yet.
     ///
     /// # Errors
-    /// [`Unreadable`] when the remembered customer can't be read.
+    /// [`Unreadable`] if the logged customer state cannot be decoded.
     pub fn trial_example(
         &self,
         id: &CustomerId,
         playbook: &Playbook,
     ) -> Result<Option<TrialExample>, Unreadable> {
         let Some(trial) = &self.trial else { return Ok(None) };
-        // An offer that is gone still shows what contacts do.
+        // A removed offer still provides data on the effect of contacts.
         let [group, family] =
             playbook.offer(&trial.offer).map_or([&trial.offer; 2], |offer| [&offer.group, &offer.family]);
         Ok(Some(TrialExample {

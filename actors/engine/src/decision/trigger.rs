@@ -7,30 +7,29 @@ use playbook::extras::{Trigger, TriggerTime};
 use playbook::offer::Offer;
 use playbook::{Facts, Scalar, TagValue};
 
-/// Whether the trigger has happened and still holds.
+/// Checks that the trigger has fired and has not expired.
 ///
 /// # Errors
-/// [`ExclusionReason::NoTrigger`] when it has not happened (yet), [`ExclusionReason::Expired`] when it came too long ago.
-pub fn check(trigger: &Trigger, facts: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
-    let happened =
-        happened_at(trigger, facts).filter(|at| *at <= facts.now).ok_or(ExclusionReason::NoTrigger)?;
-    let ends = happened.plus_ms(trigger.lives_ms);
-    if facts.now < ends { Ok(()) } else { Err(ExclusionReason::Expired(ends)) }
+/// [`ExclusionReason::NoTrigger`] or [`ExclusionReason::Expired`].
+pub fn check(trigger: &Trigger, inputs: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
+    let fired = fired_at(trigger, inputs).filter(|at| *at <= inputs.now).ok_or(ExclusionReason::NoTrigger)?;
+    let expires_at = fired.plus_ms(trigger.lives_ms);
+    if inputs.now < expires_at { Ok(()) } else { Err(ExclusionReason::Expired(expires_at)) }
 }
 
-/// The first moment at which the offer makes no sense any more; `None`: it has no trigger.
-pub fn ends_at(offer: &Offer, facts: &DecisionInputs<'_>) -> Option<Timestamp> {
+/// When the offer's trigger expires; `None` if there is no trigger or it has not fired.
+pub fn ends_at(offer: &Offer, inputs: &DecisionInputs<'_>) -> Option<Timestamp> {
     let trigger = offer.extras.as_ref()?.trigger.as_ref()?;
-    Some(happened_at(trigger, facts)?.plus_ms(trigger.lives_ms))
+    Some(fired_at(trigger, inputs)?.plus_ms(trigger.lives_ms))
 }
 
-fn happened_at(trigger: &Trigger, facts: &DecisionInputs<'_>) -> Option<Timestamp> {
+fn fired_at(trigger: &Trigger, inputs: &DecisionInputs<'_>) -> Option<Timestamp> {
     match &trigger.at {
-        TriggerTime::Tag(tag) => match facts.tag(*tag)? {
+        TriggerTime::Tag(tag) => match inputs.tag(*tag)? {
             TagValue::Time(at) => Some(*at),
             _ => None,
         },
-        TriggerTime::Context(path) => match facts.context(path)? {
+        TriggerTime::Context(path) => match inputs.context(path)? {
             Scalar::Text(text) => Timestamp::parse(text),
             _ => None,
         },

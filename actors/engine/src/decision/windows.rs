@@ -1,6 +1,6 @@
 //! Local calendars: the day, week, month or quarter around a moment, and quiet hours, in a zone.
 //!
-//! Zones come with the program, so that a decision replays alike on every machine.
+//! The time zone database is bundled, so that a decision replays identically on every machine.
 
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::{AmbiguousOffset, AmbiguousTimestamp, TimeZone};
@@ -15,7 +15,7 @@ pub fn calendar_window(unit: CalendarUnit, at: Timestamp, zone: &TimeZone) -> (T
         CalendarUnit::Day => (today, 1.day()),
         CalendarUnit::Week => {
             let since_monday = today.weekday().since(Weekday::Monday);
-            (later(today, -i64::from(since_monday)), 7.days())
+            (add_days(today, -i64::from(since_monday)), 7.days())
         }
         CalendarUnit::Month => (today.first_of_month(), 1.month()),
         CalendarUnit::Quarter => {
@@ -23,7 +23,7 @@ pub fn calendar_window(unit: CalendarUnit, at: Timestamp, zone: &TimeZone) -> (T
             (Date::new(today.year(), month, 1).unwrap_or(today), 3.months())
         }
     };
-    (midnight(first, zone), midnight(plus(first, length), zone))
+    (midnight(first, zone), midnight(add_span(first, length), zone))
 }
 
 /// The first moments of the calendar units after the one around `at`.
@@ -36,16 +36,15 @@ pub fn next_calendar_windows(
     std::iter::successors(next(&at), next)
 }
 
-/// A week of quiet stretches one after the other is as far as anybody looks ahead.
-const STRETCHES_MAX: usize = 14;
+/// Limits the lookahead to about a week of consecutive quiet periods.
+const CONSECUTIVE_PERIODS_MAX: usize = 14;
 
 /// When the quiet time around `at` ends; `None` when `at` is not quiet.
 ///
-/// Quiet times that touch or overlap are one. Where clocks go back it stays quiet until they have shown a quiet time for the
-/// last time: an hour that comes twice is quiet twice.
+/// Adjacent or overlapping quiet periods are merged. When clocks go back, a repeated quiet hour is quiet both times.
 pub fn quiet_until(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let mut end = quiet_end_around(hours, at, zone)?;
-    for _ in 0..STRETCHES_MAX {
+    for _ in 0..CONSECUTIVE_PERIODS_MAX {
         match quiet_end_around(hours, end, zone) {
             Some(next) if next > end => end = next,
             _ => break,
@@ -54,12 +53,12 @@ pub fn quiet_until(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option
     Some(end)
 }
 
-/// When the quiet time that several hours make together ends: the weekend's and the night's behind it are one.
+/// Like [`quiet_until`] for several rules combined, so that a weekend and the following night form one period.
 pub fn quiet_until_all(hours: &[&QuietHours], at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-    let longest = |at| hours.iter().filter_map(|one| quiet_until(one, at, zone)).max();
-    let mut end = longest(at)?;
-    for _ in 0..STRETCHES_MAX {
-        match longest(end) {
+    let latest_end = |at| hours.iter().filter_map(|rule| quiet_until(rule, at, zone)).max();
+    let mut end = latest_end(at)?;
+    for _ in 0..CONSECUTIVE_PERIODS_MAX {
+        match latest_end(end) {
             Some(next) if next > end => end = next,
             _ => break,
         }
@@ -72,67 +71,67 @@ pub fn next_quiet_start(hours: &QuietHours, after: Timestamp, zone: &TimeZone) -
     let today = zone.to_datetime(after.to_jiff()).date();
     // Holidays begin at midnight.
     let minutes = hours.local.iter().map(|(from, _)| *from).chain([0]);
-    let starts = minutes.flat_map(|minute| (0..=2).map(move |days| moment(later(today, days), minute, zone)));
+    let starts = minutes
+        .flat_map(|minute| (0..=2).map(move |days| first_instant(add_days(today, days), minute, zone)));
     starts.filter(|start| *start > after && quiet_end_around(hours, *start, zone).is_some()).min()
 }
 
 fn quiet_end_around(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let today = zone.to_datetime(at.to_jiff()).date();
     if hours.holidays.contains(&today) {
-        return Some(midnight(later(today, 1), zone));
+        return Some(midnight(add_days(today, 1), zone));
     }
     let mut end: Option<Timestamp> = None;
-    for begins in [later(today, -1), today] {
-        let weekday = begins.weekday().to_monday_zero_offset() as u8;
+    for start_date in [add_days(today, -1), today] {
+        let weekday = start_date.weekday().to_monday_zero_offset() as u8;
         if !hours.days.is_empty() && !hours.days.contains(&weekday) {
             continue;
         }
         for (from, to) in &hours.local {
-            let ends = if to > from { begins } else { later(begins, 1) };
-            let (from, to) = (moment(begins, *from, zone), last_moment(ends, *to, zone));
+            let end_date = if to > from { start_date } else { add_days(start_date, 1) };
+            let (from, to) = (first_instant(start_date, *from, zone), last_instant(end_date, *to, zone));
             if from <= at && at < to {
-                end = Some(end.map_or(to, |known| known.max(to)));
+                end = Some(end.map_or(to, |latest| latest.max(to)));
             }
         }
     }
     end
 }
 
-/// The date some days later, or earlier.
-pub(super) fn later(date: Date, days: i64) -> Date {
-    plus(date, days.days())
+pub(super) fn add_days(date: Date, days: i64) -> Date {
+    add_span(date, days.days())
 }
 
-fn plus(date: Date, span: Span) -> Date {
+fn add_span(date: Date, span: Span) -> Date {
     date.saturating_add(span)
 }
 
 fn midnight(date: Date, zone: &TimeZone) -> Timestamp {
-    moment(date, 0, zone)
+    first_instant(date, 0, zone)
 }
 
-/// The first moment at which clocks show a local time; of one that a change of clocks skips, the first after the gap.
-pub(super) fn moment(date: Date, minute_of_day: u16, zone: &TimeZone) -> Timestamp {
-    let found = zone.to_ambiguous_timestamp(local(date, minute_of_day));
-    let at = match found.offset() {
-        AmbiguousOffset::Gap { .. } => after_gap(found, zone),
-        AmbiguousOffset::Unambiguous { .. } | AmbiguousOffset::Fold { .. } => found.earlier().ok(),
+/// The first occurrence of a local time, or the end of the gap if a clock change skips it.
+pub(super) fn first_instant(date: Date, minute_of_day: u16, zone: &TimeZone) -> Timestamp {
+    let ambiguous = zone.to_ambiguous_timestamp(local_datetime(date, minute_of_day));
+    let at = match ambiguous.offset() {
+        AmbiguousOffset::Gap { .. } => after_gap(ambiguous, zone),
+        AmbiguousOffset::Unambiguous { .. } | AmbiguousOffset::Fold { .. } => ambiguous.earlier().ok(),
     };
-    at.map_or_else(|| end_of_time(date), Timestamp::from)
+    at.map_or_else(|| saturated_timestamp(date), Timestamp::from)
 }
 
-/// The moment after which clocks show no time of that day before a local one any more. It differs from [`moment`] within an
-/// hour that comes twice.
-fn last_moment(date: Date, minute_of_day: u16, zone: &TimeZone) -> Timestamp {
-    let minute_before = local(date, minute_of_day).saturating_sub(1.minute());
-    let found = zone.to_ambiguous_timestamp(minute_before);
-    match found.offset() {
-        AmbiguousOffset::Gap { .. } => after_gap(found, zone).map(Timestamp::from),
+/// The instant after which the local clock never again shows an earlier time of that day. Differs from [`first_instant`] only within a
+/// repeated hour.
+fn last_instant(date: Date, minute_of_day: u16, zone: &TimeZone) -> Timestamp {
+    let minute_before = local_datetime(date, minute_of_day).saturating_sub(1.minute());
+    let ambiguous = zone.to_ambiguous_timestamp(minute_before);
+    match ambiguous.offset() {
+        AmbiguousOffset::Gap { .. } => after_gap(ambiguous, zone).map(Timestamp::from),
         AmbiguousOffset::Unambiguous { .. } | AmbiguousOffset::Fold { .. } => {
-            found.later().ok().map(|at| Timestamp::from(at).plus_ms(MINUTE_MS))
+            ambiguous.later().ok().map(|at| Timestamp::from(at).plus_ms(MINUTE_MS))
         }
     }
-    .unwrap_or_else(|| end_of_time(date))
+    .unwrap_or_else(|| saturated_timestamp(date))
 }
 
 /// The moment at which clocks jump over a local time.
@@ -141,16 +140,16 @@ fn after_gap(skipped: AmbiguousTimestamp, zone: &TimeZone) -> Option<jiff::Times
     zone.following(before_jump).next().map(|jump| jump.timestamp())
 }
 
-fn local(date: Date, minute_of_day: u16) -> DateTime {
+fn local_datetime(date: Date, minute_of_day: u16) -> DateTime {
     let (hour, minute) = ((minute_of_day / 60) as i8, (minute_of_day % 60) as i8);
     match hour {
-        24.. => DateTime::from_parts(later(date, 1), Time::midnight()),
+        24.. => DateTime::from_parts(add_days(date, 1), Time::midnight()),
         _ => date.at(hour, minute, 0, 0),
     }
 }
 
-/// For dates at the ends of the calendar, which no moment can show.
-fn end_of_time(date: Date) -> Timestamp {
+/// The saturated timestamp for a date outside the representable range.
+fn saturated_timestamp(date: Date) -> Timestamp {
     Timestamp::from_ms(if date.year() < 1970 { i64::MIN } else { i64::MAX })
 }
 

@@ -10,12 +10,12 @@ use playbook::offer::Offer;
 use smallvec::SmallVec;
 
 /// Inline capacity for the reasons of one decision.
-const CODES: usize = 16;
+const INLINE_ENTRIES: usize = 16;
 
-/// What was held back so far.
+/// Accumulates the withheld offers of one decision.
 #[derive(Debug, Default)]
-pub struct Withholding {
-    entries: SmallVec<[WithheldEntry; CODES]>,
+pub struct WithheldCounts {
+    entries: SmallVec<[WithheldEntry; INLINE_ENTRIES]>,
     next_free_at: Option<Timestamp>,
 }
 
@@ -24,84 +24,79 @@ struct WithheldEntry {
     code: &'static str,
     cap: Option<usize>,
     offers: usize,
-    ends: Option<Timestamp>,
+    ends_at: Option<Timestamp>,
 }
 
-impl Withholding {
-    /// Notes that so many offers like this one left for this reason.
-    pub fn note(
-        &mut self,
-        case: &DecisionContext<'_>,
-        offer: &Offer,
-        reason: ExclusionReason,
-        offers: usize,
-    ) {
+impl WithheldCounts {
+    /// Records that `count` offers equivalent to `offer` were excluded for this reason.
+    pub fn record(&mut self, cx: &DecisionContext<'_>, offer: &Offer, reason: ExclusionReason, count: usize) {
         match reason {
             ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => {
-                self.record_obstacles(case, offer, offers);
+                self.record_caps_and_quiet_hours(cx, offer, count);
             }
-            ExclusionReason::OffLimits(until) => self.count("off_limits", None, Some(until), offers),
-            ExclusionReason::Suppressed(until) => self.count("suppressed", None, Some(until), offers),
-            ExclusionReason::Blocked(until) => self.count("blocked", None, Some(until), offers),
-            ExclusionReason::Closed { opens_at } => self.count("closed", None, opens_at, offers),
-            ExclusionReason::ReservePrice(cap) => self.count("reserve_price", Some(cap), None, offers),
-            other => self.count(other.code().1, None, None, offers),
+            ExclusionReason::OffLimits(until) => self.count("off_limits", None, Some(until), count),
+            ExclusionReason::Suppressed(until) => self.count("suppressed", None, Some(until), count),
+            ExclusionReason::Blocked(until) => self.count("blocked", None, Some(until), count),
+            ExclusionReason::Closed { opens_at } => self.count("closed", None, opens_at, count),
+            ExclusionReason::ReservePrice(cap) => self.count("reserve_price", Some(cap), None, count),
+            other => self.count(other.code().1, None, None, count),
         }
     }
 
-    /// Notes that so many offers left for a reason that does not end by itself.
-    pub fn record_lasting(&mut self, reason: ExclusionReason, offers: usize) {
-        if offers > 0 {
-            self.count(reason.code().1, None, None, offers);
+    /// Records that `count` offers were excluded for a reason without an expiry.
+    pub fn record_indefinite(&mut self, reason: ExclusionReason, count: usize) {
+        if count > 0 {
+            self.count(reason.code().1, None, None, count);
         }
     }
 
-    /// An offer that was noted for this reason leads all the same.
-    pub fn take_back(&mut self, case: &DecisionContext<'_>, offer: &Offer, reason: ExclusionReason) {
-        let mut noted = Withholding::default();
-        noted.note(case, offer, reason, 1);
-        for gone in &noted.entries {
-            let same = |entry: &&mut WithheldEntry| entry.cap == gone.cap && entry.code == gone.code;
+    /// Undoes `record` for an offer that remains the top recommendation despite its exclusion.
+    pub fn retract(&mut self, cx: &DecisionContext<'_>, offer: &Offer, reason: ExclusionReason) {
+        let mut recorded = WithheldCounts::default();
+        recorded.record(cx, offer, reason, 1);
+        for retracted in &recorded.entries {
+            let same =
+                |entry: &&mut WithheldEntry| entry.cap == retracted.cap && entry.code == retracted.code;
             if let Some(entry) = self.entries.iter_mut().find(same) {
-                entry.offers = entry.offers.saturating_sub(gone.offers);
+                entry.offers = entry.offers.saturating_sub(retracted.offers);
             }
         }
         self.entries.retain(|entry| entry.offers > 0);
     }
 
-    /// The entries in a fixed order, and when the first offer that only time holds back becomes possible.
-    pub fn finish(mut self, case: &DecisionContext<'_>) -> (Vec<Withheld>, Option<Timestamp>) {
+    /// Returns the entries in a fixed order, and the earliest time at which an offer blocked only by caps or quiet hours becomes available.
+    pub fn finish(mut self, cx: &DecisionContext<'_>) -> (Vec<Withheld>, Option<Timestamp>) {
         self.entries.sort_unstable_by_key(|entry| (entry.code, entry.cap));
-        let told = self.entries.iter().map(|entry| Withheld {
+        let withheld = self.entries.iter().map(|entry| Withheld {
             code: entry.code.into(),
             offers: entry.offers,
-            cap: entry.cap.map(|ix| case.full_cap(ix).clone()),
-            next_free_at: entry.ends,
+            cap: entry.cap.map(|ix| cx.full_cap(ix).clone()),
+            next_free_at: entry.ends_at,
         });
-        (told.collect(), self.next_free_at)
+        (withheld.collect(), self.next_free_at)
     }
 
-    /// Everything that holds the offer back is named; it becomes possible when the last of it ends.
-    fn record_obstacles(&mut self, case: &DecisionContext<'_>, offer: &Offer, offers: usize) {
-        for cap in case.matching_full_caps(offer) {
-            // A cap that has room from midnight on lets nothing out before the morning.
-            let has_room = case.full_cap(cap).next_free_at;
-            let ends = has_room.map(|at| case.quiet_end_at(offer, at).unwrap_or(at));
-            self.count("cap", Some(cap), ends, offers);
+    /// Records every full cap and the quiet hours that block the offer. It becomes available when the last of them ends.
+    fn record_caps_and_quiet_hours(&mut self, cx: &DecisionContext<'_>, offer: &Offer, offers: usize) {
+        for cap in cx.matching_full_caps(offer) {
+            // If the cap frees up during quiet hours, report their end instead.
+            let cap_free_at = cx.full_cap(cap).next_free_at;
+            let ends_at = cap_free_at.map(|at| cx.quiet_end_at(offer, at).unwrap_or(at));
+            self.count("cap", Some(cap), ends_at, offers);
         }
-        if let Some(until) = case.current_quiet_end(offer) {
+        if let Some(until) = cx.current_quiet_end(offer) {
             self.count("quiet_hours", None, Some(until), offers);
         }
-        self.next_free_at = [self.next_free_at, case.free_at(offer)].into_iter().flatten().min();
+        self.next_free_at = [self.next_free_at, cx.free_at(offer)].into_iter().flatten().min();
     }
 
-    fn count(&mut self, code: &'static str, cap: Option<usize>, ends: Option<Timestamp>, offers: usize) {
+    fn count(&mut self, code: &'static str, cap: Option<usize>, ends_at: Option<Timestamp>, offers: usize) {
         match self.entries.iter_mut().find(|entry| entry.cap == cap && entry.code == code) {
             Some(entry) => {
                 entry.offers += offers;
-                entry.ends = entry.ends.min(ends);
+                entry.ends_at = entry.ends_at.min(ends_at);
             }
-            None => self.entries.push(WithheldEntry { code, cap, offers, ends }),
+            None => self.entries.push(WithheldEntry { code, cap, offers, ends_at }),
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Tags and events come from outside, some from public web pages. A URL in one of them stays text: as a short link it would borrow our
 //! domain's reputation.
 
-use super::find::{each_text, links_in};
+use super::find::{links_in, visit_link_fields};
 use learning::active::Active;
 use playbook::base::value::{Name, Value};
 use playbook::conditions::{Token, tokens};
@@ -13,48 +13,49 @@ use playbook::placeholder::Piece;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-/// Stands for a placeholder while URLs are looked for: valid in every part of one.
-const GAP: &str = "x0placeholder0x";
+/// Replaces placeholders while searching for URLs. It is valid in every part of a URL.
+const PLACEHOLDER_MARKER: &str = "x0placeholder0x";
 
 /// The URLs in the texts of one offer or journey.
 #[derive(Debug, Default)]
 pub struct AuthoredUrls {
-    whole: BTreeSet<String>,
-    /// What precedes the first placeholder of a URL, if that includes all of the host.
+    literals: BTreeSet<String>,
+    /// The part of each URL before its first placeholder, if that includes the entire host.
     prefixes: BTreeSet<String>,
 }
 
 impl AuthoredUrls {
-    /// Those of the offer or journey with this id, the journey's earlier versions included.
-    pub fn of(about: &Name, active: &Active) -> Self {
+    /// Collects the URLs of the offer or journey with this id, including a journey's earlier versions.
+    pub fn new(source_id: &Name, active: &Active) -> Self {
         let mut urls = AuthoredUrls::default();
         let arms = || active.playbook.experiments.iter().flat_map(|experiment| &experiment.arms);
-        let mut all = Vec::from_iter(arms().flat_map(|arm| arm.contents_of(about)));
-        if let Some(offer) = active.playbook.offer(about) {
-            all.extend(offer.variants().iter().map(|variant| &variant.content).chain([&offer.content]));
+        let mut all_contents = Vec::from_iter(arms().flat_map(|arm| arm.contents_of(source_id)));
+        if let Some(offer) = active.playbook.offer(source_id) {
+            all_contents
+                .extend(offer.variants().iter().map(|variant| &variant.content).chain([&offer.content]));
         }
-        let former = active.definitions.journey_versions(about);
-        for step in former.chain(active.playbook.journeys.get(about)).flat_map(|journey| &journey.steps) {
+        let former = active.definitions.journey_versions(source_id);
+        for step in former.chain(active.playbook.journeys.get(source_id)).flat_map(|journey| &journey.steps) {
             if let Action::Message(message) = &step.action {
                 urls.add(message.content.clone());
-                all.extend(message.variants.iter().map(|variant| &variant.content));
-                all.extend(arms().flat_map(|arm| arm.contents_of(&step_key(about, &step.id))));
+                all_contents.extend(message.variants.iter().map(|variant| &variant.content));
+                all_contents.extend(arms().flat_map(|arm| arm.contents_of(&step_key(source_id, &step.id))));
             }
         }
-        for contents in all {
-            contents.keys().filter_map(|key| contents.get(key)).for_each(|one| urls.add(one.value()));
+        for contents in all_contents {
+            contents.keys().filter_map(|key| contents.get(key)).for_each(|content| urls.add(content.value()));
         }
         urls
     }
 
     /// Whether the author wrote all of a URL.
     pub fn is_literal(&self, url: &str) -> bool {
-        self.whole.contains(url)
+        self.literals.contains(url)
     }
 
-    /// Whether the author wrote a URL's host and the start of its path. What was filled in must hold no URL of its own.
-    pub fn is_filled(&self, url: &str) -> bool {
-        // The longest prefix leaves the least to object to.
+    /// Whether the author wrote the URL's host and the start of its path. The substituted part must not contain another URL.
+    pub fn matches_template(&self, url: &str) -> bool {
+        // Use the longest prefix, so that as little authored text as possible is checked.
         self.longest_prefix(url).is_some_and(|prefix| {
             let rest = url[prefix.len()..].to_ascii_lowercase();
             !rest.replace("%2f", "/").replace("%5c", "/").replace('\\', "/").contains("//")
@@ -69,27 +70,27 @@ impl AuthoredUrls {
                 return Some(nearest);
             }
             // Any prefix sorts before `nearest`, so it ends within what the two have in common.
-            let common = url.bytes().zip(nearest.bytes()).take_while(|(one, other)| one == other).count();
+            let common = url.bytes().zip(nearest.bytes()).take_while(|(left, right)| left == right).count();
             url = &url[..url.floor_char_boundary(common)];
         }
     }
 
     fn add(&mut self, mut content: Value) {
-        each_text(&mut content, "", &mut |field, template| {
+        visit_link_fields(&mut content, "", &mut |field, template| {
             let (mut text, mut links) = (String::new(), Vec::new());
             for token in tokens(template) {
                 match token {
-                    Token::Piece(Piece::Words(words)) => text.push_str(words),
+                    Token::Piece(Piece::Words(literal)) => text.push_str(literal),
                     Token::Piece(Piece::Placeholder(placeholder)) => {
-                        text.push_str(GAP);
+                        text.push_str(PLACEHOLDER_MARKER);
                         links.extend(links_in("url", placeholder.default.unwrap_or_default()));
                     }
                     Token::Piece(Piece::Unclosed) | Token::Tag { .. } => text.push(' '),
                 }
             }
             for link in links.into_iter().chain(links_in(field, &text)) {
-                match link.url.split_once(GAP) {
-                    None => self.whole.extend([link.url]),
+                match link.url.split_once(PLACEHOLDER_MARKER) {
+                    None => self.literals.extend([link.url]),
                     Some((prefix, _)) if ends_host(prefix) => self.prefixes.extend([prefix.to_owned()]),
                     Some(_) => {}
                 }
@@ -108,11 +109,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_is_the_authors_if_no_placeholder_can_choose_its_host() {
+    fn a_url_is_authored_if_no_placeholder_can_change_its_host() {
         let check = |template: &str, url: &str, expected: bool| {
             let mut urls = AuthoredUrls::default();
             urls.add(Value::Map([("text", Value::Text(template.to_owned()))].into()));
-            assert_eq!(urls.is_literal(url) || urls.is_filled(url), expected, "{template}: {url}");
+            assert_eq!(urls.is_literal(url) || urls.matches_template(url), expected, "{template}: {url}");
         };
         check("{{ t.name }}: https://a.example/x.", "https://a.example/x", true);
         check("{{ t.name }}: https://a.example/x", "https://a.example/xy", false);

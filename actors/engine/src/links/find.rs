@@ -11,9 +11,9 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 /// Fields whose links are followed by people.
-const FOLLOWED: [&str; 6] = ["text", "body", "html", "link", "url", "href"];
+const LINK_FIELDS: [&str; 6] = ["text", "body", "html", "link", "url", "href"];
 /// Fields whose `url` is that of a resource.
-const RESOURCES: [&str; 10] =
+const RESOURCE_FIELDS: [&str; 10] =
     ["image", "images", "icon", "logo", "thumbnail", "media", "audio", "video", "attachment", "attachments"];
 /// Quotation marks, brackets and sentence punctuation outside ASCII. They end a link, since many scripts put no space after them.
 const PUNCTUATION: &str = "«»‹›“”„‟‘‚‛「」『』〈〉《》【】〔〕〖〗〝〞〟｢｣（）［］｛｝＂＇\
@@ -23,21 +23,21 @@ const INNER_PUNCTUATION: &str = "’–—·・～";
 
 /// A link in a text.
 pub struct FoundLink {
-    /// Where it is written.
+    /// The link's byte range in the text.
     pub span: Range<usize>,
-    /// Where it leads, without HTML's character references.
+    /// The target, with HTML character references decoded.
     pub url: String,
 }
 
 /// Calls `visit` with the name and the text of each field whose links are followed.
-pub fn each_text(value: &mut Value, field: &str, visit: &mut dyn FnMut(&str, &mut String)) {
+pub fn visit_link_fields(value: &mut Value, field: &str, visit: &mut dyn FnMut(&str, &mut String)) {
     match value {
-        Value::Text(text) if FOLLOWED.contains(&field) => visit(field, text),
-        Value::List(items) => items.iter_mut().for_each(|item| each_text(item, field, visit)),
+        Value::Text(text) if LINK_FIELDS.contains(&field) => visit(field, text),
+        Value::List(items) => items.iter_mut().for_each(|item| visit_link_fields(item, field, visit)),
         Value::Map(fields) => {
             for (name, item) in fields.iter_mut() {
-                if name != "url" || !RESOURCES.contains(&field) {
-                    each_text(item, name, visit);
+                if name != "url" || !RESOURCE_FIELDS.contains(&field) {
+                    visit_link_fields(item, name, visit);
                 }
             }
         }
@@ -48,7 +48,7 @@ pub fn each_text(value: &mut Value, field: &str, visit: &mut dyn FnMut(&str, &mu
 /// The web links of a field's text, in order.
 pub fn links_in(field: &str, text: &str) -> Vec<FoundLink> {
     let mut links = match TextFormat::of(field, text) {
-        TextFormat::Html => in_html(text),
+        TextFormat::Html => links_in_html(text),
         TextFormat::Url if !text.contains(char::is_whitespace) => {
             vec![FoundLink { span: 0..text.len(), url: text.to_owned() }]
         }
@@ -67,15 +67,15 @@ pub fn links_in(field: &str, text: &str) -> Vec<FoundLink> {
     links
 }
 
-/// Replaces what ends a link with as many spaces as it has bytes. The link finder knows only ASCII punctuation.
+/// Replaces link-ending characters with spaces, preserving byte offsets. The link finder recognises only ASCII punctuation.
 fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || !text.contains("://") {
         return text.into();
     }
-    let (mut blanked, mut letters) = (String::with_capacity(text.len()), text.chars().peekable());
-    while let Some(letter) = letters.next() {
-        let ends_link = match letter {
-            _ if letter.is_ascii() => false,
+    let (mut blanked, mut chars) = (String::with_capacity(text.len()), text.chars().peekable());
+    while let Some(ch) = chars.next() {
+        let ends_link = match ch {
+            _ if ch.is_ascii() => false,
             // The zero-width space, and marks of writing direction.
             '\u{200b}'
             | '\u{200e}'
@@ -83,20 +83,18 @@ fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
             | '\u{61c}'
             | '\u{202a}'..='\u{202e}'
             | '\u{2066}'..='\u{2069}' => true,
-            _ if INNER_PUNCTUATION.contains(letter) => {
-                !letters.peek().is_some_and(|next| next.is_alphanumeric())
-            }
-            _ => letter.is_whitespace() || PUNCTUATION.contains(letter),
+            _ if INNER_PUNCTUATION.contains(ch) => !chars.peek().is_some_and(|next| next.is_alphanumeric()),
+            _ => ch.is_whitespace() || PUNCTUATION.contains(ch),
         };
         match ends_link {
-            true => blanked.extend(std::iter::repeat_n(' ', letter.len_utf8())),
-            false => blanked.push(letter),
+            true => blanked.extend(std::iter::repeat_n(' ', ch.len_utf8())),
+            false => blanked.push(ch),
         }
     }
     blanked.into()
 }
 
-fn in_html(html: &str) -> Vec<FoundLink> {
+fn links_in_html(html: &str) -> Vec<FoundLink> {
     let (mut is_anchor, mut is_href) = (false, false);
     let mut links = Vec::new();
     tokenize(html, &mut |event, start| match event {
@@ -104,7 +102,7 @@ fn in_html(html: &str) -> Vec<FoundLink> {
         CallbackEvent::CloseStartTag { .. } => is_anchor = false,
         CallbackEvent::AttributeName { name } => is_href = name == b"href",
         CallbackEvent::AttributeValue { value } if is_anchor && is_href => {
-            // As a browser reads it.
+            // Strip whitespace as a browser does.
             let url = String::from_utf8_lossy(value).trim().replace(['\t', '\n', '\r'], "");
             links.extend(value_at(html, start).map(|span| FoundLink { span, url }));
         }
@@ -113,12 +111,12 @@ fn in_html(html: &str) -> Vec<FoundLink> {
     links
 }
 
-/// The attribute value that begins here, as it is written. The tokenizer's own end is inexact after a character reference.
+/// The source range of the attribute value at `start`. The tokenizer's end offset is inexact after a character reference.
 fn value_at(html: &str, start: usize) -> Option<Range<usize>> {
     let (before, value) = html.split_at_checked(start)?;
     let length = match before.chars().next_back()? {
         quote @ ('"' | '\'') => value.find(quote),
-        _ => value.find(|letter: char| letter.is_ascii_whitespace() || letter == '>'),
+        _ => value.find(|ch: char| ch.is_ascii_whitespace() || ch == '>'),
     };
     Some(start..start + length?)
 }
@@ -128,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn punctuation_of_any_language_is_no_part_of_a_link() {
+    fn links_exclude_punctuation_in_any_language() {
         let texts = "„@“|“@”.|“@.”|‘@’|«@»|«\u{202f}@\u{202f}»|请访问@。谢谢|「@」を|（@）|@，@！|@।|@۔|@؟|@։|@።|@…|@\u{200f}.";
         for url in
             ["https://a.example", "https://a.example/x?y=1", "https://bücher.example/l’été–2/हिन्दी/優惠"]

@@ -12,7 +12,7 @@ use crate::serving::shard::definitions::TurnDefinitions;
 use crate::serving::shard::turn::{ActiveCustomer, with_store_timeout};
 use engine::command::entry::EntryUpdate;
 use engine::command::outcome::Outcome;
-use engine::decision::totals::{UnitMoves, UnitsLeft};
+use engine::decision::totals::{UnitChanges, UnitsLeft};
 use tokio::time::Instant;
 
 /// Rounds of shortages handled even after the deadline: enough for a lease, its result, and a second total.
@@ -82,20 +82,20 @@ impl Shard {
     }
 
     /// Settles the units that a saved turn releases or owes.
-    pub(super) async fn settle_units(&self, changes: &UnitMoves, deadline: Instant) {
+    pub(super) async fn settle_units(&self, changes: &UnitChanges, deadline: Instant) {
         self.charge_owed_units(changes);
-        if !changes.given_back.is_empty() {
-            Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.given_back))).await;
+        if !changes.released.is_empty() {
+            Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.released))).await;
         }
     }
 
     /// Charges the units owed by a turn that may have been saved. Releases none.
-    pub(super) fn charge_owed_units(&self, changes: &UnitMoves) {
+    pub(super) fn charge_owed_units(&self, changes: &UnitChanges) {
         self.shared.leases.add(&changes.owed, -1);
     }
 
     /// Releases the units taken by a turn that was definitely not saved.
-    pub(super) fn release_units(&self, changes: &UnitMoves) {
+    pub(super) fn release_units(&self, changes: &UnitChanges) {
         self.shared.leases.add(changes.taken.iter().map(|taken| &taken.unit), 1);
     }
 }

@@ -100,7 +100,7 @@ impl MessageLinks {
         let key = self.key.get(&*self.store).await?;
         let address = |purpose| format!("{base}{PATH}{}", SignedLink { purpose, ..stop.clone() }.sign(key));
         let ShortenedUrls { shared, personal } = active
-            .map(|active| ShortenedUrls::of(&message.content, &message.offer, active))
+            .map(|active| ShortenedUrls::from_content(&message.content, &message.offer, active))
             .unwrap_or_default();
         let mut written = HashMap::new();
         for url in shared {

@@ -6,7 +6,7 @@ use crate::partner_view::{PartnerView, words};
 use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::web;
-use engine::decision::segment::is_in;
+use engine::decision::segment::is_member;
 use node_api::limits;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::ItemEdit;
@@ -159,7 +159,7 @@ pub async fn audience(
     }
     let counted = (0_u64, rule, Arc::clone(&active.playbook));
     let sample = sample::look_for(&core, PATIENCE, &active.playbook, counted, |counted, customer, now| {
-        counted.0 += u64::from(is_in(&counted.1, customer, &counted.2, &"".into(), now));
+        counted.0 += u64::from(is_member(&counted.1, customer, &counted.2, &"".into(), now));
     });
     let ((matched, ..), share) = sample.await?;
     let looked_at = share.unwrap_or(1.0);

@@ -9,10 +9,10 @@ use crate::customer::Customer;
 use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::context::DecisionInputs;
 use crate::decision::filters::Operand;
-use crate::decision::localiser::Voice;
+use crate::decision::localiser::Localiser;
 use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::renderer::Renderer;
-use crate::decision::template::{GapPolicy, RenderError};
+use crate::decision::template::{MissingValuePolicy, RenderError};
 use crate::decision::{Basis, Treatment};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -39,7 +39,7 @@ impl Customer {
         check_only_while(message, &inputs)?;
         let (key, default_contents) =
             (step_key(&journey.id, &step_ref.step), Contents::of([(ANY_CHANNEL, &message.content)]));
-        let (renderer, localiser) = (renderer(message, &inputs, &step_ref.event), Voice::of(&inputs));
+        let (renderer, localiser) = (renderer(message, &inputs, &step_ref.event), Localiser::new(&inputs));
         let content = localiser
             .content(&default_contents, &message.variants, channel)
             .ok_or(StepTextError::StepRemoved)?;
@@ -77,12 +77,12 @@ impl Customer {
             MessageSample { content, script: String::new(), missing }
         };
         let default_sample =
-            sample(renderer.voice.content(&default_contents, &message.variants, &request.channel)?);
+            sample(renderer.localiser.content(&default_contents, &message.variants, &request.channel)?);
         let assignment = arm.or_else(|| {
             assigned_arm(&inputs, turn).filter(|_| self.is_known() && default_sample.missing.is_empty())
         });
         let arm_content = assignment.and_then(|assignment| {
-            renderer.voice.arm_content(assignment.arm, key, &message.variants, &request.channel)
+            renderer.localiser.arm_content(assignment.arm, key, &message.variants, &request.channel)
         });
         Some(
             arm_content
@@ -159,18 +159,18 @@ fn renderer<'a>(
     inputs: &'a DecisionInputs<'a>,
     event: &'a [(Name, Value)],
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let localiser = Voice::of(inputs);
+    let localiser = Localiser::new(inputs);
     let fields = move |name: &str| {
         let field = name.strip_prefix("event.").unwrap_or(name);
         Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, &localiser)
     };
     Renderer {
-        facts: *inputs,
+        inputs: *inputs,
         event,
-        voice: localiser,
+        localiser,
         conditions: &message.conditions,
         fields,
-        gaps: GapPolicy::RenderNothing,
+        on_missing: MissingValuePolicy::RenderNothing,
     }
 }
 

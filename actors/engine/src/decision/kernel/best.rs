@@ -11,7 +11,7 @@ use crate::decision::arbitration::{
 use crate::decision::incremental;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
-use crate::decision::withheld::Withholding;
+use crate::decision::withheld::WithheldCounts;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
@@ -49,7 +49,7 @@ pub fn drop_not_finite(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,
-    withheld: &mut Withholding,
+    withheld: &mut WithheldCounts,
 ) {
     scratch.marked.copy_from(&index.worth.odd);
     if !index.worth.varying.is_empty() {
@@ -67,7 +67,7 @@ pub fn drop_not_finite(
     let marked = std::mem::take(&mut scratch.marked);
     for offer in marked.iter() {
         if let Err(reason) = exact_score(cx, index, scratch, offer, &weights) {
-            withheld.record_lasting(reason, 1);
+            withheld.record_indefinite(reason, 1);
             scratch.survivors.remove(offer);
         }
     }
@@ -82,7 +82,7 @@ pub fn select_best<'a>(
     remaining: &mut Bits,
     limit: usize,
     lead: Option<Lead<'_>>,
-    withheld: &mut Withholding,
+    withheld: &mut WithheldCounts,
 ) -> RankedListBuilder<'a> {
     let weights = active_weights(cx);
     let mut builder = RankedListBuilder::new(cx, limit);
@@ -130,7 +130,7 @@ pub fn select_best<'a>(
                 model_score(cx, index, scratch, scored_offer)
             };
             if let Some(reason) = builder.try_push(cx, scored_offer).filter(|reason| reason.is_reported()) {
-                withheld.note(cx, &cx.inputs.playbook.offers[scored_offer.ix], reason, 1);
+                withheld.record(cx, &cx.inputs.playbook.offers[scored_offer.ix], reason, 1);
             }
         }
         if !builder.is_full() {

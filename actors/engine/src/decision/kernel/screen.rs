@@ -4,7 +4,7 @@ use super::{Scratch, ValueBound};
 use crate::decision::arbitration::value;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::ExclusionReason;
-use crate::decision::withheld::Withholding;
+use crate::decision::withheld::WithheldCounts;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
 use playbook::layers::Layer;
@@ -15,14 +15,14 @@ pub fn screen(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,
-    withheld: &mut Withholding,
+    withheld: &mut WithheldCounts,
 ) {
     let offers = &cx.inputs.playbook.offers;
     for class in index.frames.iter() {
         let representative = &offers[class.example as usize];
         match cx.passes_validity_and_consent(representative) {
             Ok(()) => class.members.add_to(&mut scratch.survivors, index.offers),
-            Err(reason) => withheld.note(cx, representative, reason, class.size),
+            Err(reason) => withheld.record(cx, representative, reason, class.size),
         }
     }
     if cx.inputs.request.about.is_some() {
@@ -31,22 +31,22 @@ pub fn screen(
     }
     for layer in Layer::ALL.into_iter().filter(|layer| index.rules.asked[*layer as usize]) {
         let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
-        withheld.record_lasting(ExclusionReason::Rule(layer), failed);
+        withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
         let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
-        withheld.record_lasting(ExclusionReason::MissingTag(layer), unknown);
+        withheld.record_indefinite(ExclusionReason::MissingTag(layer), unknown);
     }
     for ix in index.rules.unindexed.iter() {
         let offer = &offers[ix as usize];
         let precheck = cx.passes_validity_and_consent(offer).and_then(|()| cx.passes_request_filter(offer));
         match precheck.and_then(|()| cx.passes_rules(offer)) {
             Ok(()) => scratch.survivors.insert(ix),
-            Err(reason) => withheld.note(cx, offer, reason, 1),
+            Err(reason) => withheld.record(cx, offer, reason, 1),
         }
     }
     if cx.inputs.request.delivery.leaves() {
         for class in index.plain_texts.iter() {
             if let Err(reason) = cx.passes_text(&offers[class.example as usize]) {
-                withheld.record_lasting(reason, class.members.take_from(&mut scratch.survivors));
+                withheld.record_indefinite(reason, class.members.take_from(&mut scratch.survivors));
             }
         }
     }
@@ -60,7 +60,7 @@ pub fn screen(
             if let Some(reason) = cx.find_full_cap_or_quiet_hours(representative) {
                 let excluded = class.members.take_from(&mut scratch.survivors);
                 if excluded > 0 {
-                    withheld.note(cx, representative, reason, excluded);
+                    withheld.record(cx, representative, reason, excluded);
                 }
             }
         }
@@ -73,7 +73,7 @@ pub fn screen(
                 excluded += class.members.take_from(&mut scratch.survivors);
             }
         }
-        withheld.record_lasting(ExclusionReason::Holdout, excluded);
+        withheld.record_indefinite(ExclusionReason::Holdout, excluded);
         scratch.held_out.subtract(&scratch.survivors);
     }
 }
@@ -83,10 +83,10 @@ pub fn drop_without_value(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,
-    withheld: &mut Withholding,
+    withheld: &mut WithheldCounts,
 ) {
     let dropped = scratch.survivors.subtract(&index.worth.worthless);
-    withheld.record_lasting(ExclusionReason::NoValue, dropped);
+    withheld.record_indefinite(ExclusionReason::NoValue, dropped);
     scratch.held_out.subtract(&index.worth.worthless);
     if !index.worth.varying.is_empty() {
         scratch.marked.copy_from(&index.worth.varying);
@@ -98,7 +98,7 @@ pub fn drop_without_value(
             }
             if let ValueBound::Excluded(reason) = *bound {
                 if scratch.survivors.contains(offer) {
-                    withheld.record_lasting(reason, 1);
+                    withheld.record_indefinite(reason, 1);
                 }
                 scratch.survivors.remove(offer);
                 scratch.held_out.remove(offer);
@@ -111,14 +111,14 @@ pub fn drop_without_value(
 fn check_marked(
     cx: &DecisionContext<'_>,
     scratch: &mut Scratch,
-    withheld: &mut Withholding,
+    withheld: &mut WithheldCounts,
     check: impl Fn(&playbook::offer::Offer) -> Option<ExclusionReason>,
 ) {
     scratch.marked.intersect(&scratch.survivors);
     for ix in scratch.marked.iter() {
         let offer = &cx.inputs.playbook.offers[ix as usize];
         if let Some(reason) = check(offer) {
-            withheld.note(cx, offer, reason, 1);
+            withheld.record(cx, offer, reason, 1);
             scratch.survivors.remove(ix);
         }
     }

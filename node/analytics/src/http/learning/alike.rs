@@ -5,8 +5,8 @@ use engine::command::entry::StoredEntry;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::examples::training_tags;
-use engine::decision::script::outside_value;
-use engine::decision::segment::is_in;
+use engine::decision::script::external_value;
+use engine::decision::segment::is_member;
 use learning::alike::{Compared, Likeness, THESE_MIN};
 use learning::binary_features::TagTest;
 use node_api::alike::{AlikeAnswer, AlikeQuestion};
@@ -90,7 +90,7 @@ impl AlikeSearch {
         let mut tags = training_tags(customer, &self.playbook, now);
         // Else the answer would be the segment itself.
         tags.retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|read| read == *tag));
-        let belongs = |rule| is_in(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
+        let belongs = |rule| is_member(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
         Some(Compared { tags, is_one_of_these: self.segment.as_ref().is_some_and(belongs) })
     }
 
@@ -127,7 +127,7 @@ fn in_words(playbook: &Playbook, (tag, test, holds): (TagNumber, &TagTest, bool)
             if holds { "" } else { ", or not known" }
         ),
         TagTest::Is(value) => {
-            format!("{not}{}", outside_value(playbook, tag, value).as_text().unwrap_or_default())
+            format!("{not}{}", external_value(playbook, tag, value).as_text().unwrap_or_default())
         }
     };
     format!("{}: {told}", playbook.tags[&tag].text)

@@ -3,7 +3,7 @@
 use crate::learner::news::{logged, ripe_at};
 use actix_web::web;
 use engine::decision::holdout::MarketingAction;
-use engine::decision::script::outside_value;
+use engine::decision::script::external_value;
 use node_api::fact::{FactAnswer, FactsQuery};
 use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use node_api::time::Time;
@@ -73,7 +73,7 @@ async fn impression(
     };
     let open = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| in_force.is_learnable(*tag));
     let features = open.map(|(tag, value)| {
-        (playbook.tags[&tag].id.to_string(), to_json(&outside_value(&playbook, tag, &value)))
+        (playbook.tags[&tag].id.to_string(), to_json(&external_value(&playbook, tag, &value)))
     });
     Ok(Some(ShowingAnswer {
         customer,
