@@ -8,10 +8,10 @@ use phonelib::PhoneFormat;
 
 /// Countries whose mobile numbers are dialled with prefixes that `without_dialling_prefix` knows.
 pub(crate) const PREFIX_COUNTRIES: [&str; 3] = ["AR", "BR", "MX"];
-/// What normalization leaves of Mexico's former prefixes `1`, `01`, `044` and `045`.
+/// Mexico's former prefixes `1`, `01`, `044` and `045`, after normalization.
 const MEXICAN_PREFIXES: [&str; 3] = ["1", "44", "45"];
 
-/// How a gateway wants a phone number.
+/// The phone number format that a gateway expects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PhoneStyle {
     /// `+491701234567`
@@ -23,7 +23,7 @@ pub enum PhoneStyle {
 }
 
 impl PhoneStyle {
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "e164" => Some(PhoneStyle::E164),
             "digits" => Some(PhoneStyle::Digits),
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn every_spelling_finds_what_was_stored_under_another() {
+    fn equivalent_forms_find_each_other() {
         for (kind, country, spellings) in [
             (Phone, "MX", "55 2345 6789|+52 1 55 2345 6789|5215523456789|044 55 2345 6789|045 5523456789"),
             (Phone, "AR", "011 15 2345-6789|+54 9 11 2345 6789|11 2345 6789"),

@@ -163,7 +163,7 @@ impl<'a> Filter<'a> {
             ("upcase" | "test_release", None) => Filter::Upcase,
             ("downcase", None) => Filter::Downcase,
             ("capitalize", None) => Filter::Capitalize,
-            ("phone", Some(style)) => Filter::Phone(PhoneStyle::named(unquote(style)?)?),
+            ("phone", Some(style)) => Filter::Phone(PhoneStyle::from_name(unquote(style)?)?),
             _ => return None,
         })
     }
