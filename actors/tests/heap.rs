@@ -98,7 +98,7 @@ fn taken<W: Ranker>(offers: usize, way: impl Fn() -> W) -> usize {
     let active = active(offers);
     let (customer, moment) = known(&active);
     let newcomer = Customer::new(&CustomerId::new(customer.id()).expect("an id"));
-    let request = DecisionRequest::plain("app", Direction::Inbound);
+    let request = DecisionRequest::new("app", Direction::Inbound);
     let decided = |customer: &Customer| {
         decide_with(&mut way(), customer, &active.playbook, &request, &moment).decision.items.len()
     };
@@ -128,7 +128,7 @@ fn choosing_among_all_offers_takes_no_memory_once_the_first_decision_has_made_ro
     let _alone = alone();
     let active = active(4_000);
     let (customer, moment) = known(&active);
-    let request = DecisionRequest::plain("app", Direction::Inbound);
+    let request = DecisionRequest::new("app", Direction::Inbound);
     let case = DecisionContext::new(&customer, &active.playbook, &request, &moment);
     let taken = |way: &mut dyn FnMut() -> usize| {
         way();

@@ -113,7 +113,7 @@ impl Node {
             let outcome = customer.apply(&command, turn);
             assert!(outcome.changed, "{:?}", outcome.reply);
         }
-        let request = DecisionRequest { limit: 1, ..DecisionRequest::plain("app", Direction::Inbound) };
+        let request = DecisionRequest { limit: 1, ..DecisionRequest::new("app", Direction::Inbound) };
         let snapshot = customer.snapshot();
         let command = Command::Decide(Box::new(request));
         let mut outcome = customer.apply(&command, Turn { before: snapshot.bytes(), ..turn });

@@ -222,7 +222,7 @@ async fn serve(
         let question = DecisionRequest {
             request_id: Some(request.clone()),
             delivery: Delivery::OutboxNow,
-            ..DecisionRequest::plain(channel, Direction::Outbound)
+            ..DecisionRequest::new(channel, Direction::Outbound)
         };
         if let Reply::Decision(decision) = turn(Command::Decide(Box::new(question))).await?.reply {
             contact = decision.items.first().and_then(|item| item.contact_id.clone());

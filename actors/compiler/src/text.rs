@@ -4,7 +4,7 @@
 
 mod yaml;
 
-pub use playbook::base::nearest::{nearest, or_nearest, typo_of};
+pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_of};
 pub use yaml::plain as plain_scalar;
 
 use crate::parallel::cut_at;

@@ -118,7 +118,7 @@ fn decide(id: &CustomerId, set: Vec<(String, Value)>, turn: Turn<'_>) -> LoggedD
         &Command::PatchTags(TagPatch { source: "bench".into(), as_of: None, set, unset: vec![] }),
         turn,
     );
-    let request = DecisionRequest { limit: 1, ..DecisionRequest::plain("sms", Direction::Outbound) };
+    let request = DecisionRequest { limit: 1, ..DecisionRequest::new("sms", Direction::Outbound) };
     let before = customer.encode();
     let mut outcome = customer.apply(&Command::Decide(Box::new(request)), Turn { before: &before, ..turn });
     outcome.decisions.pop().expect("a decision")

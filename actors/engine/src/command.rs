@@ -82,7 +82,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::identity::{Elsewhere, IdentityReply, IdentityStep};
+use playbook::base::identity::{IdentityRedirect, IdentityReply, IdentityStep};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 pub use playbook::base::word::Word;
@@ -305,7 +305,7 @@ pub enum Reply {
     Refused(CommandError),
     /// To any command: a redirect; nothing was changed.
     #[serde(rename = "Elsewhere")]
-    Redirect(Elsewhere),
+    Redirect(IdentityRedirect),
     /// To [`Command::Identity`], and to [`Command::Erase`] of a customer with other ids.
     Identity(IdentityReply),
     /// To [`Command::Timer`].

@@ -59,7 +59,7 @@ use overrides::Overrides;
 use plans::Plans;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::LinkState;
-use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_KEPT_MS_MIN, CONTACT_LIVES_MS};
+use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_RETENTION_MS_MIN, CONTACT_TTL_MS};
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
@@ -383,14 +383,14 @@ pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bo
 pub(crate) fn contact_retention_ms(playbook: &Playbook) -> i64 {
     let windows = playbook.caps.iter().map(|cap| match cap.window {
         CapWindow::Rolling { length_ms } => window_retention_ms(length_ms),
-        CapWindow::Calendar(_) | CapWindow::Life => CONTACT_KEPT_MS_MIN,
+        CapWindow::Calendar(_) | CapWindow::Life => CONTACT_RETENTION_MS_MIN,
     });
     let off_limits =
         playbook.off_limits.iter().map(|rule| window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)));
-    windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_KEPT_MS_MIN)
+    windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_RETENTION_MS_MIN)
 }
 
 /// Contact retention for a window of this length, allowing for late sending and clock steps.
 pub(crate) fn window_retention_ms(length_ms: i64) -> i64 {
-    length_ms.saturating_add(CONTACT_LIVES_MS + CLOCK_STEP_MS_MAX)
+    length_ms.saturating_add(CONTACT_TTL_MS + CLOCK_STEP_MS_MAX)
 }

@@ -67,7 +67,7 @@ use learning::PriorTable;
 pub use playbook::arms::Arm;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::Holds;
-use playbook::base::limits::{CONTACT_LIVES_MS, DECISION_STANDS_MS, ITEMS_MAX};
+use playbook::base::limits::{CONTACT_TTL_MS, DECISION_TTL_MS, ITEMS_MAX};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -146,14 +146,14 @@ impl QuietHold {
         let hold = QuietHold {
             on_hit: OnQuiet::Defer,
             until: decision.at.plus_ms(after_ms),
-            expire_ms: CONTACT_LIVES_MS,
+            expire_ms: CONTACT_TTL_MS,
         };
         decision.items.is_empty().then_some(hold)
     }
 
     /// Defers a contact to a better hour, from which it has the normal lifetime.
     fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
-        QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_LIVES_MS }
+        QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_TTL_MS }
     }
 }
 
@@ -280,9 +280,9 @@ pub fn decide_with(
         .sets_top_recommendation
         .then(|| new_top_recommendation(&key, &decision, recommended_until))
         .flatten();
-    let may_defer = decision.items.is_empty() && request.delivery.leaves() && !is_silent;
+    let may_defer = decision.items.is_empty() && request.delivery.uses_outbox() && !is_silent;
     // A campaign run counts a customer who is excluded for another reason as withheld, so it must neither defer nor charge that request.
-    let is_excluded_from_run = request.run.as_ref().is_some_and(|params| params.parts_paid == 0)
+    let is_excluded_from_run = request.run.as_ref().is_some_and(|params| params.parts_charged == 0)
         && decision.withheld.iter().all(|withheld| &*withheld.code != "quiet_hours");
     let quiet_hours =
         || cx.quiet_hold().filter(|hold| !is_excluded_from_run || hold.on_hit != OnQuiet::Defer);
@@ -320,7 +320,7 @@ fn explore_or_choose(
 /// decision for later display is shown whole, so all its items count.
 fn decision_expiry(cx: &DecisionContext<'_>, choice: &Choice, items: &[Item]) -> Timestamp {
     let inputs = &cx.inputs;
-    let count = if inputs.request.delivery == Delivery::Later { ITEMS_MAX } else { 1 };
+    let count = if inputs.request.delivery == Delivery::Prefetch { ITEMS_MAX } else { 1 };
     let listed = choice.list.iter().take(count).map(|listed| &inputs.playbook.offers[listed.scored.ix]);
     let is_inbound = inputs.request.direction == Direction::Inbound;
     let response_deadline = |offer: &Offer| {
@@ -329,7 +329,7 @@ fn decision_expiry(cx: &DecisionContext<'_>, choice: &Choice, items: &[Item]) ->
     };
     let offers_end = listed.flat_map(|offer| [ends_at(cx, offer), response_deadline(offer)]).flatten();
     let plans_end = items.iter().take(count).filter_map(|item| Some(item.plan.as_ref()?.accept_until));
-    offers_end.chain(plans_end).fold(inputs.now.plus_ms(DECISION_STANDS_MS), Timestamp::min)
+    offers_end.chain(plans_end).fold(inputs.now.plus_ms(DECISION_TTL_MS), Timestamp::min)
 }
 
 /// The end of an outbound offer's response window, if the playbook sets one.
@@ -418,7 +418,7 @@ fn explore_beyond_best(
         list,
         arm: Arm::Test,
         lineage: None,
-        sets_top_recommendation: cx.inputs.request.about.is_none(),
+        sets_top_recommendation: cx.inputs.request.offer_filter.is_none(),
     })
 }
 
@@ -449,7 +449,7 @@ fn choose(
     }
     // A top recommendation that this channel may not show stays current in the others. A request restricted to some offers does not set a
     // new one either.
-    let sets_top_recommendation = leading.current.is_none() && cx.inputs.request.about.is_none();
+    let sets_top_recommendation = leading.current.is_none() && cx.inputs.request.offer_filter.is_none();
     if let Some(lead) = lead {
         // A pin or a marketer's own list always leads.
         let list = std::iter::once(&lead).chain(best).take(limit).map(listed).collect();

@@ -64,7 +64,7 @@ impl Active {
 
     /// The hold that stops an experiment.
     pub fn experiment_stop(&self, id: &str) -> Option<&Hold> {
-        let hold = self.holds.iter().find(|hold| hold.of_experiment && *hold.subject == *id);
+        let hold = self.holds.iter().find(|hold| hold.stops_experiment && *hold.subject == *id);
         hold.filter(|hold| !self.phases.is_outdated_stop(hold))
     }
 

@@ -3,7 +3,7 @@
 //! A categorical tag yields a feature per common value, a numeric tag one per quantile. The derivation is automatic and
 //! deterministic. [`crate::regression`] selects the features that are relevant to an outcome.
 
-use playbook::affinity::number;
+use playbook::affinity::tag_as_f64;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
@@ -55,7 +55,7 @@ impl TagTest {
         match self {
             TagTest::Known => true,
             TagTest::Is(wanted) => value == wanted,
-            TagTest::AtLeast(least) => number(value).is_some_and(|number| number >= *least),
+            TagTest::AtLeast(least) => tag_as_f64(value).is_some_and(|number| number >= *least),
         }
     }
 }
@@ -143,7 +143,7 @@ pub fn derive_features(customers: &[Known<'_>], features_max: usize) -> Vec<Bina
     for (tag, values) in values {
         let mut add = |count, test| found.push((count, BinaryFeature::Tag(tag, test)));
         add(values.len(), TagTest::Known);
-        let numbers: Vec<f64> = values.iter().filter_map(|value| number(value)).collect();
+        let numbers: Vec<f64> = values.iter().filter_map(|value| tag_as_f64(value)).collect();
         if numbers.is_empty() {
             common_values(&values).into_iter().for_each(|(count, value)| add(count, TagTest::Is(value)));
         } else {

@@ -1,7 +1,7 @@
 //! The weights of a model with hundreds of tags, laid out so that an offer costs one lookup for each tag that matters to it.
 
 use crate::binary_features::{BinaryFeature, TagTest};
-use playbook::affinity::number;
+use playbook::affinity::tag_as_f64;
 use playbook::{TagNumber, TagValue};
 
 /// A tag's features are `Known`, then ascending thresholds or distinct values. Its bin is 0 without a value, else the number of the
@@ -53,7 +53,7 @@ impl SparseWeights {
     pub fn bins<'a>(&self, mut value_of: impl FnMut(TagNumber) -> Option<&'a TagValue>) -> Vec<u8> {
         let bins = self.tags.iter().map(|(tag, thresholds, values)| {
             let value = value_of(*tag)?;
-            Some(match number(value) {
+            Some(match tag_as_f64(value) {
                 Some(number) => thresholds.iter().filter(|threshold| number >= **threshold).count(),
                 None => values.iter().position(|one| one == value).map_or(0, |ix| ix + 1),
             })

@@ -1,7 +1,7 @@
 //! Address look-up and normalisation, and blocklist declarations. Blocklist entries are in the store.
 
 use crate::address_forms::comparison_key;
-use crate::alias_kinds::{AliasKind, email_spelling, phone_spelling, without_scheme};
+use crate::alias_kinds::{AliasKind, normalize_email, normalize_phone, without_scheme};
 use crate::base::value::Name;
 use crate::lawful::needs_consent;
 use crate::{Playbook, TagNumber};
@@ -9,13 +9,13 @@ use phonelib::{ParseError, PhoneNumber, PhoneNumberType};
 
 /// The built-in blocklist: hard bounces, complaints, and STOP replies.
 pub const SUPPRESSION: &str = "suppression";
-/// Bytes of an address at most: the longest e-mail address.
+/// The length of the longest valid e-mail address.
 pub const ADDRESS_BYTES_MAX: usize = 254;
 /// Digits of a phone number with its calling code.
 const PHONE_DIGITS: std::ops::RangeInclusive<usize> = 6..=15;
-/// A bare number of more digits begins with its calling code.
+/// A longer number without a prefix is assumed to start with its calling code.
 const NATIONAL_DIGITS_MAX: usize = 10;
-/// Fewer digits without a trunk prefix are a customer number, or lack their area code.
+/// A shorter number without a trunk prefix is assumed to be a customer number, or to lack its area code.
 const BARE_DIGITS_MIN: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,15 +26,15 @@ pub enum AddressKind {
 
 impl AddressKind {
     /// All kinds, as playbooks name them.
-    pub const WORDS: [(&str, AddressKind); 2] =
+    pub const NAMES: [(&str, AddressKind); 2] =
         [("phone", AddressKind::Phone), ("email", AddressKind::Email)];
 
-    /// The form in which addresses of this kind are compared: E.164, or lower case. `country` is that of national numbers.
-    /// `None`: the text is no such address.
-    pub fn normalize(self, written: &str, country: Option<&str>) -> Option<String> {
+    /// Normalises an address for comparison: E.164 for phone numbers, lower case for e-mail. `country` applies to national numbers. Returns
+    /// `None` if the input is not an address of this kind.
+    pub fn normalize(self, input: &str, country: Option<&str>) -> Option<String> {
         match self {
-            AddressKind::Email => email_spelling(written.trim()),
-            AddressKind::Phone => e164(written.trim(), country),
+            AddressKind::Email => normalize_email(input.trim()),
+            AddressKind::Phone => to_e164(input.trim(), country),
         }
     }
 }
@@ -44,7 +44,7 @@ pub fn national_digits<'a>(number: &'a str, country: &str) -> Option<&'a str> {
     number.strip_prefix(&format!("+{}", phonelib::country_by_code(country)?.prefix))
 }
 
-/// A channel's `to`.
+/// Where a channel finds a customer's address; configured by the channel's `to` key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressSource {
     /// The value of this tag.
@@ -60,22 +60,22 @@ pub struct Blocklist {
     pub kind: AddressKind,
     /// The country of numbers without a calling code.
     pub country: Option<Name>,
-    /// The channels that it applies to. Each has a `to`.
+    /// The channels that the list applies to. Each has a `to`.
     pub channels: Vec<Name>,
-    /// The purposes that it applies to; empty: all that need consent.
+    /// The purposes that the list applies to. If empty, all that need consent.
     pub purposes: Vec<Name>,
-    /// How long after its last import it may be relied on.
+    /// How long after its last import the list becomes stale.
     pub age_max_ms: Option<i64>,
 }
 
 impl Blocklist {
-    /// Whether it applies to messages of this purpose on this channel.
+    /// Whether the list applies to messages with this purpose on this channel.
     pub fn covers(&self, channel: &Name, purpose: &str) -> bool {
-        let is_of_purpose = match self.purposes.is_empty() {
+        let covers_purpose = match self.purposes.is_empty() {
             true => needs_consent(purpose),
-            false => self.purposes.iter().any(|one| **one == *purpose),
+            false => self.purposes.iter().any(|covered| **covered == *purpose),
         };
-        is_of_purpose && self.channels.contains(channel)
+        covers_purpose && self.channels.contains(channel)
     }
 }
 
@@ -87,29 +87,28 @@ impl Playbook {
 
     /// The country of customers' numbers without a calling code: that of `aliases`, or else of the first blocklist with one.
     pub fn phone_country(&self) -> Option<&str> {
-        let of_aliases = self.aliases.iter().find_map(|kind| match kind {
+        let alias_country = self.aliases.iter().find_map(|kind| match kind {
             AliasKind::Phone { country } => Some(&**country),
             AliasKind::Email => None,
         });
-        of_aliases.or_else(|| self.blocklists.iter().find_map(|list| list.country.as_deref()))
+        alias_country.or_else(|| self.blocklists.iter().find_map(|list| list.country.as_deref()))
     }
 
-    /// The form in which an address is compared, and its kind. Other addresses, such as push tokens, stay as they are.
-    pub fn normalize_address(&self, written: &str) -> (String, Option<AddressKind>) {
-        let as_kind = |(_, kind): (&str, AddressKind)| {
-            Some((kind.normalize(written, self.phone_country())?, Some(kind)))
-        };
-        AddressKind::WORDS.into_iter().find_map(as_kind).unwrap_or_else(|| (written.trim().to_owned(), None))
+    /// Returns an address's normal form and kind. Other addresses, such as push tokens, are only trimmed.
+    pub fn normalize_address(&self, input: &str) -> (String, Option<AddressKind>) {
+        let as_kind =
+            |(_, kind): (&str, AddressKind)| Some((kind.normalize(input, self.phone_country())?, Some(kind)));
+        AddressKind::NAMES.into_iter().find_map(as_kind).unwrap_or_else(|| (input.trim().to_owned(), None))
     }
 }
 
 /// Normalizes an entry of a list of phone numbers. Stricter than [`AddressKind::normalize`], because a misread entry blocks nobody:
 /// the number must fit a numbering plan, and bare digits must have only one reading.
-pub fn listed_phone_number(written: &str, country: Option<&str>) -> Option<String> {
-    let number = e164(written.trim(), country)?;
+pub fn normalize_blocklist_phone(input: &str, country: Option<&str>) -> Option<String> {
+    let number = to_e164(input.trim(), country)?;
     let parsed = PhoneNumber::try_parse(&comparison_key(&number));
-    let digits: String = written.chars().filter(char::is_ascii_digit).collect();
-    if written.contains('+') || without_scheme(written.trim(), &["msisdn:"]).is_some() {
+    let digits: String = input.chars().filter(char::is_ascii_digit).collect();
+    if input.contains('+') || without_scheme(input.trim(), &["msisdn:"]).is_some() {
         // An area code may be newer than the numbering plans of this build.
         let is_possible =
             matches!(parsed, Ok(_) | Err(ParseError::InvalidAreaCode | ParseError::InvalidExchange));
@@ -121,11 +120,11 @@ pub fn listed_phone_number(written: &str, country: Option<&str>) -> Option<Strin
     let has_digits = |count: usize| length >= count.min(length_max);
     let is_plausible = match country {
         _ if digits.starts_with('0') => has_digits(BARE_DIGITS_MIN - 1),
-        Some(country) if phone_spelling(written, country).is_some() => has_digits(BARE_DIGITS_MIN),
+        Some(country) if normalize_phone(input, country).is_some() => has_digits(BARE_DIGITS_MIN),
         // Read as beginning with a calling code.
         Some(country) if number[1..] == digits => {
             digits.len() > NATIONAL_DIGITS_MAX
-                && national_mobile(&digits, country).is_none_or(|it| it == number)
+                && national_mobile(&digits, country).is_none_or(|mobile| mobile == number)
         }
         // Read as a national number without its trunk prefix.
         Some(_) if !parsed.is_mobile() => {
@@ -136,8 +135,8 @@ pub fn listed_phone_number(written: &str, country: Option<&str>) -> Option<Strin
     is_plausible.then_some(number)
 }
 
-/// The national mobile number that an invalid normalized number stands for. Spreadsheets drop the zero of `0151 12345678`, and
-/// normalization takes so many digits for an international number.
+/// Recovers a national mobile number from an invalid normalized one. Spreadsheets drop the zero of `0151 12345678`, and normalization then
+/// mistakes it for an international number.
 pub fn mobile_without_trunk_prefix(number: &str, country: &str) -> Option<String> {
     let digits = number.strip_prefix('+').filter(|digits| digits.len() > NATIONAL_DIGITS_MAX)?;
     if phonelib::is_valid_phone_number(number) { None } else { national_mobile(digits, country) }
@@ -148,12 +147,12 @@ fn national_mobile(digits: &str, country: &str) -> Option<String> {
     Some(number.e164().to_owned())
 }
 
-/// Unlike an id, an address is known to be a phone number, so one that no numbering plan has is read too.
-pub(crate) fn e164(written: &str, country: Option<&str>) -> Option<String> {
-    if let Some(valid) = country.and_then(|country| phone_spelling(written, country)) {
+/// Converts to E.164. Unlike an id, an address is known to be a phone number, so it need not match a numbering plan.
+pub(crate) fn to_e164(input: &str, country: Option<&str>) -> Option<String> {
+    if let Some(valid) = country.and_then(|country| normalize_phone(input, country)) {
         return Some(valid);
     }
-    let bare = without_scheme(written, &["msisdn:", "tel:"]).unwrap_or(written).replace("(0)", "");
+    let bare = without_scheme(input, &["msisdn:", "tel:"]).unwrap_or(input).replace("(0)", "");
     let bare: String = bare.chars().filter(|c| !c.is_whitespace() && !"()-./".contains(*c)).collect();
     let international = bare.strip_prefix('+').or_else(|| bare.strip_prefix("00"));
     if !international.unwrap_or(&bare).bytes().all(|byte| byte.is_ascii_digit()) {
@@ -201,19 +200,19 @@ mod tests {
             ("US", "4930142", ""),
             ("US", "+1555014", ""),
         ];
-        let read = |country, written| listed_phone_number(written, Some(country)).unwrap_or_default();
-        let wrong: Vec<_> = cases.iter().filter(|case| read(case.0, case.1) != case.2).collect();
+        let normalize = |country, input| normalize_blocklist_phone(input, Some(country)).unwrap_or_default();
+        let wrong: Vec<_> = cases.iter().filter(|case| normalize(case.0, case.1) != case.2).collect();
         assert!(wrong.is_empty(), "{wrong:?}");
     }
 
     #[test]
     fn phone_numbers_are_compared_in_e164() {
         let check = |country: Option<&str>, spellings: &[&str], expected: Option<&str>| {
-            for written in spellings {
+            for input in spellings {
                 assert_eq!(
-                    AddressKind::Phone.normalize(written, country).as_deref(),
+                    AddressKind::Phone.normalize(input, country).as_deref(),
                     expected,
-                    "{written} in {country:?}"
+                    "{input} in {country:?}"
                 );
             }
         };

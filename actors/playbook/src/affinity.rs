@@ -4,7 +4,7 @@
 
 use crate::{TagNumber, TagValue};
 
-/// Probabilities are held within this and one minus this.
+/// Probabilities are clamped to `[PROBABILITY_MIN, 1 - PROBABILITY_MIN]`.
 pub const PROBABILITY_MIN: f64 = 1e-6;
 
 /// One term of the log-odds in the lowest model tier.
@@ -15,9 +15,9 @@ pub enum Affinity {
         tag: TagNumber,
         /// Log-odds per unit.
         weight: f64,
-        /// Where the term is zero.
+        /// The value subtracted from the tag before scaling.
         center: f64,
-        /// One unit, never 0.
+        /// The size of one unit. Never 0.
         scale: f64,
         /// logit of the mean affinity, 0 for a mean of one half.
         mean_logit: f64,
@@ -27,7 +27,7 @@ pub enum Affinity {
         tag: TagNumber,
         /// Log-odds per unit.
         weight: f64,
-        /// Where the term is zero.
+        /// The log-odds at which the term is zero.
         mean_logit: f64,
     },
     /// `weight` when the tag equals the value, else 0.
@@ -40,14 +40,14 @@ pub enum Affinity {
     },
 }
 
-/// The strength of a curve for a value: `clamp((x - center) / scale, -4, 4) - mean_logit`; `None`: the value is no number.
+/// Computes `clamp((x - center) / scale, -4, 4) - mean_logit`; `None` if the value is not numeric.
 #[inline]
-pub fn strength(value: &TagValue, center: f64, scale: f64, mean_logit: f64) -> Option<f64> {
-    Some(((number(value)? - center) / scale).clamp(-4.0, 4.0) - mean_logit)
+pub fn feature_strength(value: &TagValue, center: f64, scale: f64, mean_logit: f64) -> Option<f64> {
+    Some(((tag_as_f64(value)? - center) / scale).clamp(-4.0, 4.0) - mean_logit)
 }
 
-/// A value as a number, if it is one. Whole numbers beyond 2^53 are rounded.
-pub fn number(value: &TagValue) -> Option<f64> {
+/// Converts a numeric value to `f64`. Integers beyond 2^53 are rounded.
+pub fn tag_as_f64(value: &TagValue) -> Option<f64> {
     match value {
         TagValue::Int(int) => Some(*int as f64),
         TagValue::Number(number) => Some(*number),

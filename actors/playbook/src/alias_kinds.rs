@@ -5,31 +5,31 @@
 
 use super::Playbook;
 use crate::address_forms::{PREFIX_COUNTRIES, comparison_key, equivalent_forms, without_dialling_prefix};
-use crate::addresses::e164;
+use crate::addresses::to_e164;
 use crate::base::value::Name;
 use phonelib::{PhoneFormat, PhoneNumber};
 
 /// Maximum digits of a national number in a country without a trunk prefix. Longer numbers start with the calling code.
 const DIALLED_DIGITS_MAX: usize = 11;
 
-/// A kind of ids that have several spellings.
+/// A kind of id that can be written in several ways.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AliasKind {
     Email,
-    /// Phone numbers. Those without a calling code are of this country (ISO 3166, two letters).
+    /// Phone numbers.
     Phone {
-        /// `DE`
+        /// The country of numbers without a calling code, as an ISO 3166 two-letter code such as `DE`.
         country: Name,
     },
 }
 
 impl AliasKind {
     /// The normal form of an id; `None` if it is not of this kind.
-    pub fn spelling(&self, id: &str) -> Option<String> {
+    pub fn normalize(&self, id: &str) -> Option<String> {
         match self {
-            AliasKind::Email => email_spelling(id),
+            AliasKind::Email => normalize_email(id),
             AliasKind::Phone { country } => {
-                phone_spelling(id, country).or_else(|| prefixed_spelling(id, country))
+                normalize_phone(id, country).or_else(|| normalize_prefixed_phone(id, country))
             }
         }
     }
@@ -37,32 +37,32 @@ impl AliasKind {
 
 impl Playbook {
     /// The normal form of an id, if it is of a declared kind.
-    pub fn spelling(&self, id: &str) -> Option<String> {
-        self.aliases.iter().find_map(|kind| kind.spelling(id))
+    pub fn normalize_id(&self, id: &str) -> Option<String> {
+        self.aliases.iter().find_map(|kind| kind.normalize(id))
     }
 
-    /// The ids under which a customer may be stored if nobody is under `id` itself. The first is the normal form, under which a new
-    /// one is stored. Empty if `id` is the only possibility.
+    /// The ids to try if no customer is stored under `id` itself. The first is the normal form, which new customers are stored under. Empty
+    /// if `id` is the only possibility.
     pub fn possible_ids(&self, id: &str) -> Vec<String> {
-        let Some(spelling) = self.spelling(id) else { return Vec::new() };
-        let mut forms = equivalent_forms(&spelling);
-        forms.sort_by_key(|form| *form != spelling);
+        let Some(normalized) = self.normalize_id(id) else { return Vec::new() };
+        let mut forms = equivalent_forms(&normalized);
+        forms.sort_by_key(|form| *form != normalized);
         if forms == [id] { Vec::new() } else { forms }
     }
 
-    /// What all ids share that are the same phone number or e-mail address.
+    /// A key shared by all ids that denote the same phone number or e-mail address.
     pub fn id_key(&self, id: &str) -> Option<String> {
-        self.spelling(id).map(|spelling| comparison_key(&spelling))
+        self.normalize_id(id).map(|normalized| comparison_key(&normalized))
     }
 }
 
-/// Whether phone numbers of a country can be read.
+/// Whether this country code is supported for parsing phone numbers.
 pub fn is_country(code: &str) -> bool {
     phonelib::country_by_code(code).is_some_and(|country| country.code == code)
 }
 
-/// Small letters throughout: no provider gives `Ann@` and `ann@` to two people.
-pub(crate) fn email_spelling(id: &str) -> Option<String> {
+/// Lower-cases the entire address: no provider assigns `Ann@` and `ann@` to different people.
+pub(crate) fn normalize_email(id: &str) -> Option<String> {
     let address = without_scheme(id, &["mailto:", "email:"]).unwrap_or(id).trim();
     let (mailbox, domain) = address.split_once('@')?;
     let is_address = !mailbox.is_empty()
@@ -72,37 +72,37 @@ pub(crate) fn email_spelling(id: &str) -> Option<String> {
     is_address.then(|| address.to_lowercase())
 }
 
-/// As `+`, calling code and number.
-pub(crate) fn phone_spelling(id: &str, country: &str) -> Option<String> {
+/// Converts a valid phone number to E.164.
+pub(crate) fn normalize_phone(id: &str, country: &str) -> Option<String> {
     let international = without_scheme(id, &["msisdn:"]);
-    let written = international.or_else(|| without_scheme(id, &["tel:"])).unwrap_or(id).trim();
+    let input = international.or_else(|| without_scheme(id, &["tel:"])).unwrap_or(id).trim();
     let punctuation = |c: char| c.is_whitespace() || "()-./".contains(c);
-    let digits: String = written.chars().filter(|c| !punctuation(*c)).collect();
-    let says_calling_code = digits.starts_with('+');
+    let digits: String = input.chars().filter(|c| !punctuation(*c)).collect();
+    let has_calling_code = digits.starts_with('+');
     if !digits.trim_start_matches('+').bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    let number = if says_calling_code || digits.starts_with('0') {
-        PhoneNumber::parse_with_country(written, country)
+    let number = if has_calling_code || digits.starts_with('0') {
+        PhoneNumber::parse_with_country(input, country)
     } else if international.is_some() {
         PhoneNumber::parse(&format!("+{digits}"))
     } else {
-        as_dialled(&digits, country).or_else(|| after_calling_code(&digits, country))
+        parse_national(&digits, country).or_else(|| parse_with_calling_code(&digits, country))
     };
     Some(number?.e164().to_owned())
 }
 
 /// A number of this country that is written with a national mobile prefix.
-fn prefixed_spelling(id: &str, country: &str) -> Option<String> {
+fn normalize_prefixed_phone(id: &str, country: &str) -> Option<String> {
     if !PREFIX_COUNTRIES.contains(&country) {
         return None;
     }
-    let number = without_dialling_prefix(&e164(id.trim(), Some(country))?)?;
+    let number = without_dialling_prefix(&to_e164(id.trim(), Some(country))?)?;
     (PhoneNumber::parse(&number)?.country().code == country).then_some(number)
 }
 
 /// Parses a national number. Where the country has a trunk prefix, digits without it are more likely an external customer number.
-fn as_dialled(digits: &str, country: &str) -> Option<PhoneNumber> {
+fn parse_national(digits: &str, country: &str) -> Option<PhoneNumber> {
     let number = PhoneNumber::parse_with_country(digits, country)?;
     let dialled = number.format(PhoneFormat::National);
     let is_dialled = dialled.chars().filter(char::is_ascii_digit).eq(digits.chars());
@@ -110,7 +110,7 @@ fn as_dialled(digits: &str, country: &str) -> Option<PhoneNumber> {
 }
 
 /// A number that begins with the country's calling code, without `+`.
-fn after_calling_code(digits: &str, country: &str) -> Option<PhoneNumber> {
+fn parse_with_calling_code(digits: &str, country: &str) -> Option<PhoneNumber> {
     let calling_code = phonelib::country_by_code(country)?.prefix.to_string();
     PhoneNumber::parse(&format!("+{digits}")).filter(|_| digits.starts_with(&calling_code))
 }
@@ -126,9 +126,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_email_address_has_one_spelling() {
+    fn email_addresses_have_one_normal_form() {
         let check = |id: &str, expected: Option<&str>| {
-            assert_eq!(AliasKind::Email.spelling(id).as_deref(), expected, "{id}");
+            assert_eq!(AliasKind::Email.normalize(id).as_deref(), expected, "{id}");
         };
         for id in [
             "ann@example.com",
@@ -156,11 +156,11 @@ mod tests {
     }
 
     #[test]
-    fn a_phone_number_has_one_spelling() {
+    fn phone_numbers_have_one_normal_form() {
         let check = |country: &str, ids: &[&str], expected: Option<&str>| {
             let kind = AliasKind::Phone { country: country.into() };
             for id in ids {
-                assert_eq!(kind.spelling(id).as_deref(), expected, "{id} in {country}");
+                assert_eq!(kind.normalize(id).as_deref(), expected, "{id} in {country}");
             }
         };
         let german = [
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_be_another_systems_number_is_no_phone_number() {
+    fn possible_customer_numbers_are_not_phone_numbers() {
         let kind = AliasKind::Phone { country: "DE".into() };
         for id in [
             "1701234567",
@@ -209,7 +209,7 @@ mod tests {
             "١٢٣",
             "99999999999999999999999999",
         ] {
-            assert_eq!(kind.spelling(id), None, "{id}");
+            assert_eq!(kind.normalize(id), None, "{id}");
         }
     }
 }

@@ -17,9 +17,9 @@ mod seed {
     pub const PICK: u64 = 3;
     pub const TIE: u64 = 4;
     pub const RAMP: u64 = 5;
-    pub const FOR_ANY: u64 = 6;
-    pub const ANY: u64 = 7;
-    pub const CONTRARY: u64 = 8;
+    pub const UNIFORM_EXPLORATION: u64 = 6;
+    pub const OFFER_INDEX: u64 = 7;
+    pub const INVERSION: u64 = 8;
     pub const PERIOD: u64 = 9;
     pub const RUN_CONTROL: u64 = 10;
 }
@@ -37,13 +37,13 @@ fn salted_hash(salt: &str, customer: &str, seed: u64) -> u64 {
 
 /// The first global holdout that contains the customer.
 #[inline]
-pub fn held_out<'a>(holdouts: &'a [Holdout], customer: &str) -> Option<&'a Holdout> {
-    holdouts.iter().find(|holdout| holdout.matches.is_none() && is_in(holdout, customer))
+pub fn find_global_holdout<'a>(holdouts: &'a [Holdout], customer: &str) -> Option<&'a Holdout> {
+    holdouts.iter().find(|holdout| holdout.matches.is_none() && is_in_holdout(holdout, customer))
 }
 
 /// Whether the customer is in the holdout.
 #[inline]
-pub fn is_in(holdout: &Holdout, customer: &str) -> bool {
+pub fn is_in_holdout(holdout: &Holdout, customer: &str) -> bool {
     bucket(&holdout.salt, customer) < u64::from(holdout.buckets)
 }
 
@@ -62,17 +62,17 @@ pub struct AssignedArm<'a> {
 
 /// The first open experiment that enrols the customer. Enrolment and arm use independent hashes, so raising the ramp moves nobody
 /// to another arm.
-pub fn dealt<'a>(
+pub fn assign_arm<'a>(
     experiments: &'a [Experiment],
     customer: &str,
     is_open: impl Fn(&Experiment) -> bool,
 ) -> Option<AssignedArm<'a>> {
-    let takes_part = |experiment: &&Experiment| {
+    let is_enrolled = |experiment: &&Experiment| {
         experiment.enabled
             && salted_hash(&experiment.salt, customer, seed::RAMP) < experiment.ramp_buckets
             && is_open(experiment)
     };
-    let experiment = experiments.iter().find(takes_part)?;
+    let experiment = experiments.iter().find(is_enrolled)?;
     let bucket = bucket(&experiment.salt, customer);
     let arm = experiment.arms.iter().find(|arm| bucket < arm.upto_bucket)?;
     Some(AssignedArm { experiment, arm })
@@ -82,70 +82,70 @@ pub fn dealt<'a>(
 #[inline]
 pub fn explore_share(explore: Explore, learning_since: Timestamp, now: Timestamp) -> f64 {
     let elapsed = now.since_ms(learning_since).max(0) as f64;
-    let done = if explore.ramp_ms > 0 { (elapsed / explore.ramp_ms as f64).min(1.0) } else { 1.0 };
-    explore.start + (explore.steady - explore.start) * done
+    let progress = if explore.ramp_ms > 0 { (elapsed / explore.ramp_ms as f64).min(1.0) } else { 1.0 };
+    explore.start + (explore.steady - explore.start) * progress
 }
 
-/// The zero-based rank of the candidate to put first, sampled uniformly from `pool` by the decision id; `None` if the decision
-/// does not explore.
+/// The zero-based rank of the candidate to put first, sampled uniformly below `pool_size` by the decision id; `None` if the decision does
+/// not explore.
 #[inline]
-pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
-    if pool == 0 || !explores(decision_id, share) {
+pub fn sample_explored_rank(decision_id: &str, share: f64, pool_size: usize) -> Option<usize> {
+    if pool_size == 0 || !explores(decision_id, share) {
         return None;
     }
-    Some(((rank_sample(decision_id) * pool as f64) as usize).min(pool - 1))
+    Some(((rank_sample(decision_id) * pool_size as f64) as usize).min(pool_size - 1))
 }
 
 #[inline]
 pub fn explores(decision_id: &str, share: f64) -> bool {
-    unit(decision_id, seed::EXPLORE) < share
+    hash_to_unit(decision_id, seed::EXPLORE) < share
 }
 
-/// Whether a decision is among the share that does the opposite of what a model says.
+/// Whether a decision is in the sampled share that inverts a model's choice.
 #[inline]
-pub fn is_contrary(decision_id: &str, share: f64) -> bool {
-    unit(decision_id, seed::CONTRARY) < share
+pub fn is_inverted(decision_id: &str, share: f64) -> bool {
+    hash_to_unit(decision_id, seed::INVERSION) < share
 }
 
 /// The number of the customer's period of this length. Periods begin at a different time for each customer.
 pub fn period(customer: &str, length_ms: i64, at: Timestamp) -> i64 {
-    (at.ms() + (unit(customer, seed::PERIOD) * length_ms as f64) as i64).div_euclid(length_ms)
+    (at.ms() + (hash_to_unit(customer, seed::PERIOD) * length_ms as f64) as i64).div_euclid(length_ms)
 }
 
 /// A sample in [0, 1) that selects which top candidate to explore.
 #[inline]
 pub fn rank_sample(decision_id: &str) -> f64 {
-    unit(decision_id, seed::PICK)
+    hash_to_unit(decision_id, seed::PICK)
 }
 
 /// A sample in [0, 1) that decides whether to explore among all eligible offers.
 #[inline]
 pub fn uniform_exploration_sample(decision_id: &str) -> f64 {
-    unit(decision_id, seed::FOR_ANY)
+    hash_to_unit(decision_id, seed::UNIFORM_EXPLORATION)
 }
 
 /// A uniformly sampled index below `offers`, which must be at least 1.
 #[inline]
 pub fn sample_offer_index(decision_id: &str, offers: usize) -> usize {
-    ((unit(decision_id, seed::ANY) * offers as f64) as usize).min(offers.saturating_sub(1))
+    ((hash_to_unit(decision_id, seed::OFFER_INDEX) * offers as f64) as usize).min(offers.saturating_sub(1))
 }
 
-/// The probability with which the candidate at place `best` of the best list (counted from 0) is shown at place `shown`,
-/// over all decision ids: with probability `share` a candidate drawn evenly from `pool` moves to the front.
-pub fn shown_probability(best: usize, shown: usize, share: f64, pool: usize) -> f64 {
-    if pool == 0 {
+/// The probability, over all decision ids, that the candidate at zero-based position `ranked_at` is shown at `shown_at`. With probability
+/// `share`, a uniformly sampled candidate moves to the front.
+pub fn shown_probability(ranked_at: usize, shown_at: usize, share: f64, pool_size: usize) -> f64 {
+    if pool_size == 0 {
         return 1.0;
     }
-    let draws = if shown == 0 {
+    let matching_samples = if shown_at == 0 {
         1.0
-    } else if best == shown {
-        best as f64
+    } else if ranked_at == shown_at {
+        ranked_at as f64
     } else {
-        // One further back because a later one moved to the front.
-        (pool.saturating_sub(best + 1)) as f64
+        // The candidate moved down one position because a lower-ranked one moved to the front.
+        (pool_size.saturating_sub(ranked_at + 1)) as f64
     };
-    let explored = share * draws / pool as f64;
-    if best == shown { (1.0 - share) + explored } else { explored }
+    let explored = share * matching_samples / pool_size as f64;
+    if ranked_at == shown_at { (1.0 - share) + explored } else { explored }
 }
 
 /// Breaks ties of priority: the order is total and equal on every node.
@@ -156,17 +156,17 @@ pub fn tie_break(offer: &str, customer: &str) -> u64 {
 
 /// Hashes a text to [0, 1).
 #[inline]
-fn unit(text: &str, seed: u64) -> f64 {
+fn hash_to_unit(text: &str, seed: u64) -> f64 {
     (xxh3_64_with_seed(text.as_bytes(), seed) >> 11) as f64 / (1u64 << 53) as f64
 }
 
 crate::word_enum! {
-    /// Which group a customer was in.
+    /// The customer's measurement group for a decision.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Arm {
-        /// The best list.
+        /// Offers were ranked by priority.
         Optimised = "optimised",
-        /// An exploring list.
+        /// The decision explored.
         Test = "test",
         /// Held out of marketing.
         Control = "control",
@@ -179,7 +179,7 @@ mod tests {
     use crate::base::timestamp::DAY_MS;
     use crate::base::value::Name;
 
-    const PROMISED: [&str; 6] = ["arm 0", "arm 1", "arm 1", "arm 1", "arm 0", "arm 2"];
+    const GOLDEN_ARMS: [&str; 6] = ["arm 0", "arm 1", "arm 1", "arm 1", "arm 0", "arm 2"];
 
     #[test]
     fn buckets_are_even_and_never_flip() {
@@ -197,42 +197,45 @@ mod tests {
     }
 
     #[test]
-    fn about_the_stated_share_explores_and_evenly() {
-        let mut first = [0u32; 4];
+    fn exploration_is_uniform_and_matches_its_share() {
+        let mut counts_by_rank = [0u32; 4];
         let mut exploring = 0;
         for n in 0..40_000 {
-            if let Some(place) = explored(&format!("d-{n}"), 0.1, 4) {
-                first[place] += 1;
+            if let Some(position) = sample_explored_rank(&format!("d-{n}"), 0.1, 4) {
+                counts_by_rank[position] += 1;
                 exploring += 1;
             }
         }
         assert!((3_700..4_300).contains(&exploring), "{exploring}");
-        assert!(first.iter().all(|count| (850..1150).contains(count)), "{first:?}");
+        assert!(counts_by_rank.iter().all(|count| (850..1150).contains(count)), "{counts_by_rank:?}");
     }
 
     #[test]
     fn shown_probabilities_match_an_exhaustive_count() {
         let (share, pool) = (0.25, 5);
-        for best in 0..pool {
-            for shown in 0..pool {
-                let counted: f64 = (0..pool)
-                    .map(|drawn| {
-                        let place = if best == drawn {
+        for ranked_at in 0..pool {
+            for shown_at in 0..pool {
+                let expected: f64 = (0..pool)
+                    .map(|sampled_rank| {
+                        let position = if ranked_at == sampled_rank {
                             0
-                        } else if best < drawn {
-                            best + 1
+                        } else if ranked_at < sampled_rank {
+                            ranked_at + 1
                         } else {
-                            best
+                            ranked_at
                         };
-                        f64::from(place == shown)
+                        f64::from(position == shown_at)
                     })
                     .sum::<f64>()
                     * share
                     / pool as f64
-                    + if best == shown { 1.0 - share } else { 0.0 };
-                if counted > 0.0 {
-                    let said = shown_probability(best, shown, share, pool);
-                    assert!((said - counted).abs() < 1e-12, "{best} at {shown}: {said} for {counted}");
+                    + if ranked_at == shown_at { 1.0 - share } else { 0.0 };
+                if expected > 0.0 {
+                    let actual = shown_probability(ranked_at, shown_at, share, pool);
+                    assert!(
+                        (actual - expected).abs() < 1e-12,
+                        "{ranked_at} at {shown_at}: {actual} for {expected}"
+                    );
                 }
             }
         }
@@ -259,7 +262,8 @@ mod tests {
     }
 
     fn arm_of(experiments: &[Experiment], n: usize) -> Option<Name> {
-        dealt(experiments, &format!("customer {n}"), |_| true).map(|dealt| Name::clone(&dealt.arm.id))
+        assign_arm(experiments, &format!("customer {n}"), |_| true)
+            .map(|assigned| Name::clone(&assigned.arm.id))
     }
 
     /// Chi-square test with two degrees of freedom; 13.82 is the 99.9 % quantile. Moving 5 % of an arm exceeds it by far.
@@ -271,61 +275,67 @@ mod tests {
             for n in 0..100_000 {
                 let arm = arm_of(experiments, n).expect("everybody takes part");
                 assert_eq!(arm_of(experiments, n), Some(Name::clone(&arm)), "sticky");
-                let place = experiments[0].arms.iter().position(|one| one.id == arm).expect("an arm");
-                counts[place] += 1.0;
+                let position =
+                    experiments[0].arms.iter().position(|candidate| candidate.id == arm).expect("an arm");
+                counts[position] += 1.0;
             }
             let expected = shares.map(|share| share * 100_000.0);
-            counts.iter().zip(expected).map(|(seen, due)| (seen - due).powi(2) / due).sum::<f64>()
+            counts
+                .iter()
+                .zip(expected)
+                .map(|(observed, expected_count)| (observed - expected_count).powi(2) / expected_count)
+                .sum::<f64>()
         };
         assert!(chi_square(&[experiment(&shares, BUCKETS)]) < 13.82);
         assert!(chi_square(&[experiment(&[0.475, 0.325, 0.2], BUCKETS)]) > 100.0, "a lopsided deal is seen");
         // Golden values: existing assignments must not change.
         let fixed = [experiment(&shares, BUCKETS)];
         let arms: Vec<_> = (0..6).filter_map(|n| arm_of(&fixed, n)).collect();
-        assert_eq!(arms.iter().map(|arm| &**arm).collect::<Vec<_>>(), PROMISED);
+        assert_eq!(arms.iter().map(|arm| &**arm).collect::<Vec<_>>(), GOLDEN_ARMS);
     }
 
     #[test]
-    fn a_larger_ramp_lets_more_in_and_moves_nobody() {
+    fn larger_ramp_enrols_more_without_changing_arms() {
         let mut before: Vec<Option<Name>> = vec![None; 5_000];
         for percent in [0, 1, 2, 10, 50, 100] {
             let experiments = [experiment(&[0.5, 0.5], percent * BUCKETS / 100)];
-            let mut inside = 0;
+            let mut enrolled = 0;
             for (n, arm) in before.iter_mut().enumerate() {
-                let now = arm_of(&experiments, n);
-                assert!(arm.is_none() || *arm == now, "customer {n} was moved at {percent} %");
-                inside += usize::from(now.is_some());
-                *arm = now;
+                let current = arm_of(&experiments, n);
+                assert!(arm.is_none() || *arm == current, "customer {n} was moved at {percent} %");
+                enrolled += usize::from(current.is_some());
+                *arm = current;
             }
-            let due = percent as usize * 50;
-            assert!(inside.abs_diff(due) <= 120, "{inside} at {percent} %");
+            let expected_count = percent as usize * 50;
+            assert!(enrolled.abs_diff(expected_count) <= 120, "{enrolled} at {percent} %");
         }
-        let off = Experiment { enabled: false, ..experiment(&[1.0], BUCKETS) };
-        assert!((0..1_000).all(|n| arm_of(std::slice::from_ref(&off), n).is_none()), "switched off");
+        let disabled = Experiment { enabled: false, ..experiment(&[1.0], BUCKETS) };
+        assert!((0..1_000).all(|n| arm_of(std::slice::from_ref(&disabled), n).is_none()), "switched off");
     }
 
     #[test]
-    fn a_customer_takes_part_in_the_first_experiment_with_a_place_and_salts_are_apart() {
+    fn first_enrolling_experiment_wins_and_salts_are_independent() {
         let other = Experiment { id: "y".into(), salt: "y-2026".into(), ..experiment(&[1.0], BUCKETS) };
         let experiments = [experiment(&[1.0], BUCKETS / 2), other];
         let in_first = (0..10_000).filter(|n| {
-            &*dealt(&experiments, &format!("customer {n}"), |_| true).expect("dealt").experiment.id == "x"
+            &*assign_arm(&experiments, &format!("customer {n}"), |_| true).expect("assigned").experiment.id
+                == "x"
         });
         assert!((4_700..5_300).contains(&in_first.count()));
     }
 
     #[test]
-    fn the_first_places_shown_probabilities_add_up_to_one() {
+    fn first_position_probabilities_sum_to_one() {
         for share in [0.0, 0.1, 0.5, 1.0] {
             for pool in 1..=13 {
-                let sum: f64 = (0..pool).map(|best| shown_probability(best, 0, share, pool)).sum();
+                let sum: f64 = (0..pool).map(|ranked_at| shown_probability(ranked_at, 0, share, pool)).sum();
                 assert!((sum - 1.0).abs() < 1e-12, "{sum} of {pool} with {share}");
             }
         }
     }
 
     #[test]
-    fn the_share_falls_in_a_straight_line() {
+    fn exploration_share_decreases_linearly() {
         let explore = Explore { start: 0.5, steady: 0.1, ramp_ms: 60 * DAY_MS };
         for (days, expected) in [(-1, 0.5), (0, 0.5), (30, 0.3), (60, 0.1), (600, 0.1)] {
             let share = explore_share(explore, Timestamp::from_ms(0), Timestamp::from_ms(days * DAY_MS));

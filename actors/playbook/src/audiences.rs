@@ -1,7 +1,7 @@
 //! Named sets of customers, which rules read by `in_audience('ID')`.
 //!
-//! A rule's audience is expanded where it is named. A list's members carry a reserved tag, which no playbook can declare or set; its
-//! value is the number of the last load that named them. So membership is saved, logged, merged and erased as any tag is.
+//! A rule-based audience is inlined wherever it is referenced. A list's members carry a reserved tag, which no playbook can declare or set;
+//! its value is the number of the last import that included them. Membership is therefore saved, logged, merged and erased like any tag.
 
 use crate::base::value::Name;
 use crate::dictionary::{TagNumber, TagValue};
@@ -9,10 +9,10 @@ use crate::rules::expr::Expr;
 use crate::rules::parse::{RuleTree, parse};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What stands before a list's id in the id of its reserved tag.
+/// The prefix that turns a list's id into the id of its reserved tag.
 pub const TAG_PREFIX: &str = "audience:";
-/// What rules read in the reserved tag of a customer who is not on the list. Loads count from 1.
-pub static NOT_LISTED: TagValue = TagValue::Int(0);
+/// The reserved tag's value for a customer who is not on the list. Import numbers start at 1.
+pub static NOT_A_MEMBER: TagValue = TagValue::Int(0);
 
 /// The audiences of a playbook, by id.
 pub type Audiences = BTreeMap<Name, Audience>;
@@ -20,15 +20,15 @@ pub type Audiences = BTreeMap<Name, Audience>;
 /// How the console lists an audience.
 #[derive(Clone, Debug)]
 pub struct AudienceLabel {
-    /// Its name for people, if it has one besides its id.
+    /// An optional display name.
     pub title: Option<Name>,
     /// No longer listed as a choice.
     pub archived: bool,
-    /// The audiences that its rule names.
+    /// The audiences that this audience's rule references.
     pub uses: BTreeSet<Name>,
 }
 
-/// Who is in an audience.
+/// The definition of an audience's members.
 #[derive(Clone, Debug)]
 pub enum Audience {
     /// The customers for whom a rule holds.
@@ -52,22 +52,22 @@ impl Audience {
     }
 }
 
-/// The audiences that a rule names.
-pub fn named_in(rule: &str) -> BTreeSet<Name> {
-    let mut parts = Vec::from_iter(rule.contains("in_audience").then(|| parse(rule).ok()).flatten());
-    let mut named = BTreeSet::new();
-    while let Some(part) = parts.pop() {
-        match part {
+/// The audiences that a rule references.
+pub fn referenced_audiences(rule: &str) -> BTreeSet<Name> {
+    let mut stack = Vec::from_iter(rule.contains("in_audience").then(|| parse(rule).ok()).flatten());
+    let mut referenced = BTreeSet::new();
+    while let Some(node) = stack.pop() {
+        match node {
             RuleTree::Call(name, args) if name == "in_audience" => {
                 if let [RuleTree::Text(id)] = &args[..] {
-                    named.insert(Name::from(id.as_str()));
+                    referenced.insert(Name::from(id.as_str()));
                 }
             }
-            RuleTree::All(inner) | RuleTree::Any(inner) => parts.extend(inner),
-            RuleTree::Not(inner) => parts.push(*inner),
-            RuleTree::Compare(_, left, right) | RuleTree::In(left, right) => parts.extend([*left, *right]),
+            RuleTree::All(inner) | RuleTree::Any(inner) => stack.extend(inner),
+            RuleTree::Not(inner) => stack.push(*inner),
+            RuleTree::Compare(_, left, right) | RuleTree::In(left, right) => stack.extend([*left, *right]),
             _ => {}
         }
     }
-    named
+    referenced
 }

@@ -1,4 +1,4 @@
-//! Why no customer at all can get an offer. Campaigns and journeys are checked by this before they send; rules are left to decisions.
+//! Detects offers that no customer can get. Campaigns and journeys check this before they send; per-customer rules are left to decisions.
 
 use crate::channels::PREFERRED;
 use crate::offer::Offer;
@@ -8,14 +8,14 @@ use std::fmt;
 /// How and when an offer is to be presented.
 #[derive(Clone, Copy, Debug)]
 pub struct OfferUse<'a> {
-    /// The channel that sends it, or `preferred`; `None`: it is not sent.
+    /// The sending channel, or `preferred`; `None` if the offer is not sent.
     pub channel: Option<&'a Name>,
-    /// `None`: any.
+    /// `None` matches any purpose.
     pub purpose: Option<&'a Name>,
     pub at: Timestamp,
 }
 
-/// Displayed as the words that follow "offer ID".
+/// The reason why an offer is unavailable. Its `Display` text follows "offer ID".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unavailable<'a> {
     Missing,
@@ -35,12 +35,14 @@ impl<'a> OfferUse<'a> {
         let allows = |channel: &Name| offer.channels.is_empty() || offer.channels.contains(channel);
         match (self.channel, self.purpose) {
             _ if offer.valid.to().is_some_and(|end| end <= self.at) => Err(Unavailable::Ended),
-            (Some(channel), _) if !playbook.senders(channel).any(allows) => {
+            (Some(channel), _) if !playbook.sending_channels(channel).any(allows) => {
                 Err(Unavailable::Channel(channel))
             }
             (_, Some(purpose)) if *purpose != offer.purpose => Err(Unavailable::Purpose(purpose)),
             _ if offer.valid.from().is_some_and(|start| start > self.at) => Err(Unavailable::NotStarted),
-            _ if offer.use_case().is_some_and(|it| it.upto_bucket == 0) => Err(Unavailable::NotRolledOut),
+            _ if offer.use_case().is_some_and(|use_case| use_case.upto_bucket == 0) => {
+                Err(Unavailable::NotRolledOut)
+            }
             _ => Ok(()),
         }
     }
@@ -48,12 +50,12 @@ impl<'a> OfferUse<'a> {
 
 impl Playbook {
     /// The channels that can send a message for this channel, or for `preferred`.
-    pub fn senders<'a>(&'a self, channel: &'a Name) -> impl Iterator<Item = &'a Name> {
-        let named = match **channel == *PREFERRED {
+    pub fn sending_channels<'a>(&'a self, channel: &'a Name) -> impl Iterator<Item = &'a Name> {
+        let candidates = match **channel == *PREFERRED {
             true => &self.preferred_channel.order[..],
             false => std::slice::from_ref(channel),
         };
-        named.iter().filter(|channel| self.adapter(channel).is_some())
+        candidates.iter().filter(|channel| self.adapter(channel).is_some())
     }
 }
 

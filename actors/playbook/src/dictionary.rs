@@ -4,8 +4,8 @@
 //! old values.
 
 use crate::Tag;
+use crate::base::case_folding::word_key;
 use crate::base::msgpack;
-use crate::base::spelling::word_key;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};

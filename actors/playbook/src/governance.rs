@@ -4,7 +4,7 @@
 //! For tag coverage, see `engine::customer::tag_quality`.
 
 use super::TagValue;
-use crate::affinity::number;
+use crate::affinity::tag_as_f64;
 use crate::base::value::Name;
 use std::fmt;
 
@@ -26,7 +26,7 @@ pub struct ValueRange {
 impl ValueRange {
     /// Whether a value is in it. What is no number has no range.
     pub fn holds(self, value: &TagValue) -> bool {
-        number(value).is_none_or(|number| (self.from..=self.to).contains(&number))
+        tag_as_f64(value).is_none_or(|number| (self.from..=self.to).contains(&number))
     }
 }
 

@@ -3,7 +3,7 @@
 //! A tag without a basis is covered by consent to profiling. For consents, see `engine::customer::consent`. For deletion when one
 //! ends, see `engine::customer::lawful`.
 
-use crate::base::spelling::is_same_word;
+use crate::base::case_folding::is_same_word;
 use crate::base::value::Name;
 use std::fmt;
 

@@ -3,7 +3,7 @@
 //! Models are part of the playbook, so they are approved, published, rolled back and replayed with it. They use the training
 //! library's floating-point precision and reproduce its predictions. The node converts that library's files to this form.
 
-use crate::affinity::number;
+use crate::affinity::tag_as_f64;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use crate::dictionary::whole;
@@ -102,7 +102,7 @@ impl ImportedModel {
         let cut = |number: f64| if self.is_short { f64::from(number as f32) } else { number };
         let read = |input: &ModelInput| match (tag(input.tag)?, &input.equals) {
             (value, Some(wanted)) => Some(f64::from(value == wanted)),
-            (value, None) => number(value).map(cut),
+            (value, None) => tag_as_f64(value).map(cut),
         };
         let inputs: SmallVec<[Option<f64>; 32]> = self.inputs.iter().map(read).collect();
         inputs.iter().flatten().next()?;

@@ -111,7 +111,7 @@ impl Phases {
 
     /// Whether a stop rule has set this hold for another definition of the experiment.
     pub fn is_outdated_stop(&self, hold: &Hold) -> bool {
-        hold.of_experiment && hold.by.starts_with(STOP_RULE) && hold.by != self.stop_author(&hold.subject)
+        hold.stops_experiment && hold.by.starts_with(STOP_RULE) && hold.by != self.stop_author(&hold.subject)
     }
 
     /// Applies an activation of the playbook stored as `id`. Repeating it changes nothing.

@@ -3,11 +3,11 @@
 //! Decision requests, consents, contacts and replies are all normalised here. An unknown name is rejected in a request or a
 //! grant. Opt-outs and past contacts are never dropped: they apply to everything that the name could mean.
 
+use crate::base::case_folding::{is_same_word, word_key};
 use crate::base::command_error::CommandError;
 use crate::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use crate::base::decision_request::DecisionRequest;
 use crate::base::nearest::{nearest, typo_of};
-use crate::base::spelling::{is_same_word, word_key};
 use crate::base::value::Name;
 use crate::channels::PREFERRED;
 use std::borrow::Cow;

@@ -3,7 +3,7 @@
 use engine::command::{Command, Reply};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::Via;
+use playbook::base::identity::AliasRoute;
 use std::sync::Arc;
 
 /// A command for one customer, with the caller's deadline.
@@ -11,7 +11,7 @@ use std::sync::Arc;
 pub struct CustomerCall {
     pub customer: CustomerId,
     /// The alias that the caller used, or `None` for the customer's own id.
-    pub via: Option<Via>,
+    pub via: Option<AliasRoute>,
     /// Shared, because a call through an alias visits two entries.
     pub command: Arc<Command>,
     /// The W3C trace context: the parent of the turn's span, propagated to the turn's outbound messages.

@@ -22,7 +22,7 @@ use engine::command::{Command, Reply};
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::identity::{Elsewhere, IdentityReply, IdentityStep, Pointer, Via};
+use playbook::base::identity::{AliasRoute, AliasTarget, IdentityRedirect, IdentityReply, IdentityStep};
 use playbook::base::value::Name;
 use std::future::Future;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ const HOPS_MAX: usize = 16;
 pub struct EntryRequest {
     pub customer: CustomerId,
     /// The alias through which the entry was reached.
-    pub via: Option<Via>,
+    pub via: Option<AliasRoute>,
     pub command: Arc<Command>,
 }
 
@@ -58,21 +58,22 @@ pub async fn call<E: EntryRouter>(
     for _ in 0..HOPS_MAX {
         let response = router.run_turn(request.clone()).await?;
         match &response.reply {
-            Reply::Redirect(Elsewhere::AliasOf(pointer)) => {
-                request.via = Some(Via { alias: request.customer, proof: pointer.proof });
+            Reply::Redirect(IdentityRedirect::AliasOf(pointer)) => {
+                request.via = Some(AliasRoute { alias: request.customer, link_number: pointer.link_number });
                 request.customer = pointer.customer.clone();
                 if let Some(line) = &pointer.line {
                     request.command = with_default_line(request.command, line);
                 }
             }
-            Reply::Redirect(Elsewhere::NotMine) => {
+            Reply::Redirect(IdentityRedirect::StaleAlias) => {
                 // A dangling alias: its customer was erased, or dropped it, while it was being added.
                 let Some(via) = request.via.take() else { break };
-                let dangling = Pointer { customer: request.customer, line: None, proof: via.proof };
+                let dangling =
+                    AliasTarget { customer: request.customer, line: None, link_number: via.link_number };
                 run_step(router, &via.alias, IdentityStep::EndAlias(dangling)).await?;
                 request.customer = via.alias;
             }
-            Reply::Redirect(Elsewhere::Unfinished(unfinished)) => {
+            Reply::Redirect(IdentityRedirect::Unfinished(unfinished)) => {
                 // Boxed to keep every call's future small.
                 Box::pin(merge::settle(router, unfinished.clone())).await?;
                 (request.customer, request.via) = (customer.clone(), None);

@@ -161,7 +161,7 @@ fn a_late_no_keeps_the_offer_away_all_the_same() {
 fn what_was_decided_ahead_can_be_answered_until_it_expires() {
     let mut ann = ann_with(with_time("3d"));
     let mut question = request("app", Direction::Inbound);
-    question.delivery = Delivery::Later;
+    question.delivery = Delivery::Prefetch;
     let decision = ann.ask(question);
     // The customer no longer holds the decision, so its expiry comes from the log.
     ann.tag("age", Value::Int(35));

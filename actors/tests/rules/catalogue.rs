@@ -7,7 +7,7 @@ use engine::command::tags::TagPatch;
 use engine::customer::overrides::{Override, OverrideAction};
 use engine::decision::totals::UnitsLeft;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::decision_request::{DecisionRequest, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
@@ -493,15 +493,15 @@ fn holds(draw: &mut Draw, playbook: &Playbook) -> Holds {
         _ => (HoldScope::Offer, Name::clone(offer)),
     };
     let of_marketing = scope == HoldScope::All && draw.chance(50);
-    Holds::of(vec![Hold {
+    Holds::new(vec![Hold {
         scope,
         subject,
         reason: "because".into(),
         by: "ops".into(),
         at: Timestamp::from_ms(0),
-        of_marketing,
-        of_experiment: false,
-        of_recovery: false,
+        marketing_only: of_marketing,
+        stops_experiment: false,
+        is_recovery: false,
     }])
 }
 
@@ -554,11 +554,11 @@ pub fn question(draw: &mut Draw) -> DecisionRequest {
     let mut apart = Draw::seeded(draw.clone().below(1 << 32));
     let some = |draw: &mut Draw| (0..5).map(|_| format!("o{}", draw.below(40)).into()).collect();
     let about = apart.chance(12).then(|| match apart.chance(70) {
-        true => OfferChoice::Offers(some(&mut apart)),
-        false => OfferChoice::UseCase("wave".into()),
+        true => OfferFilter::Offers(some(&mut apart)),
+        false => OfferFilter::UseCase("wave".into()),
     });
     DecisionRequest {
-        about,
+        offer_filter: about,
         purpose: draw.chance(15).then(|| draw.pick(&PURPOSES).into()),
         context: Value::Map(context.into()),
         limit: 1 + draw.below(13) as usize,

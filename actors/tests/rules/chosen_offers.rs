@@ -7,7 +7,7 @@ use engine::command::{Command, Reply};
 use engine::decision::main_reason::main_reason;
 use engine::decision::reach::{Reach, has_control_group};
 use playbook::base::consent::ConsentState;
-use playbook::base::decision_request::{DecisionRequest, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 
@@ -34,7 +34,7 @@ fn aged(age: i64) -> Subject {
 
 fn about(offers: &[&str]) -> DecisionRequest {
     let offers = offers.iter().map(|id| (*id).into()).collect();
-    DecisionRequest { about: Some(OfferChoice::Offers(offers)), ..to_deliver("sms") }
+    DecisionRequest { offer_filter: Some(OfferFilter::Offers(offers)), ..to_deliver("sms") }
 }
 
 #[test]
@@ -56,7 +56,10 @@ fn only_the_offers_that_are_asked_for_are_sent_and_no_slot_is_taken_for_another(
 #[test]
 fn the_best_of_a_few_does_not_stand_for_the_best_of_all() {
     let mut ann = aged(20);
-    let few = DecisionRequest { about: about(&["small"]).about, ..request("app", Direction::Inbound) };
+    let few = DecisionRequest {
+        offer_filter: about(&["small"]).offer_filter,
+        ..request("app", Direction::Inbound)
+    };
     assert_eq!(&*ann.ask(few).items[0].offer, "small");
     assert_eq!(ann.number_one("app"), "best");
 }
@@ -96,7 +99,8 @@ fn reach_reports_who_could_would_and_does_get_a_message() {
     assert_eq!((small.customers, small.could_get, small.gets_now, small.parts), (4, 3, 1, 1), "{small:?}");
     let out: Vec<(&str, u64)> = small.excluded.iter().map(|(code, count)| (code.as_str(), *count)).collect();
     assert_eq!(out, [("cap", 1), ("consent", 1), ("not_eligible", 1)]);
-    let wave = DecisionRequest { about: Some(OfferChoice::UseCase("later".into())), ..to_deliver("sms") };
+    let wave =
+        DecisionRequest { offer_filter: Some(OfferFilter::UseCase("later".into())), ..to_deliver("sms") };
     let wave_reach = count(&crowd[..2], &wave);
     assert_eq!(
         (wave_reach.could_get, wave_reach.would_get, wave_reach.gets_now),

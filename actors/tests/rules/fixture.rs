@@ -249,15 +249,15 @@ impl Subject {
         let open = IdentityStep::OpenMerge { merge_id: "m1".into(), from: other.id.clone() };
         let Reply::Identity(opened) = self.step(open) else { panic!("opened") };
         let IdentityReply::Merge(merge, _) = opened else { panic!("a merge") };
-        let proof = merge.proof;
-        self.step(IdentityStep::Absorb { proof, kept: other.snapshot.clone().into() });
-        self.step(IdentityStep::SealMerge { proof });
+        let proof = merge.link_number;
+        self.step(IdentityStep::Absorb { link_number: proof, state: other.snapshot.clone().into() });
+        self.step(IdentityStep::SealMerge { link_number: proof });
         proof
     }
 
     /// Gives up what a merge took over.
     pub fn release(&mut self, proof: u64) {
-        self.step(IdentityStep::Release { proof });
+        self.step(IdentityStep::Release { link_number: proof });
     }
 
     fn step(&mut self, step: IdentityStep) -> Reply {
@@ -270,7 +270,7 @@ impl Subject {
 }
 
 pub fn request(channel: &str, direction: Direction) -> DecisionRequest {
-    DecisionRequest::plain(channel, direction)
+    DecisionRequest::new(channel, direction)
 }
 
 pub fn response(kind: ResponseKind) -> Response {

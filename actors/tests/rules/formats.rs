@@ -104,7 +104,7 @@ fn values() -> Vec<(&'static str, Vec<u8>)> {
     let scalars =
         vec![Value::Null, Value::Bool(true), Value::Int(-1), Value::Number(0.5), Value::Text("a".into())];
     let short = request("sms", Direction::Outbound);
-    let full = DecisionRequest { made_by: Some(Box::new(Origin::Trigger)), ..short.clone() };
+    let full = DecisionRequest { explicit_origin: Some(Box::new(Origin::Trigger)), ..short.clone() };
     let events = Vec::from_iter((0..10).chain(32..39).map(|number| TraceEvent::from(number).as_str()));
     vec![
         ("value", msgpack::to_vec(&map(&[("list", Value::List(scalars))]))),

@@ -75,7 +75,7 @@ pub fn with_a_past() -> Subject {
     });
     ann.event("called", &[]);
     ann.decide("app", Direction::Inbound);
-    let alias = IdentityStep::NoteAlias { alias: id("msisdn:1"), line: Some("mobile".into()) };
+    let alias = IdentityStep::RecordAlias { alias: id("msisdn:1"), line: Some("mobile".into()) };
     ann.apply(&Command::Identity(Box::new(alias)));
     hold_a_plan(&mut ann);
     let mut customer = ann.customer();

@@ -29,11 +29,11 @@ fn hold(subject: &mut Subject, holds: &[(HoldScope, &str)]) {
         reason: "wrong price".into(),
         by: "ops".into(),
         at,
-        of_marketing: false,
-        of_experiment: false,
-        of_recovery: false,
+        marketing_only: false,
+        stops_experiment: false,
+        is_recovery: false,
     };
-    subject.active.holds = Arc::new(Holds::of(holds.iter().map(hold).collect()));
+    subject.active.holds = Arc::new(Holds::new(holds.iter().map(hold).collect()));
 }
 
 fn release(subject: &mut Subject) {

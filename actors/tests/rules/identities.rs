@@ -2,7 +2,7 @@
 
 use crate::fixture::{at, id, map, playbook};
 use ::playbook::base::customer_id::CustomerId;
-use ::playbook::base::identity::{Elsewhere, LinkState};
+use ::playbook::base::identity::{IdentityRedirect, LinkState};
 use ::playbook::base::value::Value;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
@@ -239,7 +239,7 @@ async fn an_alias_that_its_customer_does_not_know_is_nobodys() {
     world.run_turn(EntryRequest { customer: id("x"), via: None, command }).await.expect("a late step");
     let raw = EntryRequest { customer: id("x"), via: None, command: Arc::new(Command::View) };
     let answer = world.run_turn(raw).await.expect("an answer");
-    assert!(matches!(answer.reply, Reply::Redirect(Elsewhere::AliasOf(_))), "the entry was set");
+    assert!(matches!(answer.reply, Reply::Redirect(IdentityRedirect::AliasOf(_))), "the entry was set");
     assert_eq!(world.record("x").await, Ok(id("x")), "and cleared by the first who named it");
     assert_eq!(world.count("ann").await, 0);
 }
@@ -273,7 +273,7 @@ impl World {
     async fn assert_lists_are_complete(&self) {
         for name in NAMES {
             let raw = EntryRequest { customer: id(name), via: None, command: Arc::new(Command::View) };
-            let Reply::Redirect(Elsewhere::AliasOf(pointer)) =
+            let Reply::Redirect(IdentityRedirect::AliasOf(pointer)) =
                 self.run_turn(raw).await.expect("a reply").reply
             else {
                 continue;

@@ -7,7 +7,7 @@ use engine::decision::log::LoggedDecision;
 use learning::active::Active;
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use playbook::base::consent::ConsentState;
-use playbook::base::decision_request::{DecisionRequest, Direction, OfferChoice, RunTerms};
+use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter, RunParams};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
 use playbook::{TagNumber, TagValue, Timestamp};
@@ -132,7 +132,7 @@ fn without_a_model_acceptance_decides_and_the_log_says_so() {
 
 fn about(offer: &str) -> DecisionRequest {
     DecisionRequest {
-        about: Some(OfferChoice::Offers(vec![offer.into()])),
+        offer_filter: Some(OfferFilter::Offers(vec![offer.into()])),
         ..request("sms", Direction::Outbound)
     }
 }
@@ -181,7 +181,8 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
         [1.0, 0.57],
     );
     let in_run = |request: &DecisionRequest, is_recurring| {
-        let terms = RunTerms { run: "r".into(), control_buckets: 4_000, is_recurring, ..RunTerms::default() };
+        let terms =
+            RunParams { run: "r".into(), control_buckets: 4_000, is_recurring, ..RunParams::default() };
         DecisionRequest { run: Some(Box::new(terms)), ..request.clone() }
     };
     check(&knowing(world(&control, 0.6)), &in_run(&about("bundle"), true), false, [0.6, 0.42]);

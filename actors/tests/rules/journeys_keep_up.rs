@@ -183,11 +183,11 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
         reason,
         by,
         at: ann.now,
-        of_marketing: false,
-        of_experiment: false,
-        of_recovery: false,
+        marketing_only: false,
+        stops_experiment: false,
+        is_recovery: false,
     };
-    ann.active.holds = Arc::new(Holds::of(vec![hold]));
+    ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let result =
         engine::command::dispatch_report::DispatchResult::NotSent { reason: "held".into(), not_before: None };
     let (contact_id, attempt, at) = (sent.contact_id.clone(), sent.attempt, ann.now);

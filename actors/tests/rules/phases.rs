@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, playbook_of, request};
 use engine::command::Command;
-use playbook::arms::is_in;
+use playbook::arms::is_in_holdout;
 use playbook::base::decision_request::Direction;
 use playbook::phases::{PhaseCause, Phases};
 use playbook::{Playbook, Timestamp};
@@ -98,7 +98,7 @@ fn decided(n: usize, playbook: &Arc<Playbook>) -> (Subject, bool) {
     let mut subject = Subject::named(&name, Arc::clone(playbook));
     subject.consent_all();
     subject.decide("sms", Direction::Inbound);
-    (subject, playbook.holdouts.iter().any(|holdout| is_in(holdout, &name)))
+    (subject, playbook.holdouts.iter().any(|holdout| is_in_holdout(holdout, &name)))
 }
 
 #[test]

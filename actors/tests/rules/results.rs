@@ -10,7 +10,7 @@ use engine::customer::fact::{Fact, decode, encode};
 use engine::customer::results::ReportKind;
 use engine::decision::totals::UnitsLeft;
 use playbook::Playbook;
-use playbook::base::decision_request::{DecisionRequest, Direction, RunTerms};
+use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
@@ -243,9 +243,17 @@ fn a_stopped_experiment_takes_nobody_and_its_decisions_replay() {
     assert!(ann.decide("app", Direction::Inbound).experiment.is_some());
     let (reason, by) = ("harmful".into(), "its rule".into());
     let (scope, subject, at) = (HoldScope::Journey, "push".into(), ann.now);
-    let stop =
-        Hold { scope, subject, reason, by, at, of_marketing: false, of_experiment: true, of_recovery: false };
-    ann.active.holds = Arc::new(Holds::of(vec![stop]));
+    let stop = Hold {
+        scope,
+        subject,
+        reason,
+        by,
+        at,
+        marketing_only: false,
+        stops_experiment: true,
+        is_recovery: false,
+    };
+    ann.active.holds = Arc::new(Holds::new(vec![stop]));
     let after = ann.decide("sms", Direction::Outbound);
     assert!(after.experiment.is_none() && !after.items.is_empty(), "everybody is decided for as without it");
     for logged in &ann.logged {
@@ -331,7 +339,7 @@ channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
         );
         let mut ann = Subject::consenting(crate::fixture::playbook_of(&text));
         ann.tag("phone", Value::Text("+4915112345678".into()));
-        let run = Some(Box::new(RunTerms { budgets: vec![("run:r".into(), 9)], ..RunTerms::default() }));
+        let run = Some(Box::new(RunParams { budgets: vec![("run:r".into(), 9)], ..RunParams::default() }));
         let request = DecisionRequest { run, ..crate::fixture::request(name, Direction::Outbound) };
         let decided = ann.apply(&Command::Decide(Box::new(request)));
         let (contact, cost) = (&decided.contacts[0], 0.25 * f64::from(parts));

@@ -8,7 +8,7 @@ use actors::serving::identity::{add_alias, merge, retire_alias};
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::identity::{IdentityReply, IdentityStep, Via};
+use playbook::base::identity::{AliasRoute, IdentityReply, IdentityStep};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Value;
 
@@ -64,9 +64,12 @@ fn ann() -> Subject {
     let mut ann = Subject::consenting(with_channels(&[]));
     ann.tag("age", Value::Int(34));
     let alias = || id(NUMBER);
-    let noted = step(&mut ann, IdentityStep::NoteAlias { alias: alias(), line: Some("mobile".into()) });
-    let Reply::Identity(IdentityReply::Noted(pointer)) = noted.reply else { panic!("{noted:?}") };
-    step(&mut ann, IdentityStep::ConfirmAlias(Via { alias: alias(), proof: pointer.proof }));
+    let noted = step(&mut ann, IdentityStep::RecordAlias { alias: alias(), line: Some("mobile".into()) });
+    let Reply::Identity(IdentityReply::Recorded(pointer)) = noted.reply else { panic!("{noted:?}") };
+    step(
+        &mut ann,
+        IdentityStep::ConfirmAlias(AliasRoute { alias: alias(), link_number: pointer.link_number }),
+    );
     ann
 }
 
@@ -75,7 +78,7 @@ fn step(subject: &mut Subject, step: IdentityStep) -> Outcome {
 }
 
 fn retire(subject: &mut Subject, given_on_at: Timestamp) -> Outcome {
-    step(subject, IdentityStep::RetireAlias { alias: id(NUMBER), given_on_at: Some(given_on_at) })
+    step(subject, IdentityStep::RetireAlias { alias: id(NUMBER), reassigned_at: Some(given_on_at) })
 }
 
 #[test]
@@ -106,5 +109,5 @@ fn a_late_word_does_not_take_the_number_from_its_next_owner() {
     let mut ann = ann();
     let before = ann.now.plus_ms(-DAY_MS);
     let late = retire(&mut ann, before);
-    assert_eq!((late.reply, late.changed), (Reply::Identity(IdentityReply::NotListed), false));
+    assert_eq!((late.reply, late.changed), (Reply::Identity(IdentityReply::NotFound), false));
 }

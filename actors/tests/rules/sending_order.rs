@@ -151,11 +151,11 @@ fn what_somebody_holds_lets_the_others_pass() {
         reason,
         by,
         at: ann.now,
-        of_marketing: false,
-        of_experiment: false,
-        of_recovery: false,
+        marketing_only: false,
+        stops_experiment: false,
+        is_recovery: false,
     };
-    ann.active.holds = Arc::new(Holds::of(vec![hold]));
+    ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let other = MessageToSend { subject: "welcome".into(), ..message("other", "service", "sms") };
     assert_eq!(ann.send(&other).expect("sent").dispatches.len(), 1);
 }

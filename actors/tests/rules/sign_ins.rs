@@ -11,7 +11,7 @@ use playbook::base::identity::{IdKind, IdentityStep};
 use std::sync::Arc;
 
 async fn visit(world: &World, browser: &str) {
-    let named = Command::Identity(Box::new(IdentityStep::Named(IdKind::Anonymous)));
+    let named = Command::Identity(Box::new(IdentityStep::RecordIdKind(IdKind::Anonymous)));
     call(world, &id(browser), Arc::new(named)).await.expect("named");
 }
 

@@ -233,7 +233,7 @@ fn nothing_that_was_decided_outlives_the_validity_of_its_offer() {
     assert_eq!(ann.customer().contacts.iter().next().expect("a contact").expires_at, ends);
     // Who is asked again shows what is true then; who shows the answer later relies on all of it.
     let mut bob = Subject::consenting(playbook(&deal(10)));
-    let precomputed = DecisionRequest { delivery: Delivery::Later, ..inbound() };
+    let precomputed = DecisionRequest { delivery: Delivery::Prefetch, ..inbound() };
     assert_eq!(bob.ask(precomputed).expires_at, ends);
     let mut eve = Subject::consenting(playbook(&deal(10)));
     assert_eq!(eve.ask(inbound()).expires_at, eve.now.plus_ms(24 * HOUR_MS));

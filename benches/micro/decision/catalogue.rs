@@ -63,7 +63,7 @@ impl Catalogue {
         let active = Active::new(Arc::clone(&playbook), now);
         let id = CustomerId::new("ann").expect("an id");
         let snapshots = (0..CUSTOMERS).map(|who| snapshot(&id, &active, now, law, who)).collect();
-        let request = DecisionRequest::plain("app", Direction::Inbound);
+        let request = DecisionRequest::new("app", Direction::Inbound);
         let moment = DecisionEnv {
             units_left: Vec::new(),
             now,

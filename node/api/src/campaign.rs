@@ -9,7 +9,7 @@ use crate::strict;
 use crate::time::Time;
 use crate::words::{RunEndWord, RunStateWord, Word};
 use playbook::arms::BUCKETS;
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::channels::PREFERRED;
 use playbook::{Name, Playbook};
 use schemars::JsonSchema;
@@ -201,7 +201,7 @@ impl AskFields {
                 let detail = "offers and use_case are both set; specify only one of them";
                 return Err(FieldError::new("bad_campaign", detail));
             }
-            (None, Some(id)) => Some(OfferChoice::UseCase(id)),
+            (None, Some(id)) => Some(OfferFilter::UseCase(id)),
             (Some(ids), None) => {
                 if !(1..=OFFERS_MAX).contains(&ids.len()) {
                     let detail =
@@ -211,15 +211,15 @@ impl AskFields {
                 for (place, id) in ids.iter().enumerate() {
                     limits::check_name(&format!("offers[{place}]"), id, NAME_BYTES_MAX)?;
                 }
-                Some(OfferChoice::Offers(ids))
+                Some(OfferFilter::Offers(ids))
             }
         };
         let question = DecisionRequest {
             purpose: Some(self.purpose.unwrap_or_else(|| PURPOSE.into())),
             limit: 1,
             delivery: Delivery::Outbox,
-            about,
-            ..DecisionRequest::plain(self.channel, Direction::Outbound)
+            offer_filter: about,
+            ..DecisionRequest::new(self.channel, Direction::Outbound)
         };
         let segment = audience_rule(self.audience.as_deref(), self.segment.as_deref());
         Ok(CampaignAsk { audience: self.audience, segment, journey: None, question })
@@ -302,7 +302,7 @@ impl ReachBody {
             (self.run.clone().unwrap_or_else(|| "unnamed".to_owned()), self.control_share);
         let campaign = CampaignBody { control_share, ..self.into_campaign(run) };
         let (mut ask, control_buckets) = (campaign.ask()?, campaign.control_buckets()?.unwrap_or(0));
-        let terms = RunTerms { run: campaign.run.into(), control_buckets, ..RunTerms::default() };
+        let terms = RunParams { run: campaign.run.into(), control_buckets, ..RunParams::default() };
         ask.question.run = Some(Box::new(terms));
         Ok((ask, page))
     }

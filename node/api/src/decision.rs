@@ -13,7 +13,7 @@ use engine::command::dry_run::DRY_RUN_ID_PREFIX;
 use engine::customer::recommendations::ChannelPresentation;
 use engine::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::hold::Hold;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::value_map::ValueMap;
@@ -144,13 +144,13 @@ impl DecisionQuestion {
             line,
             delivery: match (deliver, later) {
                 (true, _) => Delivery::Outbox,
-                (false, true) => Delivery::Later,
+                (false, true) => Delivery::Prefetch,
                 (false, false) => Delivery::Caller,
             },
-            about: self.offers.map(OfferChoice::Offers),
+            offer_filter: self.offers.map(OfferFilter::Offers),
             contact_key: None,
             run: None,
-            made_by: None,
+            explicit_origin: None,
         })
     }
 }

@@ -102,9 +102,9 @@ impl HoldBody {
             reason: self.reason,
             by,
             at: now,
-            of_marketing,
-            of_experiment,
-            of_recovery: false,
+            marketing_only: of_marketing,
+            stops_experiment: of_experiment,
+            is_recovery: false,
         })
     }
 }
@@ -132,7 +132,7 @@ impl HoldAnswer {
     pub fn of(hold: &Hold) -> Self {
         HoldAnswer {
             hold: hold.id(),
-            scope: hold.word().into(),
+            scope: hold.scope_name().into(),
             id: Some(Name::clone(&hold.subject)).filter(|id| !id.is_empty()),
             reason: Name::clone(&hold.reason),
             by: Name::clone(&hold.by),

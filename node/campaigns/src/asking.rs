@@ -156,7 +156,7 @@ impl Asker {
 
 impl AskOutcome {
     pub fn of_logged(logged: &LoggedDecision) -> Self {
-        AskOutcome::of(&logged.decision, logged.request.run.as_ref().map(|terms| terms.parts_paid))
+        AskOutcome::of(&logged.decision, logged.request.run.as_ref().map(|terms| terms.parts_charged))
     }
 
     /// What a decision means for its customer. Earlier releases logged no `charged` parts.

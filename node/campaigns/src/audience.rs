@@ -106,7 +106,7 @@ pub fn check_question(question: &RunQuestion, playbook: &Playbook) -> Result<Opt
             .map(|_| rule)
             .ok_or_else(|| format!("the playbook has no journey {id}; add it again"));
     }
-    if playbook.senders(&question.channel).next().is_none() {
+    if playbook.sending_channels(&question.channel).next().is_none() {
         return Err(format!("the playbook can't send by {}; choose an outbound channel", question.channel));
     }
     if offers_of(question, playbook).next().is_none() {

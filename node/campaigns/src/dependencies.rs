@@ -13,9 +13,9 @@ use node_runtime::store::partial;
 use node_web::Core;
 use node_web::dependents::{Dependent, Dependents};
 use node_web::error::Problem;
-use playbook::audiences::named_in;
+use playbook::audiences::referenced_audiences;
 use playbook::availability::OfferUse;
-use playbook::base::decision_request::OfferChoice;
+use playbook::base::decision_request::OfferFilter;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
@@ -61,13 +61,13 @@ impl Dependent for CampaignRun {
                 offers_of(question, playbook).map(|offer| offer.id.clone()).collect()
             }
             UsedSection::Channels if question.journey.is_none() => {
-                playbook.senders(&question.channel).cloned().collect()
+                playbook.sending_channels(&question.channel).cloned().collect()
             }
             UsedSection::Offers | UsedSection::Channels => Vec::new(),
             UsedSection::Journeys => Vec::from_iter(question.journey.clone()),
             UsedSection::Audiences => {
                 let rule = audience_rule(question.audience.as_deref(), question.segment.as_deref());
-                Vec::from_iter(named_in(&rule.unwrap_or_default()))
+                Vec::from_iter(referenced_audiences(&rule.unwrap_or_default()))
             }
         }
     }
@@ -103,7 +103,7 @@ impl Dependent for CampaignRun {
         for cap in playbook.caps.iter().filter(|cap| !offers.is_empty() && exceeds(planned, cap, playbook)) {
             let is_capped = |offer: &&Offer| {
                 playbook
-                    .senders(&self.question.channel)
+                    .sending_channels(&self.question.channel)
                     .all(|channel| may_be_capped(cap, offer, channel, playbook, first))
             };
             if offers.iter().all(is_capped) {
@@ -149,8 +149,8 @@ fn sendable_offers<'a>(
 
 fn named_offers(run: &CampaignRun) -> &[Name] {
     match &run.question.about {
-        Some(OfferChoice::Offers(ids)) => ids,
-        Some(OfferChoice::UseCase(_)) | None => &[],
+        Some(OfferFilter::Offers(ids)) => ids,
+        Some(OfferFilter::UseCase(_)) | None => &[],
     }
 }
 

@@ -8,7 +8,7 @@ use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
 use crate::schedule::Interval;
 use actix_web::{HttpRequest, web};
 use compiler::compile::{DAYS, span_minutes};
-use compiler::text::or_nearest;
+use compiler::text::suggestion_suffix;
 use engine::customer::contact_history::Unit;
 use engine::decision::protection::is_service;
 use engine::decision::reach::has_control_group;
@@ -35,7 +35,7 @@ use node_web::request::Body;
 use node_web::scan::{self, Scan, compile_segment, read_segment, read_stored_segment};
 use node_web::{Core, origin_totals, path_parameter};
 use playbook::arms::BUCKETS;
-use playbook::base::decision_request::OfferChoice;
+use playbook::base::decision_request::OfferFilter;
 use playbook::base::hold::Hold;
 use playbook::base::origin::campaign_key;
 use playbook::base::timestamp::DAY_MS;
@@ -93,7 +93,7 @@ pub async fn begin(
         journey: body.journey.clone(),
         channel: ask.question.channel,
         purpose: ask.question.purpose.unwrap_or_default(),
-        about: ask.question.about,
+        about: ask.question.offer_filter,
     };
     let cursor = cursor(&body)?;
     let mut run = CampaignRun::new(body.run, question, pace.clone(), now);
@@ -224,18 +224,18 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
         let detail = format!("channel {} can't send; these can: {}", question.channel, senders.join(", "));
         return Err(Problem::invalid("no_adapter", detail));
     }
-    let (offers, use_case) = match &question.about {
+    let (offers, use_case) = match &question.offer_filter {
         None => (&[][..], None),
-        Some(OfferChoice::Offers(ids)) => (&ids[..], None),
-        Some(OfferChoice::UseCase(id)) => (&[][..], Some(id)),
+        Some(OfferFilter::Offers(ids)) => (&ids[..], None),
+        Some(OfferFilter::UseCase(id)) => (&[][..], Some(id)),
     };
     if let Some(id) = offers.iter().find(|id| playbook.offer(id).is_none()) {
-        let meant = or_nearest(id, playbook.offers.iter().map(|offer| &*offer.id));
+        let meant = suggestion_suffix(id, playbook.offers.iter().map(|offer| &*offer.id));
         let detail = format!("offers: the playbook has no offer {id}{meant}");
         return Err(Problem::invalid("unknown_offer", detail));
     }
     if let Some(id) = use_case.filter(|id| !playbook.use_cases.iter().any(|one| one.id == **id)) {
-        let meant = or_nearest(id, playbook.use_cases.iter().map(|one| &*one.id));
+        let meant = suggestion_suffix(id, playbook.use_cases.iter().map(|one| &*one.id));
         let detail = format!("the playbook has no use_case {id}{meant}");
         return Err(Problem::invalid("unknown_use_case", detail));
     }
@@ -243,7 +243,7 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk
     if let Some(id) = ask.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
         let detail = format!(
             "the playbook has no journey {id}{}",
-            or_nearest(id, journeys.iter().map(|one| &*one.id))
+            suggestion_suffix(id, journeys.iter().map(|one| &*one.id))
         );
         return Err(Problem::invalid("unknown_journey", detail));
     }
@@ -399,8 +399,8 @@ async fn answer(
     let waiting = waiting.get(&run.question.channel).map_or(0, |gateway| gateway.waiting);
     let (offers, use_case) = match run.question.about {
         None => (None, None),
-        Some(OfferChoice::Offers(ids)) => (Some(ids), None),
-        Some(OfferChoice::UseCase(id)) => (None, Some(id)),
+        Some(OfferFilter::Offers(ids)) => (Some(ids), None),
+        Some(OfferFilter::UseCase(id)) => (None, Some(id)),
     };
     let counts = run.counts;
     let node = jobs::owner(&run_key(&run.run), core.node.ownership()).node.to_string();

@@ -216,7 +216,7 @@ impl DryRun {
         }
         let offers = self.active.playbook.offers.iter().filter(|offer| {
             let use_case = offer.use_case().map(|use_case| &use_case.id);
-            self.question.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
+            self.question.offer_filter.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
         });
         offers.flat_map(reads_tags).collect()
     }

@@ -13,8 +13,8 @@ use jiff::tz::TimeZone;
 use node_api::job::ScanState;
 use node_web::masks::TagAccess;
 use node_web::scan::{Scan, Sums};
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
-use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds, RunDeadline};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
+use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds, RunDeadline};
 use playbook::base::origin::{Origin, RunRound};
 use playbook::extras::OpenHours;
 use playbook::{Name, Playbook, Timestamp};
@@ -40,7 +40,7 @@ pub struct RunQuestion {
     pub purpose: Name,
     /// The offers it is for; `None`: whichever is best for each customer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub about: Option<OfferChoice>,
+    pub about: Option<OfferFilter>,
     /// Only customers of this audience.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audience: Option<Name>,
@@ -467,22 +467,22 @@ impl CampaignRun {
         if holds.is_empty() {
             return None;
         }
-        let of_channel = HoldMarks::of_channel(&self.question.channel);
-        let on_offer = |about: &OfferChoice| {
+        let of_channel = HoldAttributes::for_channel(&self.question.channel);
+        let on_offer = |about: &OfferFilter| {
             let named = playbook
                 .offers
                 .iter()
                 .filter(|offer| about.includes(&offer.id, offer.use_case().map(|it| &it.id)));
-            let mut marks = named.map(|offer| HoldMarks {
+            let mut marks = named.map(|offer| HoldAttributes {
                 offer: Some(offer.id.clone()),
                 campaign: offer.campaign().cloned(),
                 ..of_channel.clone()
             });
-            marks.find_map(|marks| holds.against(&marks))
+            marks.find_map(|marks| holds.find_blocking(&marks))
         };
         holds
             .on_run(&self.run)
-            .or_else(|| holds.against(&of_channel))
+            .or_else(|| holds.find_blocking(&of_channel))
             .or_else(|| on_offer(self.question.about.as_ref()?))
     }
 
@@ -592,9 +592,9 @@ impl CampaignRun {
             reason: format!("campaign run {} was cancelled", self.run).into(),
             by: "campaign end".into(),
             at,
-            of_marketing: false,
-            of_experiment: false,
-            of_recovery: false,
+            marketing_only: false,
+            stops_experiment: false,
+            is_recovery: false,
         });
         Some(RunDeadline { at, cancellation, revision: self.revision })
     }
@@ -629,11 +629,11 @@ impl CampaignRun {
         let of_bucket =
             cutoff.map(|cutoff| (format!("run:{}:{}", self.run, self.round).into(), limit(cutoff.parts)));
         let budgets = of_run.into_iter().chain(of_bucket).collect();
-        let terms = RunTerms {
+        let terms = RunParams {
             run: self.run.as_str().into(),
             link_chars: member.link_chars,
             budgets,
-            parts_paid: 0,
+            parts_charged: 0,
             control_buckets: self.pace.control_buckets.unwrap_or(0),
             is_recurring: self.pace.interval().is_some(),
         };
@@ -641,10 +641,10 @@ impl CampaignRun {
             purpose: Some(Name::clone(&self.question.purpose)),
             limit: 1,
             delivery: Delivery::Outbox,
-            about: self.question.about.clone(),
+            offer_filter: self.question.about.clone(),
             run: Some(Box::new(terms)),
-            made_by: Some(Box::new(Origin::Campaign(self.current_round()))),
-            ..DecisionRequest::plain(Name::clone(&self.question.channel), Direction::Outbound)
+            explicit_origin: Some(Box::new(Origin::Campaign(self.current_round()))),
+            ..DecisionRequest::new(Name::clone(&self.question.channel), Direction::Outbound)
         }
     }
 

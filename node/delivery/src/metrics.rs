@@ -38,7 +38,8 @@ pub(crate) fn set_bounce_pause(channel: &str, is_paused: bool) {
 /// Leaves out the holds of stopped experiments, which pause no sending.
 pub(crate) fn set_hold_ages(holds: &Holds, now: Timestamp) {
     for scope in ["all", "marketing", "channel", "campaign", "offer", "journey", "run"] {
-        let ages_ms = holds.iter().filter(|hold| hold.word() == scope).map(|hold| now.since_ms(hold.at));
+        let ages_ms =
+            holds.iter().filter(|hold| hold.scope_name() == scope).map(|hold| now.since_ms(hold.at));
         gauge!(HOLD_AGE, "scope" => scope).set(ages_ms.fold(0, i64::max) as f64 / 1_000.0);
     }
 }

@@ -30,9 +30,9 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
         reason: "consents are being imported".into(),
         by: "POST /v1/imports/consents".into(),
         at: (core.clock)(),
-        of_marketing: true,
-        of_experiment: false,
-        of_recovery: false,
+        marketing_only: true,
+        stops_experiment: false,
+        is_recovery: false,
     };
     let hold = core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     if core.node.ownership().decides_alone() {

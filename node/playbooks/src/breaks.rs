@@ -74,8 +74,8 @@ fn journey_problems(journey: &Journey, playbook: &Playbook, at: Timestamp) -> Ve
             let why = wanted.check_id(&offering.offer, playbook).err()?;
             ("offer_unavailable", format!("offer {} {why}", offering.offer))
         } else {
-            let channel =
-                channel_of(&step.action).filter(|channel| playbook.senders(channel).next().is_none())?;
+            let channel = channel_of(&step.action)
+                .filter(|channel| playbook.sending_channels(channel).next().is_none())?;
             ("cannot_send", format!("the playbook can't send by {channel}; add that channel again"))
         };
         Some(ItemUser::new("journey", &journey.id, None).breakage(code, format!("step {}: {why}", step.id)))

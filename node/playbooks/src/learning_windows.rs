@@ -16,7 +16,7 @@ pub(crate) fn check(playbook: &Playbook, inputs_days: u32, files: &PlaybookFiles
     let responses =
         written.flat_map(|times| times.by_channel.iter().map(|(_, ms)| *ms).chain(times.default_ms));
     let windows = [
-        (responses.chain([Direction::Outbound.answer_within_ms()]).max(), "answer_within"),
+        (responses.chain([Direction::Outbound.default_response_window_ms()]).max(), "answer_within"),
         (playbook.objective.window_ms().map(|ms| ms + LATE_OUTCOME_MS), "objective: incremental"),
         ((playbook.learning.model() == ModelChoice::Central).then_some(HISTORIES_MS), "model: central"),
     ];

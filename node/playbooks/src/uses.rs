@@ -2,7 +2,7 @@
 
 use node_api::uses::{ItemUser, ItemUses, UsedSection};
 use node_web::dependents::Dependent;
-use playbook::audiences::named_in;
+use playbook::audiences::referenced_audiences;
 use playbook::channels::PREFERRED;
 use playbook::contents::ANY_CHANNEL;
 use playbook::journeys::{Action, Awaits, Wait};
@@ -93,7 +93,7 @@ fn of_journey(journey: &Journey, section: UsedSection, playbook: &Playbook) -> V
         UsedSection::Audiences => audiences_in(actions.flat_map(rules_of).chain(&journey.entry.when)),
         UsedSection::Channels => {
             let named = Vec::from_iter(actions.filter_map(channel_of));
-            named.iter().flat_map(|channel| playbook.senders(channel)).cloned().collect()
+            named.iter().flat_map(|channel| playbook.sending_channels(channel)).cloned().collect()
         }
         UsedSection::Journeys => Vec::new(),
     }
@@ -134,5 +134,5 @@ fn of_offer(offer: &Offer, section: UsedSection, playbook: &Playbook) -> Vec<Nam
 }
 
 fn audiences_in<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> Vec<Name> {
-    rules.into_iter().flat_map(|rule| named_in(rule.text())).collect()
+    rules.into_iter().flat_map(|rule| referenced_audiences(rule.text())).collect()
 }

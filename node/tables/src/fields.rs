@@ -1,7 +1,7 @@
 //! What rows are about, and which fields they can have.
 
 use playbook::TagKind;
-use playbook::base::spelling::word_key;
+use playbook::base::case_folding::word_key;
 use std::collections::{BTreeMap, HashMap};
 
 /// What a file is about.

@@ -1,6 +1,6 @@
 //! Words that stand for something else in tables: for nothing, for yes and no, for an id that was taken for a number.
 
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::typed_text::is_invisible;
 
 /// What databases and spreadsheets write into a cell that has no value.

@@ -7,8 +7,8 @@ use node_api::time::Time;
 use node_playbooks::catalogue::resource::is_among;
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
-use playbook::base::spelling::is_same_word;
 use playbook::{Name, Timestamp, Vocabulary};
 use serde_json::{Map, Value as Json, json};
 

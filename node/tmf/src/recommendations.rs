@@ -29,7 +29,7 @@ use node_web::personal_rows::RowWrites;
 use node_web::reply::ApiResult;
 use node_web::request::Body;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::{Name, Value};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
@@ -230,8 +230,8 @@ fn question(core: &Core, asked: &Map<String, Json>) -> Result<DecisionRequest, P
     };
     let offers: Vec<Name> =
         playbook.offers.iter().filter(is_of_category).map(|offer| offer.id.clone()).collect();
-    let about = (!categories.is_empty()).then_some(OfferChoice::Offers(offers));
-    Ok(DecisionRequest { about, ..question.into_request()? })
+    let about = (!categories.is_empty()).then_some(OfferFilter::Offers(offers));
+    Ok(DecisionRequest { offer_filter: about, ..question.into_request()? })
 }
 
 fn value_of(json: &Json) -> Result<Value, Problem> {

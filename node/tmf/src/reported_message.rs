@@ -12,8 +12,8 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
 use playbook::Timestamp;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::DAY_MS;
 use serde_json::Value as Json;
 

@@ -4,7 +4,7 @@ use super::look_up::{LookUp, optional};
 use super::offers::OfferDependencies;
 use super::orders;
 use crate::source::{Offer as WrittenOffer, Text, extras as written};
-use playbook::base::limits::ANSWER_WITHIN_MS_MAX;
+use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -25,8 +25,8 @@ pub fn accepted_by(
     }
     let about = format!("{about}, accepted_by");
     let within_ms = look_up.duration(&written.within, &about)?;
-    if within_ms > ANSWER_WITHIN_MS_MAX {
-        let fix = format!("give a time of at most {}d", ANSWER_WITHIN_MS_MAX / DAY_MS);
+    if within_ms > RESPONSE_WINDOW_MS_MAX {
+        let fix = format!("give a time of at most {}d", RESPONSE_WINDOW_MS_MAX / DAY_MS);
         look_up.error(written.within.at, format!("{about}: within is {}", written.within.value), fix);
     }
     let (event, when, sum) = counted(&written.event, written, around.events, &about, look_up)?;

@@ -4,7 +4,7 @@ use super::look_up::LookUp;
 use crate::source::{Blocklist as Written, Channel, Source, Text};
 use playbook::addresses::{AddressKind, AddressSource, Blocklist, SUPPRESSION};
 use playbook::alias_kinds::is_country;
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::value::Name;
 use playbook::lawful::{DefaultBases, needs_consent};
 use playbook::{Ground, TagKind};
@@ -15,7 +15,7 @@ const BLOCKLISTS_MAX: usize = 32;
 /// A channel's `to`.
 pub fn address_source(channel: &Channel, about: &str, look_up: &mut LookUp<'_>) -> Option<AddressSource> {
     if let Some(kind) = &channel.to_alias {
-        return look_up.word(kind, about, &AddressKind::WORDS).map(AddressSource::Alias);
+        return look_up.word(kind, about, &AddressKind::NAMES).map(AddressSource::Alias);
     }
     let to = channel.to.as_ref()?;
     let Some(id) = to.value.strip_prefix("t.") else {
@@ -51,7 +51,7 @@ fn blocklist(written: &Written, source: &Source, look_up: &mut LookUp<'_>) -> Op
             "give it another name",
         );
     }
-    let kind = look_up.word(&written.kind, &about, &AddressKind::WORDS)?;
+    let kind = look_up.word(&written.kind, &about, &AddressKind::NAMES)?;
     match &written.country {
         Some(country) if kind == AddressKind::Email => {
             look_up.error(country.at, format!("{about}: e-mail addresses have no country"), "remove country");

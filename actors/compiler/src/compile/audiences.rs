@@ -3,7 +3,7 @@
 use super::look_up::LookUp;
 use crate::source::{Audience as Written, Source};
 use playbook::TagKind;
-use playbook::audiences::{Audience, AudienceLabel, Audiences, TAG_PREFIX, named_in};
+use playbook::audiences::{Audience, AudienceLabel, Audiences, TAG_PREFIX, referenced_audiences};
 use playbook::base::value::Name;
 use playbook::rules::expr::{Expr, Literal};
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,5 +91,5 @@ fn audience(written: &Written, look_up: &mut LookUp<'_>) -> Option<Audience> {
 
 /// The audiences that an audience's rule names.
 fn named_by(written: &Written) -> BTreeSet<Name> {
-    written.matches.as_ref().map(|text| named_in(&text.value)).unwrap_or_default()
+    written.matches.as_ref().map(|text| referenced_audiences(&text.value)).unwrap_or_default()
 }

@@ -6,8 +6,8 @@ use super::rule_words::ContactOrigin;
 use crate::source::{Channel as Written, Feed as WrittenFeed, Source, Text};
 use crate::text::FilePosition;
 use playbook::TagKind;
-use playbook::base::limits::CONTACT_LIVES_MS;
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Name;
 use playbook::channels::{Adapter, BILLING, Channel, Destination, Guarantee, PREFERRED, PreferredChannel};
@@ -335,7 +335,7 @@ fn adapter(
     let timeout_ms = length(&written.timeout, TIMEOUT_MS);
     let retry_first_ms = length(&written.retry_first, RETRY_FIRST_MS.max(2 * timeout_ms));
     let retry_most_ms = length(&written.retry_most, RETRY_MOST_MS.max(retry_first_ms));
-    let give_up_after_ms = length(&written.give_up_after, CONTACT_LIVES_MS);
+    let give_up_after_ms = length(&written.give_up_after, CONTACT_TTL_MS);
     let at = |text: &Option<Text>| text.as_ref().map_or(written.kind.at, |text| text.at);
     let mut wrong =
         |at: FilePosition, what: &str, fix: &str| look_up.error(at, format!("{about}: {what}"), fix);
@@ -349,7 +349,7 @@ fn adapter(
     if retry_most_ms < retry_first_ms {
         wrong(at(&written.retry_most), "retry_most is shorter than retry_first", "give a longer one");
     }
-    if give_up_after_ms > CONTACT_LIVES_MS {
+    if give_up_after_ms > CONTACT_TTL_MS {
         wrong(
             at(&written.give_up_after),
             "give_up_after is too long",

@@ -11,7 +11,7 @@ use super::{orders, price_plans};
 use crate::source::{Located, Offer as WrittenOffer, Source, Text, extras as written};
 use jiff::tz::TimeZone;
 use playbook::arms::BUCKETS;
-use playbook::base::limits::ANSWER_WITHIN_MS_MAX;
+use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -150,8 +150,8 @@ fn answer_within(written: &written::Extras, about: &str, look_up: &mut LookUp<'_
     let mut times = AnswerTimes::default();
     for (channel, text) in &written.answer_within {
         let Some(ms) = look_up.duration(text, &about) else { continue };
-        if ms > ANSWER_WITHIN_MS_MAX {
-            let fix = format!("give a time of at most {}d", ANSWER_WITHIN_MS_MAX / DAY_MS);
+        if ms > RESPONSE_WINDOW_MS_MAX {
+            let fix = format!("give a time of at most {}d", RESPONSE_WINDOW_MS_MAX / DAY_MS);
             look_up.error(text.at, format!("{about} is {}", text.value), fix);
         } else if channel == "default" {
             times.default_ms = Some(ms);

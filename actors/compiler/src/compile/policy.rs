@@ -12,7 +12,7 @@ use crate::source::{
 use crate::text::nearest;
 use jiff::tz::TimeZone;
 use playbook::arms::BUCKETS;
-use playbook::base::limits::{RESPONSE_KEPT_MS, RESPONSES_MAX};
+use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
 use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
@@ -280,10 +280,10 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
     }
     let within_ms = optional(&written.within, |text| look_up.duration(text, about));
     if let (Some(text), Some(Some(ms))) = (&written.within, within_ms)
-        && ms > RESPONSE_KEPT_MS
+        && ms > RESPONSE_RETENTION_MS
     {
         let what = format!("{about}: responses from {} ago are not retained", text.value);
-        let days = RESPONSE_KEPT_MS / DAY_MS;
+        let days = RESPONSE_RETENTION_MS / DAY_MS;
         look_up.error(text.at, what, format!("count within {days}d at most, or leave `within` out"));
     }
     let for_ms = match written.then.value.as_str() {

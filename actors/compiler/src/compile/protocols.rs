@@ -2,7 +2,7 @@
 
 use super::look_up::LookUp;
 use crate::source::{Channel as Written, Source, Text};
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::value::Name;
 use playbook::channels::{Channel, Destination};
 use playbook::protocols::{
@@ -68,8 +68,7 @@ pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
     let alphabet = keys.word("alphabet", &alphabets);
     let keep_alive_ms = keys.duration("keep_alive", KEEP_ALIVE_MS);
     let sends_validity = keys.get("validity").is_none_or(|text| text.value != "none");
-    let validity_ms =
-        if sends_validity { keys.duration("validity", CONTACT_LIVES_MS) } else { CONTACT_LIVES_MS };
+    let validity_ms = if sends_validity { keys.duration("validity", CONTACT_TTL_MS) } else { CONTACT_TTL_MS };
     let failover = keys.failover(port);
     let has_separate_binds = keys.word("bind", &[("transceiver", false), ("separate", true)]);
     let service_type = keys.optional("service_type", "give up to 5 ASCII characters", ascii(5));
@@ -249,7 +248,7 @@ impl<'a> Settings<'a, '_> {
     fn duration(&mut self, key: &str, default_ms: i64) -> i64 {
         let Some(text) = self.get(key) else { return default_ms };
         let ms = self.look_up.duration(text, self.about).unwrap_or(default_ms);
-        if !(1_000..=CONTACT_LIVES_MS).contains(&ms) {
+        if !(1_000..=CONTACT_TTL_MS).contains(&ms) {
             self.look_up.error(text.at, format!("{}: {key} is {}", self.about, text.value), "give 1s to 24h");
         }
         ms

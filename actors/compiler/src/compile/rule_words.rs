@@ -5,8 +5,8 @@
 
 use crate::source::{Source, Text};
 use crate::text::typo_of;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::decision_request::Direction;
-use playbook::base::spelling::is_same_word;
 use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
 use playbook::offer::OfferKind;
 use playbook::rules::Fault;

@@ -7,7 +7,7 @@ use super::look_up::LookUp;
 use super::texts::content_key;
 use crate::source::{Located, Offer, SharedText, Source};
 use crate::text::nearest;
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::value::Value;
 use playbook::contents::ANY_CHANNEL;
 use std::borrow::Cow;

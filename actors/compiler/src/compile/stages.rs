@@ -3,8 +3,8 @@
 use super::accepted_by::event_type;
 use super::look_up::{LookUp, optional};
 use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
+use playbook::base::case_folding::word_key;
 use playbook::base::nearest::suggest;
-use playbook::base::spelling::word_key;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use playbook::life_cycle::{LifeCycle, LifeStage, Move, Pause};

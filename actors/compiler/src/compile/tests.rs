@@ -233,12 +233,12 @@ fn kinds_of_aliases_are_declared_once_and_change_no_id_of_a_playbook_without_the
         compile(&files(&texts), &Dictionary::default()).unwrap()
     };
     let CompiledPlaybook { playbook, canonical, .. } = compiled(both);
-    assert_eq!(playbook.spelling("912 34 567").as_deref(), Some("+4791234567"));
-    assert_eq!(playbook.spelling("Ann@Example.com").as_deref(), Some("ann@example.com"));
+    assert_eq!(playbook.normalize_id("912 34 567").as_deref(), Some("+4791234567"));
+    assert_eq!(playbook.normalize_id("Ann@Example.com").as_deref(), Some("ann@example.com"));
     assert_eq!(from_canonical(&canonical, &Dictionary::default()).unwrap().aliases, playbook.aliases);
     let without = compiled("aliases: []");
     assert!(!String::from_utf8_lossy(&without.canonical).contains("aliases"));
-    assert_eq!(without.playbook.spelling("Ann@Example.com"), None);
+    assert_eq!(without.playbook.normalize_id("Ann@Example.com"), None);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Collects the channels, purposes and owners that a playbook names.
 
 use crate::source::{Source, Text};
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::{OWN, PURPOSES, Vocabulary, WordList};

@@ -2,7 +2,7 @@
 
 use super::look_up::LookUp;
 use crate::source::{Source, Text, Voucher as Written};
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::Name;
@@ -23,7 +23,7 @@ const POOL_ADAPTER: Adapter = Adapter {
     rate: None,
     retry_first_ms: 10_000,
     retry_most_ms: 5 * MINUTE_MS,
-    give_up_after_ms: CONTACT_LIVES_MS,
+    give_up_after_ms: CONTACT_TTL_MS,
     delivery: playbook::channels::Guarantee::AtLeastOnce,
 };
 

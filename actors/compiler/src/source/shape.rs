@@ -6,7 +6,7 @@
 )]
 
 use crate::text::{Findings, Node, NodeKind};
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::version::{ClusterVersion, VersionedNames};
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -20,7 +20,7 @@ use crate::decision::holdout::{MarketingAction, ordered_holdouts, withholding_ru
 use crate::decision::localiser::Localiser;
 use crate::decision::reference::{History, best_offer, eligible_offers};
 use crate::decision::{Arm, Decision, DecisionEnv, Treatment};
-use playbook::arms::{BUCKETS, is_in, is_in_run_control};
+use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::Timestamp;
@@ -56,16 +56,16 @@ impl Customer {
         // When a journey sends an offer, its step was the exposure, since no decision is made for the control group.
         let sender = first.and_then(|offer| self.journeys.offering(&offer.id));
         let is_by_journey = pending.request.request_id.is_none()
-            && pending.request.delivery.leaves()
+            && pending.request.delivery.uses_outbox()
             && sender.is_some_and(|instance| instance.next_attempt_at.is_some());
         // The same holds when a run's deferred request, which no longer has an id, is decided again.
         let is_resumed = pending.request.run.is_some() && pending.request.request_id.is_none();
         if !playbook.holdouts.is_empty() && !is_by_journey && !is_resumed {
             // An agent names the offer that the customer responded to. A control group makes no such choice, so it is no exposure.
             let is_narrowed =
-                pending.request.direction == Direction::Inbound && pending.request.about.is_some();
+                pending.request.direction == Direction::Inbound && pending.request.offer_filter.is_some();
             let unrestricted =
-                is_narrowed.then(|| DecisionRequest { about: None, ..pending.request.clone() });
+                is_narrowed.then(|| DecisionRequest { offer_filter: None, ..pending.request.clone() });
             counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(pending.request), env, turn));
         }
         if let Some(offer) = first {
@@ -154,7 +154,7 @@ impl Customer {
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         // A deferred or rerouted request no longer has an id, and has already been counted.
-        let first_request = request.made_by.as_deref().filter(|_| request.request_id.is_some());
+        let first_request = request.explicit_origin.as_deref().filter(|_| request.request_id.is_some());
         let Some(Origin::Campaign(run_round)) = first_request else { return Vec::new() };
         let eligible = self.find_in_channels(request, playbook, &|request| {
             Some(eligible_offers(self, playbook, request, env)).filter(|offers| !offers.is_empty())
@@ -428,7 +428,7 @@ impl Customer {
         for holdout in ordered_holdouts(playbook)
             .filter(|holdout| activities.iter().any(|activity| activity.is_covered_by(holdout)))
         {
-            if is_in(holdout, self.id()) {
+            if is_in_holdout(holdout, self.id()) {
                 return AssignedGroup::new(
                     kind,
                     id,
@@ -443,10 +443,10 @@ impl Customer {
 
     /// The customer's group in a holdout's own report. `None` if another of `holdouts` prevents treatment.
     fn holdout_group(&self, holdout: &Holdout, holdouts: &[&Holdout]) -> Option<AssignedGroup> {
-        if holdouts.iter().any(|other| other.id != holdout.id && is_in(other, self.id())) {
+        if holdouts.iter().any(|other| other.id != holdout.id && is_in_holdout(other, self.id())) {
             return None;
         }
-        let (group, probability) = match is_in(holdout, self.id()) {
+        let (group, probability) = match is_in_holdout(holdout, self.id()) {
             true => (Name::clone(&holdout.id), holdout_share(holdout)),
             false => (OPTIMISED.into(), 1.0 - holdout_share(holdout)),
         };

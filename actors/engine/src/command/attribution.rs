@@ -28,7 +28,7 @@ impl Customer {
         if let Some(message) =
             effects.contacts.first_mut().filter(|contact| contact.direction == Direction::Outbound)
         {
-            let charge = if request.delivery.leaves() {
+            let charge = if request.delivery.uses_outbox() {
                 self.charge_for(message, &first.content, turn)
             } else {
                 // The caller sends it, without short links.
@@ -60,7 +60,7 @@ impl Customer {
 
     /// The run of a caller that drives a campaign itself, with request ids of the form `campaign:RUN[:ROUND]:CUSTOMER`.
     pub(super) fn run_from_request_id(&self, request: &DecisionRequest) -> Option<Origin> {
-        let id = request.request_id.as_deref().filter(|_| request.made_by.is_none())?;
+        let id = request.request_id.as_deref().filter(|_| request.explicit_origin.is_none())?;
         let run_and_round = id.strip_prefix("campaign:")?.strip_suffix(self.id())?.strip_suffix(':')?;
         let (run, round) = run_and_round.split_once(':').unwrap_or((run_and_round, ""));
         (!run.is_empty())

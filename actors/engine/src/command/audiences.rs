@@ -7,7 +7,7 @@ use crate::command::Reply;
 use crate::command::event::AppliedEvent;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
-use playbook::audiences::{Audience, NOT_LISTED};
+use playbook::audiences::{Audience, NOT_A_MEMBER};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::{Playbook, TagNumber, TagValue};
@@ -80,7 +80,7 @@ impl Customer {
     /// A list's tag as rules read it. It is never missing, so membership is unknown only where tags may not be read.
     pub(crate) fn list_tag(&self, tag: TagNumber, playbook: &Playbook) -> Option<&TagValue> {
         let entry = self.membership_load(tag).and_then(|_| self.tags.get(tag));
-        playbook.is_list_tag(tag).then(|| entry.map_or(&NOT_LISTED, |entry| &entry.value))
+        playbook.is_list_tag(tag).then(|| entry.map_or(&NOT_A_MEMBER, |entry| &entry.value))
     }
 
     pub(super) fn on_membership(&mut self, membership: &Membership, turn: Turn<'_>) -> Outcome {

@@ -15,8 +15,8 @@ use crate::decision::{Decision, DecisionEffects};
 use crate::links::parts_sent;
 use learning::active::Active;
 use playbook::base::command_error::CommandError;
-use playbook::base::decision_request::{DecisionRequest, Delivery, RunTerms};
-use playbook::base::hold::{Hold, HoldMarks};
+use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
+use playbook::base::hold::{Hold, HoldAttributes};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::Word;
@@ -77,20 +77,22 @@ impl Customer {
     pub(super) fn charge_run(
         &self,
         request: &DecisionRequest,
-        params: &RunTerms,
+        params: &RunParams,
         effects: &DecisionEffects,
         turn: Turn<'_>,
-    ) -> Result<(RunTerms, Vec<TakenUnit>), CommandError> {
-        if params.parts_paid == 0
+    ) -> Result<(RunParams, Vec<TakenUnit>), CommandError> {
+        if params.parts_charged == 0
             && let Some(hold) = self.blocking_run_hold(request, &params.run, &effects.decision, turn.active)
         {
             return Err(CommandError { code: CODE, detail: hold.description() });
         }
         let parts = match deferred_until(effects) {
-            Some(_) if params.parts_paid == 0 => self.forecast(request, turn.active, turn.now).parts.max(1),
+            Some(_) if params.parts_charged == 0 => {
+                self.forecast(request, turn.active, turn.now).parts.max(1)
+            }
             _ => message_parts(&effects.decision, params.link_chars, turn.active),
         };
-        let (parts_due, mut units) = (parts.saturating_sub(params.parts_paid), Vec::new());
+        let (parts_due, mut units) = (parts.saturating_sub(params.parts_charged), Vec::new());
         for (total, limit) in &params.budgets {
             let unit = Unit { cap: Name::clone(total), from: None, to: None };
             if turn.units_left.iter().any(|left| left.units < parts_due && left.name == unit.name()) {
@@ -99,7 +101,7 @@ impl Customer {
             }
             units.extend(std::iter::repeat_n(TakenUnit { unit, limit: *limit }, parts_due as usize));
         }
-        Ok((RunTerms { parts_paid: params.parts_paid + parts_due, ..params.clone() }, units))
+        Ok((RunParams { parts_charged: params.parts_charged + parts_due, ..params.clone() }, units))
     }
 
     /// The hold that blocks this request. A hold on an offer counts only if the run names its offers; other runs use the remaining ones.
@@ -115,10 +117,11 @@ impl Customer {
             return run_hold;
         }
         let channels = self.channels_for(request, &active.playbook);
-        let channel_hold =
-            channels.iter().find_map(|channel| active.holds.against(&HoldMarks::of_channel(channel)));
-        let is_offer_held =
-            request.about.is_some() && decision.withheld.iter().any(|withheld| *withheld.code == *CODE);
+        let channel_hold = channels
+            .iter()
+            .find_map(|channel| active.holds.find_blocking(&HoldAttributes::for_channel(channel)));
+        let is_offer_held = request.offer_filter.is_some()
+            && decision.withheld.iter().any(|withheld| *withheld.code == *CODE);
         channel_hold.or(decision.holds.first().filter(|_| is_offer_held))
     }
 

@@ -15,7 +15,7 @@ impl Customer {
         playbook: &Playbook,
     ) -> Option<CommandError> {
         let refusal = |code, detail: String| Some(CommandError { code, detail });
-        if !request.delivery.leaves() && *request.channel != *PREFERRED {
+        if !request.delivery.uses_outbox() && *request.channel != *PREFERRED {
             return None;
         }
         if request.direction == Direction::Inbound {
@@ -29,7 +29,7 @@ impl Customer {
                 "no channel can be preferred: the playbook's preferred_channel names none that is outbound";
             return refusal("no_preferred_channel", detail.into());
         }
-        if !request.delivery.leaves() {
+        if !request.delivery.uses_outbox() {
             return None;
         }
         if *request.channel != *PREFERRED && playbook.adapter(&request.channel).is_none() {
@@ -62,7 +62,7 @@ impl Customer {
             true => {
                 let order = self.preferred_channels(playbook);
                 let is_deliverable =
-                    |name: &Name| !request.delivery.leaves() || playbook.adapter(name).is_some();
+                    |name: &Name| !request.delivery.uses_outbox() || playbook.adapter(name).is_some();
                 order.into_iter().filter(is_deliverable).collect()
             }
             false => vec![Name::clone(&request.channel)],

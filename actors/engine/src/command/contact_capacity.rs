@@ -12,7 +12,7 @@ use crate::decision::contact_policy::counts_against;
 use crate::decision::totals::is_total;
 use learning::active::Active;
 use playbook::Playbook;
-use playbook::base::limits::{CONTACT_ANSWERED_MS, ITEMS_MAX};
+use playbook::base::limits::{CONTACT_RESPONSE_PERIOD_MS, ITEMS_MAX};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::contact_rules::{CalendarUnit, CapWindow};
 
@@ -53,7 +53,7 @@ impl ContactRetention<'_> {
         let age_ms = self.now.since_ms(contact.progress.span().1);
         let offer = &contact.subject.offer;
         let off_limits = self.playbook.off_limits.as_ref();
-        age_ms <= contact.subject.response_window_ms.unwrap_or(0).max(CONTACT_ANSWERED_MS)
+        age_ms <= contact.subject.response_window_ms.unwrap_or(0).max(CONTACT_RESPONSE_PERIOD_MS)
             || contact.progress.is_accepted()
             || off_limits
                 .is_some_and(|rule| age_ms <= window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)))

@@ -57,7 +57,7 @@ impl Customer {
             }
         }
         if let Some(origin) = self.run_from_request_id(&request) {
-            request.to_mut().made_by = Some(Box::new(origin));
+            request.to_mut().explicit_origin = Some(Box::new(origin));
         }
         let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
         let outcome = self.decide_and_reserve(&pending, turn.before, turn);
@@ -117,14 +117,14 @@ impl Customer {
         };
         let (params, units) = match self.charge_run(pending.request, params, &effects, turn) {
             Ok(charged) => charged,
-            Err(refusal) if params.parts_paid == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
+            Err(refusal) if params.parts_charged == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
                 let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
                 self.abandon_request(pending.request, refusal.code, &refusal.detail, turn, &mut outcome);
                 return outcome;
             }
         };
-        let (parts, run) = (params.parts_paid, Some(Box::new(params)));
+        let (parts, run) = (params.parts_charged, Some(Box::new(params)));
         let charged_request = DecisionRequest { run: run.clone(), ..pending.request.clone() };
         let pending = PendingRequest { request: &charged_request, ..*pending };
         let mut outcome =
@@ -168,7 +168,7 @@ impl Customer {
         let decision = Arc::new(effects.decision);
         let contact_summary = effects.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
-        let is_shown = request.delivery != Delivery::Later;
+        let is_shown = request.delivery != Delivery::Prefetch;
         let evidence = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
         let reserved =
             effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
@@ -211,7 +211,7 @@ impl Customer {
             units: UnitChanges { taken: effects.taken_units, required, ..UnitChanges::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
-        if pending.request.delivery.leaves() {
+        if pending.request.delivery.uses_outbox() {
             self.enqueue_decision(pending, &decision, effects.quiet_hold, turn, &mut outcome);
         } else if let Some(contact) =
             outcome.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()

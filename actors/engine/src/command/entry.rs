@@ -11,7 +11,8 @@ use crate::customer::alias::{ALIAS_VERSION, Alias, Merged};
 use crate::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
-    Elsewhere, IdentityReply, IdentityStep, MergeRef, Pointer, Unfinished, UnfinishedStage, Via,
+    AliasRoute, AliasTarget, IdentityRedirect, IdentityReply, IdentityStep, MergeRef, UnfinishedMerge,
+    UnfinishedStage,
 };
 use playbook::base::timestamp::Timestamp;
 use serde_bytes::ByteBuf;
@@ -50,7 +51,7 @@ impl StoredEntry {
         self,
         id: &CustomerId,
         command: &Command,
-        via: Option<&Via>,
+        via: Option<&AliasRoute>,
         turn: Turn<'_>,
     ) -> (Outcome, EntryUpdate) {
         if let Command::Journal(record) = command {
@@ -107,7 +108,7 @@ impl StoredEntry {
 fn apply_to_customer(
     customer: &mut Customer,
     command: &Command,
-    via: Option<&Via>,
+    via: Option<&AliasRoute>,
     turn: Turn<'_>,
 ) -> (Outcome, EntryUpdate) {
     if let Some(redirect) = customer.redirect_for(via) {
@@ -116,7 +117,7 @@ fn apply_to_customer(
     let outcome = match command {
         Command::Erase => customer.on_erase(&[], turn.now),
         Command::Identity(step) => match &**step {
-            IdentityStep::EraseWithout { links } => customer.on_erase(links, turn.now),
+            IdentityStep::EraseUnlinked { links } => customer.on_erase(links, turn.now),
             IdentityStep::Freeze(merge) => return freeze(customer, merge, turn),
             IdentityStep::BecomeAlias(pointer) if turn.before.is_empty() => {
                 return become_alias(pointer, turn);
@@ -148,11 +149,11 @@ fn apply_to_customer(
     }
 }
 
-fn become_alias(pointer: &Pointer, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
+fn become_alias(pointer: &AliasTarget, turn: Turn<'_>) -> (Outcome, EntryUpdate) {
     let alias = Alias {
         customer: pointer.customer.clone(),
         line: pointer.line.clone(),
-        link_number: pointer.proof,
+        link_number: pointer.link_number,
         since: turn.now,
         merged: None,
     };
@@ -174,7 +175,7 @@ fn freeze(customer: &Customer, merge: &MergeRef, turn: Turn<'_>) -> (Outcome, En
     let alias = Alias {
         customer: merge.into.clone(),
         line: None,
-        link_number: merge.proof,
+        link_number: merge.link_number,
         since: turn.now,
         merged: Some(Merged {
             merge_id: merge.merge_id.clone(),
@@ -204,18 +205,22 @@ impl Alias {
             }
             // Keep the link if it is newer than the one being removed.
             (IdentityStep::EndAlias(removed), _) => {
-                let is_match = self.customer == removed.customer && self.link_number <= removed.proof;
+                let is_match = self.customer == removed.customer && self.link_number <= removed.link_number;
                 (done(), if is_match { EntryUpdate::Delete } else { EntryUpdate::Unchanged })
             }
-            (IdentityStep::Freeze(merge), Some(merged)) if is_own_link(&merge.proof) => {
+            (IdentityStep::Freeze(merge), Some(merged)) if is_own_link(&merge.link_number) => {
                 let reply = IdentityReply::Frozen(Arc::from(merged.frozen_state.as_slice()));
                 (Outcome::unchanged(Reply::Identity(reply)), EntryUpdate::Unchanged)
             }
-            (IdentityStep::Join { proof }, Some(merged)) if is_own_link(proof) && !merged.joined => {
+            (IdentityStep::Join { link_number }, Some(merged))
+                if is_own_link(link_number) && !merged.joined =>
+            {
                 merged.joined = true;
                 (Outcome { changed: true, ..done() }, EntryUpdate::Save(self.encode()))
             }
-            (IdentityStep::Thaw { proof }, Some(merged)) if is_own_link(proof) && !merged.joined => {
+            (IdentityStep::Thaw { link_number }, Some(merged))
+                if is_own_link(link_number) && !merged.joined =>
+            {
                 match Snapshot::check(merged.frozen_state.as_slice().into()) {
                     Ok(snapshot) => (Outcome { changed: true, ..done() }, EntryUpdate::Save(snapshot)),
                     Err(_) => (
@@ -224,11 +229,11 @@ impl Alias {
                     ),
                 }
             }
-            (IdentityStep::Restore { proof, released }, Some(merged))
-                if is_own_link(proof) && merged.joined =>
+            (IdentityStep::Restore { link_number, released }, Some(merged))
+                if is_own_link(link_number) && merged.joined =>
             {
                 let restored = Customer::decode(id, &merged.frozen_state).and_then(|mut customer| {
-                    customer.restore_after_split(*proof, released)?;
+                    customer.restore_after_split(*link_number, released)?;
                     customer.end_log_chain();
                     Ok(customer.snapshot())
                 });
@@ -256,18 +261,18 @@ impl Alias {
                     merge_id: merge_id.clone(),
                     into: self.customer.clone(),
                     from: id.clone(),
-                    proof: self.link_number,
+                    link_number: self.link_number,
                 };
                 let stage = UnfinishedStage::Frozen(Arc::from(frozen_state.as_slice()));
-                Elsewhere::Unfinished(Unfinished { merge, stage })
+                IdentityRedirect::Unfinished(UnfinishedMerge { merge, stage })
             }
-            _ => Elsewhere::AliasOf(self.pointer()),
+            _ => IdentityRedirect::AliasOf(self.pointer()),
         };
         Outcome::unchanged(Reply::Redirect(redirect))
     }
 
     /// Updates an alias of the same customer with another line or a newer link number.
-    fn renew(mut self, pointer: &Pointer) -> (Outcome, EntryUpdate) {
+    fn renew(mut self, pointer: &AliasTarget) -> (Outcome, EntryUpdate) {
         if self.customer != pointer.customer {
             let refused = Outcome::refused(
                 "alias_taken",
@@ -276,10 +281,10 @@ impl Alias {
             return (refused, EntryUpdate::Unchanged);
         }
         let done = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
-        if self.link_number > pointer.proof || self.pointer() == *pointer {
+        if self.link_number > pointer.link_number || self.pointer() == *pointer {
             return (done, EntryUpdate::Unchanged);
         }
-        (self.line, self.link_number) = (pointer.line.clone(), pointer.proof);
+        (self.line, self.link_number) = (pointer.line.clone(), pointer.link_number);
         let snapshot = self.encode();
         (Outcome { changed: true, ..done }, EntryUpdate::Save(snapshot))
     }

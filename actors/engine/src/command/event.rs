@@ -266,7 +266,7 @@ impl Customer {
         }
         let entry = self.tags.get(number);
         let as_of = entry.map_or(event.at, |entry| entry.as_of.max(event.at));
-        let Some(folded) = step.apply_to(entry.and_then(|entry| affinity::number(&entry.value))) else {
+        let Some(folded) = step.apply_to(entry.and_then(|entry| affinity::tag_as_f64(&entry.value))) else {
             return;
         };
         let value = match tag.kind {
@@ -299,7 +299,7 @@ impl Customer {
     ) -> bool {
         let Some(derived) = &tag.derived else { return false };
         let existing = self.tags.get(tag.number);
-        let current = existing.and_then(|entry| Some((affinity::number(&entry.value)?, entry.as_of)));
+        let current = existing.and_then(|entry| Some((affinity::tag_as_f64(&entry.value)?, entry.as_of)));
         self.derivations.record(tag.number, derived, input, at, || current, local_now)
             && self.refresh_derived(tag, local_now)
     }

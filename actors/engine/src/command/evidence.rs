@@ -59,7 +59,7 @@ impl Customer {
     ) -> f64 {
         let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
         let basis = self.basis_at(channel, playbook, now);
-        let request = DecisionRequest::plain(&**channel, Direction::Inbound);
+        let request = DecisionRequest::new(&**channel, Direction::Inbound);
         let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
         let mut log_odds = 0.0;
         affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
@@ -72,7 +72,7 @@ impl Customer {
         if outcome.evidence.is_empty() || playbook.experiments.is_empty() {
             return;
         }
-        let request = DecisionRequest::plain("", Direction::Inbound);
+        let request = DecisionRequest::new("", Direction::Inbound);
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let inputs =
             DecisionInputs { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };

@@ -9,11 +9,11 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::{Customer, contact_retention_ms};
 use crate::decision::clearance::caps_matched;
 use playbook::Playbook;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
-use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 

@@ -52,7 +52,7 @@ impl Customer {
         if rules.is_empty() {
             return Vec::new();
         }
-        let request = DecisionRequest::plain("", Direction::Inbound);
+        let request = DecisionRequest::new("", Direction::Inbound);
         // A customer without consent to profiling is in no segment.
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let inputs = DecisionInputs { basis, ..self.decision_rule_inputs(&request, turn) };

@@ -12,53 +12,55 @@ use crate::customer::Customer;
 use crate::customer::identity::{ALIASES_MAX, AliasLink};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
-    Elsewhere, IdKind, IdentityReply, IdentityStep, Link, LinkState, Pointer, Via,
+    AliasRoute, AliasTarget, IdKind, IdentityRedirect, IdentityReply, IdentityStep, Link, LinkState,
 };
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
 impl Customer {
     /// The redirect, if any, for a call that came through an alias.
-    pub(super) fn redirect_for(&self, via: Option<&Via>) -> Option<Elsewhere> {
+    pub(super) fn redirect_for(&self, via: Option<&AliasRoute>) -> Option<IdentityRedirect> {
         let via = via?;
         let is_unlisted = !self.identity.has_link(via);
-        self.identity.unmerge_redirect(&self.id, via).or(is_unlisted.then_some(Elsewhere::NotMine))
+        self.identity.unmerge_redirect(&self.id, via).or(is_unlisted.then_some(IdentityRedirect::StaleAlias))
     }
 
     pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
         match step {
-            IdentityStep::NoteAlias { alias, line } => {
+            IdentityStep::RecordAlias { alias, line } => {
                 self.record_alias(alias, line.as_ref(), IdKind::Known, turn.now)
             }
-            IdentityStep::NoteAnonymousId(alias) => {
+            IdentityStep::RecordAnonymousId(alias) => {
                 self.record_alias(alias, None, IdKind::Anonymous, turn.now)
             }
-            IdentityStep::Named(kind) => self.record_id_kind(*kind, turn),
+            IdentityStep::RecordIdKind(kind) => self.record_id_kind(*kind, turn),
             IdentityStep::OpenSignIn { merge_id, from } => {
                 self.open_merge(merge_id, from, IdKind::Anonymous, turn)
             }
             IdentityStep::RetireSurplusIds => self.retire_surplus_ids(),
             IdentityStep::ConfirmAlias(via) => self.confirm_alias(via),
-            IdentityStep::RetireAlias { alias, given_on_at: None } => self.retire_alias(alias),
-            IdentityStep::RetireAlias { alias, given_on_at: Some(at) } => self.retire_id(alias, *at, turn),
+            IdentityStep::RetireAlias { alias, reassigned_at: None } => self.retire_alias(alias),
+            IdentityStep::RetireAlias { alias, reassigned_at: Some(at) } => self.retire_id(alias, *at, turn),
             IdentityStep::ForgetAlias(via) => self.forget_alias(via),
-            IdentityStep::Who if turn.before.is_empty() => identity_outcome(IdentityReply::NotListed),
+            IdentityStep::CheckExists if turn.before.is_empty() => identity_outcome(IdentityReply::NotFound),
             IdentityStep::OpenMerge { merge_id, from } => {
                 self.open_merge(merge_id, from, IdKind::Known, turn)
             }
-            IdentityStep::Absorb { proof, kept: frozen_state } => self.absorb(*proof, frozen_state, turn),
-            IdentityStep::SealMerge { proof } => self.seal_merge(*proof),
-            IdentityStep::CallOff { proof } => self.abort_merge(*proof),
+            IdentityStep::Absorb { link_number, state: frozen_state } => {
+                self.absorb(*link_number, frozen_state, turn)
+            }
+            IdentityStep::SealMerge { link_number } => self.seal_merge(*link_number),
+            IdentityStep::AbortMerge { link_number } => self.abort_merge(*link_number),
             IdentityStep::FindMerge { merge_id } => self.find_merge(merge_id),
-            IdentityStep::Release { proof } => self.release(*proof),
-            IdentityStep::CloseMerge { proof } => self.close_merge(*proof),
+            IdentityStep::Release { link_number } => self.release(*link_number),
+            IdentityStep::CloseMerge { link_number } => self.close_merge(*link_number),
             // These steps are for alias entries. If this entry is no longer an alias, there is nothing to do.
-            IdentityStep::Who
+            IdentityStep::CheckExists
             | IdentityStep::EndAlias(_)
             | IdentityStep::Join { .. }
             | IdentityStep::Thaw { .. }
             | IdentityStep::Restore { .. } => identity_outcome(IdentityReply::Done),
-            IdentityStep::BecomeAlias(_) | IdentityStep::Freeze(_) | IdentityStep::EraseWithout { .. } => {
+            IdentityStep::BecomeAlias(_) | IdentityStep::Freeze(_) | IdentityStep::EraseUnlinked { .. } => {
                 Outcome::refused("not_a_step_of_a_customer", "this step is the entry's")
             }
         }
@@ -71,7 +73,7 @@ impl Customer {
         }
         let links = self.identity.links(&self.id);
         let remaining: Vec<Link> =
-            links.filter(|link| !cleared_link_numbers.contains(&link.pointer.proof)).collect();
+            links.filter(|link| !cleared_link_numbers.contains(&link.pointer.link_number)).collect();
         let has_started = self.identity.erasing;
         // Only a saved turn emits facts, so waiting messages are abandoned in a separate turn before the erasure.
         if remaining.is_empty() && (has_started || !self.has_counted_waiting()) {
@@ -82,7 +84,7 @@ impl Customer {
             alias_link.state = LinkState::Ending;
         }
         let mut outcome =
-            Outcome { changed: !has_started, ..identity_outcome(IdentityReply::Linked(remaining)) };
+            Outcome { changed: !has_started, ..identity_outcome(IdentityReply::LinksToEnd(remaining)) };
         self.abandon_queue(now, &mut outcome);
         Some(outcome)
     }
@@ -117,7 +119,7 @@ impl Customer {
             alias_link.anonymous &= anonymous;
             alias_link.line = line.cloned();
             if alias_link.state != LinkState::Ending {
-                let outcome = identity_outcome(IdentityReply::Noted(alias_link.link().pointer));
+                let outcome = identity_outcome(IdentityReply::Recorded(alias_link.link().pointer));
                 return Outcome { changed, ..outcome };
             }
         } else if !anonymous && known_count >= ALIASES_MAX {
@@ -125,28 +127,28 @@ impl Customer {
             return Outcome::refused("too_many_aliases", detail);
         }
         let link_number = self.identity.next_link_number(now);
-        let pointer = Pointer { customer, line: line.cloned(), proof: link_number };
+        let pointer = AliasTarget { customer, line: line.cloned(), link_number };
         let state = LinkState::Pending;
         let link = Link { alias: alias.clone(), pointer, since: now, state, merged: false };
         let mut alias_link = AliasLink::new(&link, None);
         alias_link.anonymous = anonymous;
-        let reply = IdentityReply::Noted(alias_link.link().pointer);
+        let reply = IdentityReply::Recorded(alias_link.link().pointer);
         self.identity.aliases.retain(|other| other.alias != *alias);
         self.identity.aliases.push(alias_link);
         Outcome { changed: true, ..identity_outcome(reply) }
     }
 
-    fn confirm_alias(&mut self, via: &Via) -> Outcome {
+    fn confirm_alias(&mut self, via: &AliasRoute) -> Outcome {
         match self.identity.aliases.iter_mut().find(|alias_link| alias_link.matches(via)) {
             Some(alias_link) if alias_link.state == LinkState::Ending => {
-                identity_outcome(IdentityReply::NotListed)
+                identity_outcome(IdentityReply::NotFound)
             }
             Some(alias_link) => {
                 let changed = alias_link.state != LinkState::Active;
                 alias_link.state = LinkState::Active;
                 Outcome { changed, ..identity_outcome(IdentityReply::Done) }
             }
-            None => identity_outcome(IdentityReply::NotListed),
+            None => identity_outcome(IdentityReply::NotFound),
         }
     }
 
@@ -159,18 +161,18 @@ impl Customer {
             return Outcome::refused("alias_is_merged", "this id was merged in; undo the merge (unmerge)");
         }
         let Some(alias_link) = self.identity.get_mut(alias) else {
-            return identity_outcome(IdentityReply::NotListed);
+            return identity_outcome(IdentityReply::NotFound);
         };
         let changed = alias_link.state != LinkState::Ending;
         alias_link.state = LinkState::Ending;
-        Outcome { changed, ..identity_outcome(IdentityReply::Noted(alias_link.link().pointer)) }
+        Outcome { changed, ..identity_outcome(IdentityReply::Recorded(alias_link.link().pointer)) }
     }
 
-    fn forget_alias(&mut self, via: &Via) -> Outcome {
+    fn forget_alias(&mut self, via: &AliasRoute) -> Outcome {
         let previous_len = self.identity.aliases.len();
         self.identity.aliases.retain(|alias_link| !alias_link.matches(via));
         let changed = self.identity.aliases.len() != previous_len;
-        let changed = changed || self.forget_merged(&via.alias, via.proof);
+        let changed = changed || self.forget_merged(&via.alias, via.link_number);
         Outcome { changed, ..identity_outcome(IdentityReply::Done) }
     }
 }

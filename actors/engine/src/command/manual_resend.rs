@@ -7,7 +7,7 @@ use crate::customer::Customer;
 use crate::customer::outbox::OutboundContent;
 use crate::decision::holds::CODE;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::hold::HoldMarks;
+use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
 use playbook::base::value::Name;
 
@@ -22,8 +22,8 @@ impl Customer {
             let detail = "it may have been sent, and counts as sent: it is not sent a second time";
             return Outcome::refused("may_have_been_sent", detail);
         }
-        let hold_attributes = HoldMarks::of_channel(&unsent.channel);
-        if let Some(hold) = turn.active.holds.against(&hold_attributes) {
+        let hold_attributes = HoldAttributes::for_channel(&unsent.channel);
+        if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
             return Outcome::refused(CODE, hold.description());
         }
         let payload = unsent.payload.map(|payload| *payload);
@@ -39,7 +39,7 @@ impl Customer {
                     request_id: None,
                     contact_key: None,
                     run: None,
-                    made_by: Some(Box::new(Origin::Resend)),
+                    explicit_origin: Some(Box::new(Origin::Resend)),
                     ..request
                 };
                 if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {

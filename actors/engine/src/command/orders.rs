@@ -16,7 +16,7 @@ use crate::customer::outbox::retry_delay_ms;
 use crate::customer::targets::Target;
 use crate::decision::blocklists::NO_ADDRESS;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::offer::Offer;
@@ -145,7 +145,7 @@ impl Customer {
         // Omit missing values; the fulfilment system decides whether they are required.
         let data = template.data.iter().filter_map(field).collect();
         let adapter = playbook.adapter(&template.to);
-        let timeout_ms = adapter.map_or(CONTACT_LIVES_MS, |adapter| adapter.give_up_after_ms);
+        let timeout_ms = adapter.map_or(CONTACT_TTL_MS, |adapter| adapter.give_up_after_ms);
         let key = xxhash_rust::xxh3::xxh3_128(format!("{}\n{order}", cause.key).as_bytes());
         let mut order = Order {
             key: format!("o-{key:032x}").into(),

@@ -7,9 +7,9 @@ use crate::command::outcome::Outcome;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::command::text_reply::TextReply;
 use crate::customer::dedupe::CallFingerprint;
-use playbook::base::decision_request::{DecisionRequest, Delivery, OfferChoice};
+use playbook::base::case_folding::word_key;
+use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
 use playbook::base::response::ResponseBy;
-use playbook::base::spelling::word_key;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 
@@ -23,7 +23,7 @@ pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallFingerprint 
     let delivery = match request.delivery {
         Delivery::Caller => "caller",
         Delivery::Outbox | Delivery::OutboxNow => "outbox",
-        Delivery::Later => "later",
+        Delivery::Prefetch => "later",
     };
     let mut context = String::new();
     write_value(&request.context, &mut context);
@@ -40,10 +40,10 @@ pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallFingerprint 
         request.line.as_deref().unwrap_or_default(),
         delivery,
     ];
-    match &request.about {
+    match &request.offer_filter {
         None => {}
-        Some(OfferChoice::Offers(ids)) => parts.extend(ids.iter().map(|id| &**id)),
-        Some(OfferChoice::UseCase(id)) => parts.extend(["use case", id]),
+        Some(OfferFilter::Offers(ids)) => parts.extend(ids.iter().map(|id| &**id)),
+        Some(OfferFilter::UseCase(id)) => parts.extend(["use case", id]),
     }
     CallFingerprint::from_parts(&parts)
 }
@@ -108,7 +108,7 @@ mod tests {
     fn a_request_fingerprint_ignores_timestamps() {
         let with_context = |key: &str, value: Value| DecisionRequest {
             context: Value::Map([(key.to_owned(), value)].into()),
-            ..DecisionRequest::plain("app", Direction::Inbound)
+            ..DecisionRequest::new("app", Direction::Inbound)
         };
         let text = |text: &str| Value::Text(text.to_owned());
         let check = |request: DecisionRequest, other: DecisionRequest, expected: bool| {
@@ -134,7 +134,7 @@ mod tests {
             false,
         );
         let with_offers = |ids: &[&str]| DecisionRequest {
-            about: Some(OfferChoice::Offers(ids.iter().map(|id| (*id).into()).collect())),
+            offer_filter: Some(OfferFilter::Offers(ids.iter().map(|id| (*id).into()).collect())),
             ..with_context("n", Value::Null)
         };
         check(with_offers(&["a"]), with_offers(&["a"]), true);

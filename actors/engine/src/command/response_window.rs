@@ -62,7 +62,7 @@ impl Customer {
                     playbook.offer(offer).and_then(|offer| offer.answer_within_ms(&presentation.channel));
                 let until = presentation
                     .at
-                    .plus_ms(configured_ms.unwrap_or(presentation.direction.answer_within_ms()));
+                    .plus_ms(configured_ms.unwrap_or(presentation.direction.default_response_window_ms()));
                 let until = presentation.ends_at.map_or(until, |ends_at| ends_at.min(until));
                 (
                     ResponseWindow { from: presentation.at, until },
@@ -120,7 +120,7 @@ impl From<&LoggedDecision> for Presentation {
             at: decision.at,
             channel: Name::clone(&decision.channel),
             direction: decision.direction,
-            ends_at: (logged.request.delivery == Delivery::Later).then_some(decision.expires_at),
+            ends_at: (logged.request.delivery == Delivery::Prefetch).then_some(decision.expires_at),
         }
     }
 }

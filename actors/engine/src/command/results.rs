@@ -278,7 +278,7 @@ impl Customer {
 
     /// An offer's value in the active KPI.
     fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
-        let request = DecisionRequest::plain(Name::clone(channel), Direction::Inbound);
+        let request = DecisionRequest::new(Name::clone(channel), Direction::Inbound);
         arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with_offer(offer), offer)
             .ok()
     }
@@ -315,7 +315,7 @@ fn is_in_phase(membership: &ReportMembership, at: Timestamp, turn: Turn<'_>) -> 
 
 /// The dates of `at` and of now, in the tenant's time zone.
 fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
-    [at, turn.now].map(|at| Day::of(at, &turn.active.playbook.tenant.zone))
+    [at, turn.now].map(|at| Day::from_timestamp(at, &turn.active.playbook.tenant.zone))
 }
 
 fn is_plausible(amount: &f64) -> bool {

@@ -12,7 +12,7 @@ use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reason::NO_TEXT;
 use crate::decision::{Basis, DecisionEnv, ListedOffer, decide, script};
 use playbook::arms::AssignedArm;
-use playbook::base::decision_request::{DecisionRequest, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::word::Word;
 use playbook::{Name, Value};
 
@@ -63,8 +63,8 @@ impl Customer {
         if playbook.offer(subject).is_none() {
             return self.step_withholding_reason(subject, request, turn);
         }
-        let offer_filter = Some(OfferChoice::Offers([Name::clone(subject)].into_iter().collect()));
-        let request = DecisionRequest { about: offer_filter, ..request.clone() };
+        let offer_filter = Some(OfferFilter::Offers([Name::clone(subject)].into_iter().collect()));
+        let request = DecisionRequest { offer_filter, ..request.clone() };
         let env =
             DecisionEnv { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
         let decision = decide(self, playbook, &request, &env).decision;

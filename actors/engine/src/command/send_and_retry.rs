@@ -35,8 +35,8 @@ use crate::decision::totals::{TakenUnit, UnitsLeft};
 use crate::decision::{Decision, QuietHold};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
-use playbook::base::hold::HoldMarks;
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::hold::HoldAttributes;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
@@ -69,7 +69,7 @@ pub struct OutboundMessage {
     pub order: Option<Box<Order>>,
     /// The attributes that holds match on; `None`: exempt from holds.
     #[serde(rename = "marks")]
-    pub hold_attributes: Option<HoldMarks>,
+    pub hold_attributes: Option<HoldAttributes>,
     /// Whether the attempt must be [claimed](super::at_most_once) before it is sent.
     pub is_at_most_once: bool,
     #[serde(rename = "handed_at")]
@@ -264,7 +264,7 @@ impl Customer {
             provider: playbook.provider(channel).cloned(),
             direction: Direction::Outbound,
             at: turn.now,
-            expires_at: turn.now.plus_ms(CONTACT_LIVES_MS),
+            expires_at: turn.now.plus_ms(CONTACT_TTL_MS),
             matched_caps: Vec::new(),
             units: Vec::new(),
             response_window_ms: None,
@@ -498,7 +498,7 @@ impl Customer {
         let (customer, to) = (self.id.clone(), self.use_address(&contact, turn, outcome));
         let playbook = &turn.active.playbook;
         let hold_attributes = contact_hold_attributes(&contact, self, playbook);
-        let hold_attributes = HoldMarks { customer: customer_keys(self, playbook), ..hold_attributes };
+        let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };
         // An SMSC keeps a text until the phone is switched on, which may be at night.
         let is_store_and_forward = matches!(adapter.reach, Some(Destination::Smpp(_)));
         let expires_at = if is_store_and_forward {

@@ -44,12 +44,10 @@ impl Customer {
         let request = match (contact, self.presentation(response)) {
             (Some(contact), _) => DecisionRequest {
                 line: contact.line.clone(),
-                ..DecisionRequest::plain(Name::clone(&contact.channel), contact.direction)
+                ..DecisionRequest::new(Name::clone(&contact.channel), contact.direction)
             },
-            (None, Some(presentation)) => {
-                DecisionRequest::plain(presentation.channel, presentation.direction)
-            }
-            (None, None) => DecisionRequest::plain("", Direction::Inbound),
+            (None, Some(presentation)) => DecisionRequest::new(presentation.channel, presentation.direction),
+            (None, None) => DecisionRequest::new("", Direction::Inbound),
         };
         self.stock_units(offer, &request, turn)
     }

@@ -7,7 +7,7 @@ use crate::customer::Customer;
 use crate::customer::derived_tags::ledger::LedgerStep;
 use crate::customer::derived_tags::{LocalNow, TagInput};
 use crate::customer::tags::TagWrite;
-use playbook::affinity::number;
+use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
 use playbook::base::timestamp::Timestamp;
@@ -273,7 +273,7 @@ fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagV
         CommandError::new("bad_tag_value", format!("tag {id} takes {expected}, not {}", describe(value)))
     })?;
     if let Some(range) = tag.range().filter(|range| !range.holds(&value)) {
-        let value = number(&value).unwrap_or_default();
+        let value = tag_as_f64(&value).unwrap_or_default();
         let detail = format!("tag {id} takes {range}, not {value}");
         return Err(CommandError { code: "bad_tag_value", detail });
     }

@@ -42,7 +42,7 @@ impl Customer {
             let Some(at_least) = target_of(&inputs, offer) else { continue };
             let is_shown = !is_sent
                 && item.rank == 1
-                && request.delivery != Delivery::Later
+                && request.delivery != Delivery::Prefetch
                 && !matches!(&*decision.channel, "desk" | "ivr");
             let is_only_listed =
                 |target: &Target| target.direction == Direction::Inbound && target.presented_at.is_none();

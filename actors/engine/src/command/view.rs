@@ -20,7 +20,7 @@ use playbook::Playbook;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::Link;
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -179,7 +179,7 @@ impl Customer {
     /// Builds the customer's view as of `now`.
     pub fn view(&self, playbook: &Playbook, now: Timestamp) -> CustomerView {
         let zone = self.zone(playbook, now);
-        let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_LIVES_MS) };
+        let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_TTL_MS) };
         let slot = RequestedSlot { sending, line: None, zone: &zone, vocabulary: &playbook.vocabulary };
         let mut tags: Vec<TagView> =
             self.tags.iter().filter_map(|entry| self.tag_view(entry, playbook, now)).collect();

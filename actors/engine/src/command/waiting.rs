@@ -13,7 +13,7 @@ use crate::decision::clearance::send_objections;
 use crate::decision::holds::CODE;
 use crate::decision::windows::quiet_until;
 use playbook::Playbook;
-use playbook::base::hold::{HoldMarks, Holds};
+use playbook::base::hold::{HoldAttributes, Holds};
 use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -244,7 +244,7 @@ impl PendingDispatch {
             return self;
         }
         let offer = self.offer.as_ref().and_then(|offer| playbook.offer(offer));
-        let hold_attributes = HoldMarks {
+        let hold_attributes = HoldAttributes {
             channel: Name::clone(&self.channel),
             offer: self.offer.clone(),
             campaign: offer.and_then(|offer| offer.campaign()).cloned(),
@@ -254,7 +254,7 @@ impl PendingDispatch {
             customer: Vec::new(),
         };
         let deadline = self.run.as_ref().and_then(|run| holds.deadline(run));
-        match holds.against(&hold_attributes) {
+        match holds.find_blocking(&hold_attributes) {
             Some(hold) => PendingDispatch {
                 reason: WaitReason::Held,
                 last_error: Some(hold.description().into()),

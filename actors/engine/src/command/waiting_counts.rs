@@ -67,6 +67,6 @@ fn waiting_origins<'a>(
     let queued = outbox.waiting().filter_map(move |message| contacts.get(&message.contact_id));
     let messages =
         queued.filter(|contact| contact.sent_at.is_none()).filter_map(|contact| contact.origin.as_ref());
-    let requests = outbox.deferred().filter_map(|deferred| deferred.request.made_by.as_deref());
+    let requests = outbox.deferred().filter_map(|deferred| deferred.request.explicit_origin.as_deref());
     messages.chain(requests).filter(|origin| matches!(origin, Origin::Campaign(_) | Origin::Journey { .. }))
 }

@@ -90,7 +90,7 @@ impl Customer {
     /// an address: any web page can choose one.
     fn address_from_ids(&self, kind: AddressKind, playbook: &Playbook) -> Option<String> {
         let as_address = |id: &str| {
-            let id = playbook.spelling(id).unwrap_or_else(|| id.to_owned());
+            let id = playbook.normalize_id(id).unwrap_or_else(|| id.to_owned());
             let is_unambiguous = kind == AddressKind::Email || id.starts_with('+') || id.contains(':');
             kind.normalize(&id, playbook.phone_country()).filter(|_| is_unambiguous)
         };

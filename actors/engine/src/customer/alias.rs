@@ -5,7 +5,7 @@
 use crate::customer::Customer;
 use crate::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::Pointer;
+use playbook::base::identity::AliasTarget;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -71,7 +71,11 @@ impl Alias {
     }
 
     /// The customer and line that it points to.
-    pub fn pointer(&self) -> Pointer {
-        Pointer { customer: self.customer.clone(), line: self.line.clone(), proof: self.link_number }
+    pub fn pointer(&self) -> AliasTarget {
+        AliasTarget {
+            customer: self.customer.clone(),
+            line: self.line.clone(),
+            link_number: self.link_number,
+        }
     }
 }

@@ -3,9 +3,9 @@
 //! Fails closed: without a grant nothing is allowed, except service and regulatory messages and purposes with a default basis.
 
 use playbook::Vocabulary;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::sort::SharedSort;
-use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
 use playbook::lawful::{DefaultBases, needs_consent};
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@
 
 use crate::customer::packed::SectionReader;
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
-use playbook::base::limits::{CALL_IDS_MAX, EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
+use playbook::base::limits::{CALL_IDS_MAX, EVENT_ID_RETENTION_MS, EVENT_IDS_MAX};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
@@ -114,7 +114,7 @@ impl RecentHashes {
     /// Drops the hours that ended more than 48 hours ago.
     fn remove_expired(&mut self, now: Timestamp) {
         let is_old = |hour: i64| {
-            now.ms().saturating_sub(hour.saturating_add(1).saturating_mul(HOUR_MS)) > EVENT_ID_KEPT_MS
+            now.ms().saturating_sub(hour.saturating_add(1).saturating_mul(HOUR_MS)) > EVENT_ID_RETENTION_MS
         };
         if self.hours.iter().any(|(hour, _)| is_old(*hour)) {
             *self = self.by_hour().filter(|(hour, _)| !is_old(*hour)).collect();
@@ -335,7 +335,8 @@ impl RecentIds {
     pub fn remove_expired(&mut self, now: Timestamp) {
         self.events.remove_expired(now);
         self.responses.remove_expired(now);
-        let is_old = |(_, _, received_at): &AnsweredRequest| now.since_ms(*received_at) > EVENT_ID_KEPT_MS;
+        let is_old =
+            |(_, _, received_at): &AnsweredRequest| now.since_ms(*received_at) > EVENT_ID_RETENTION_MS;
         if self.answered.iter().any(is_old) {
             self.answered.retain(|answered| !is_old(answered));
         }
@@ -364,9 +365,9 @@ mod tests {
         let first = IdHash::event("crm", "1");
         assert!(!ids.contains_event(first));
         ids.record_event(first, start);
-        ids.remove_expired(start.plus_ms(EVENT_ID_KEPT_MS));
+        ids.remove_expired(start.plus_ms(EVENT_ID_RETENTION_MS));
         assert!(ids.contains_event(first));
-        ids.remove_expired(start.plus_ms(EVENT_ID_KEPT_MS + HOUR_MS + 1));
+        ids.remove_expired(start.plus_ms(EVENT_ID_RETENTION_MS + HOUR_MS + 1));
         assert!(!ids.contains_event(first));
 
         ids.record_event(first, start);

@@ -4,7 +4,7 @@
 //! [`Contact::outcomes`](super::contact_history::Contact::outcomes).
 
 use learning::Outcomes;
-use playbook::base::limits::{DECISION_STANDS_MS, EXPOSURE_KEPT_MS, EXPOSURES_MAX};
+use playbook::base::limits::{DECISION_TTL_MS, EXPOSURE_RETENTION_MS, EXPOSURES_MAX};
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -31,7 +31,7 @@ struct InboundImpression {
 impl InboundImpression {
     /// A page that is loaded ten times a day counts as one impression.
     fn is_same_impression(&self, now: Timestamp) -> bool {
-        !self.accepted && now.since_ms(self.since) < DECISION_STANDS_MS
+        !self.accepted && now.since_ms(self.since) < DECISION_TTL_MS
     }
 }
 
@@ -136,7 +136,7 @@ impl InboundImpressions {
 
     /// Drops impressions too old to get a response.
     pub fn remove_expired(&mut self, now: Timestamp) {
-        self.0.retain(|impression| now.since_ms(impression.since) <= EXPOSURE_KEPT_MS);
+        self.0.retain(|impression| now.since_ms(impression.since) <= EXPOSURE_RETENTION_MS);
     }
 
     pub fn is_empty(&self) -> bool {

@@ -6,7 +6,7 @@
 
 use crate::customer::merges::{Merge, MergeStage};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{Elsewhere, Link, LinkState, Pointer, Via};
+use playbook::base::identity::{AliasRoute, AliasTarget, IdentityRedirect, Link, LinkState};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -65,7 +65,7 @@ impl AliasLink {
             target: link.pointer.customer.clone(),
             line: link.pointer.line.clone(),
             since: link.since,
-            link_number: link.pointer.proof,
+            link_number: link.pointer.link_number,
             state: link.state,
             inherited_from,
             merged: link.merged,
@@ -74,14 +74,17 @@ impl AliasLink {
     }
 
     pub(crate) fn link(&self) -> Link {
-        let pointer =
-            Pointer { customer: self.target.clone(), line: self.line.clone(), proof: self.link_number };
+        let pointer = AliasTarget {
+            customer: self.target.clone(),
+            line: self.line.clone(),
+            link_number: self.link_number,
+        };
         let (alias, merged) = (self.alias.clone(), self.merged);
         Link { alias, pointer, since: self.since, state: self.state, merged }
     }
 
-    pub(crate) fn matches(&self, via: &Via) -> bool {
-        self.alias == via.alias && self.link_number == via.proof
+    pub(crate) fn matches(&self, via: &AliasRoute) -> bool {
+        self.alias == via.alias && self.link_number == via.link_number
     }
 }
 
@@ -107,16 +110,17 @@ impl Identity {
         joined.map(|merge| (&merge.merge_id, &merge.from, merge.since))
     }
 
-    pub(crate) fn has_link(&self, via: &Via) -> bool {
+    pub(crate) fn has_link(&self, via: &AliasRoute) -> bool {
         let merged = |merge: &Merge| {
-            merge.from == via.alias && merge.link_number == via.proof && merge.stage != MergeStage::Open
+            merge.from == via.alias && merge.link_number == via.link_number && merge.stage != MergeStage::Open
         };
         self.aliases.iter().any(|alias_link| alias_link.matches(via)) || self.merges.iter().any(merged)
     }
 
     /// Redirects calls for a customer that is being unmerged: the unmerge must finish before its id is served.
-    pub(crate) fn unmerge_redirect(&self, id: &CustomerId, via: &Via) -> Option<Elsewhere> {
-        let released = |merge: &&Merge| merge.link_number == via.proof && merge.stage == MergeStage::Released;
+    pub(crate) fn unmerge_redirect(&self, id: &CustomerId, via: &AliasRoute) -> Option<IdentityRedirect> {
+        let released =
+            |merge: &&Merge| merge.link_number == via.link_number && merge.stage == MergeStage::Released;
         self.merges.iter().find(released).and_then(|merge| merge.redirect(id))
     }
 
@@ -131,7 +135,7 @@ impl Identity {
     }
 
     /// A merge that must be settled before the customer can be merged or erased.
-    pub(crate) fn unfinished_merge(&self, id: &CustomerId) -> Option<Elsewhere> {
+    pub(crate) fn unfinished_merge(&self, id: &CustomerId) -> Option<IdentityRedirect> {
         self.merges.iter().find_map(|merge| merge.redirect(id))
     }
 

@@ -2,7 +2,9 @@
 
 use crate::customer::union::MergeUndo;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{Elsewhere, Link, LinkState, MergeRef, Pointer, Unfinished, UnfinishedStage};
+use playbook::base::identity::{
+    AliasTarget, IdentityRedirect, Link, LinkState, MergeRef, UnfinishedMerge, UnfinishedStage,
+};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -44,7 +46,7 @@ impl Merge {
             merge_id: self.merge_id.clone(),
             into: into.clone(),
             from: self.from.clone(),
-            proof: self.link_number,
+            link_number: self.link_number,
         }
     }
 
@@ -58,13 +60,13 @@ impl Merge {
     }
 
     /// The work that must finish before another turn can run; `None` if the merge is complete.
-    pub(crate) fn redirect(&self, into: &CustomerId) -> Option<Elsewhere> {
+    pub(crate) fn redirect(&self, into: &CustomerId) -> Option<IdentityRedirect> {
         let stage = self.unfinished_stage()?;
-        Some(Elsewhere::Unfinished(Unfinished { merge: self.to_ref(into), stage }))
+        Some(IdentityRedirect::Unfinished(UnfinishedMerge { merge: self.to_ref(into), stage }))
     }
 
     pub(crate) fn link(&self, into: &CustomerId) -> Link {
-        let pointer = Pointer { customer: into.clone(), line: None, proof: self.link_number };
+        let pointer = AliasTarget { customer: into.clone(), line: None, link_number: self.link_number };
         let state = match self.stage {
             MergeStage::Open => LinkState::Pending,
             MergeStage::Absorbed | MergeStage::Joined => LinkState::Active,

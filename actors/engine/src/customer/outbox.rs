@@ -10,7 +10,7 @@ use crate::customer::section::Section;
 use drafts::OutboxWithDrafts;
 use playbook::Adapter;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::limits::{AWAITED_ANSWERS_MAX, OUTBOX_MAX, UNSENT_KEPT_MS, UNSENT_MAX};
+use playbook::base::limits::{OPEN_RESPONSE_WINDOWS_MAX, OUTBOX_MAX, UNSENT_MAX, UNSENT_RETENTION_MS};
 use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -255,7 +255,7 @@ impl Outbox {
         if let Some(until) = until {
             let ix = windows.partition_point(|window| window.until <= until);
             windows.insert(ix, OpenResponseWindow { contact_id: contact_id.to_owned(), until });
-            if windows.len() > AWAITED_ANSWERS_MAX {
+            if windows.len() > OPEN_RESPONSE_WINDOWS_MAX {
                 windows.remove(0);
             }
         }
@@ -308,7 +308,7 @@ impl Outbox {
             }
         }
         self.open_windows.shared_sort_by_key(|window| window.until);
-        self.open_windows.drain(..self.open_windows.len().saturating_sub(AWAITED_ANSWERS_MAX));
+        self.open_windows.drain(..self.open_windows.len().saturating_sub(OPEN_RESPONSE_WINDOWS_MAX));
     }
 
     /// Clears all pending work. After an unmerge, the survivor sends these messages and awaits their responses.
@@ -320,11 +320,11 @@ impl Outbox {
 
     /// Whether any abandoned message is past its retention.
     pub fn has_expired(&self, now: Timestamp) -> bool {
-        self.unsent.iter().any(|message| now.since_ms(message.at) > UNSENT_KEPT_MS)
+        self.unsent.iter().any(|message| now.since_ms(message.at) > UNSENT_RETENTION_MS)
     }
 
     pub fn remove_expired(&mut self, now: Timestamp) {
-        self.unsent.retain(|message| now.since_ms(message.at) <= UNSENT_KEPT_MS);
+        self.unsent.retain(|message| now.since_ms(message.at) <= UNSENT_RETENTION_MS);
     }
 
     pub fn is_empty(&self) -> bool {

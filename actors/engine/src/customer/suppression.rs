@@ -4,10 +4,10 @@
 
 use crate::customer::contact_history::Contact;
 use playbook::Playbook;
-use playbook::base::limits::{RESPONSE_KEPT_MS, RESPONSES_MAX};
+use playbook::base::case_folding::is_same_word;
+use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::sort::SharedSort;
-use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
 use playbook::contact_rules::{Suppress, SuppressScope};
@@ -247,7 +247,7 @@ impl Refusals {
     /// Drops ended suppressions and responses too old to count. Permanent refusals stay.
     pub fn remove_expired(&mut self, now: Timestamp) {
         self.suppressed.retain(|suppression| suppression.is_active_at(now));
-        self.responses.retain(|response| now.since_ms(response.at) <= RESPONSE_KEPT_MS);
+        self.responses.retain(|response| now.since_ms(response.at) <= RESPONSE_RETENTION_MS);
     }
 
     /// Adds a suppression or extends the existing one, keeping the earlier start.

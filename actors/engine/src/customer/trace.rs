@@ -4,7 +4,9 @@
 //! the steps follow the main value.
 
 use crate::customer::contact_history::{Contact, ContactView};
-use playbook::base::limits::{PRESENTED_BYTES_MAX, SEND_ERROR_BYTES_MAX, TRACE_KEPT_MS, TRACE_STEPS_MAX};
+use playbook::base::limits::{
+    PRESENTED_BYTES_MAX, SEND_ERROR_BYTES_MAX, TRACE_RETENTION_MS, TRACE_STEPS_MAX,
+};
 use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
@@ -140,7 +142,7 @@ impl Trace {
             last.times = last.times.saturating_add(1);
             return;
         }
-        self.0.retain(|step| at.since_ms(step.at) <= TRACE_KEPT_MS);
+        self.0.retain(|step| at.since_ms(step.at) <= TRACE_RETENTION_MS);
         if self.0.len() >= TRACE_STEPS_MAX {
             self.0.remove(0);
         }
@@ -305,7 +307,7 @@ mod tests {
                 .iter()
                 .all(|step| step.note.as_ref().is_some_and(|note| note.len() <= SEND_ERROR_BYTES_MAX))
         );
-        trace.record("c", TraceEvent::Abandoned, at(TRACE_KEPT_MS + DAY_MS), None);
+        trace.record("c", TraceEvent::Abandoned, at(TRACE_RETENTION_MS + DAY_MS), None);
         assert_eq!(trace.steps().len(), 1);
     }
 

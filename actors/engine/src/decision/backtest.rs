@@ -170,5 +170,5 @@ fn was_choice(logged: &LoggedDecision) -> bool {
     decision.lineage.is_none()
         && decision.pinned.is_none()
         && decision.arm != Arm::Control
-        && logged.request.delivery != Delivery::Later
+        && logged.request.delivery != Delivery::Prefetch
 }

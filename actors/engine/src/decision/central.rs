@@ -67,7 +67,7 @@ pub(crate) fn steer(
         selection.list[..=ix].rotate_right(1);
     }
     let inverted_share = inversion_share(cx, env);
-    Some(match (chosen, arms::is_contrary(&env.decision_id, inverted_share)) {
+    Some(match (chosen, arms::is_inverted(&env.decision_id, inverted_share)) {
         (Some(_), false) => Steering::Send(1.0 - inverted_share),
         (None, true) => Steering::Send(inverted_share),
         (None, false) => Steering::Silent(reason, inverted_share),
@@ -90,7 +90,7 @@ pub(crate) fn applies(cx: &DecisionContext<'_>) -> bool {
     let request = cx.inputs.request;
     cx.inputs.playbook.learning.model() == ModelChoice::Central
         && request.direction == Direction::Outbound
-        && request.delivery != Delivery::Later
+        && request.delivery != Delivery::Prefetch
         && !request.purpose.as_deref().is_some_and(is_service)
         && cx.inputs.basis == Basis::Full
         && cx.holdout.is_none()

@@ -85,7 +85,7 @@ impl PlaybookComparison {
 
 /// An item's value in the KPI of the other playbook.
 fn value_in(playbook: &Playbook, item: &Item, customer: &Customer, decision: &Decision) -> Option<f64> {
-    let request = &DecisionRequest::plain(Name::clone(&decision.channel), Direction::Inbound);
+    let request = &DecisionRequest::new(Name::clone(&decision.channel), Direction::Inbound);
     let (basis, now, offer) = (decision.basis, decision.at, playbook.offer(&item.offer));
     value_from_inputs(&DecisionInputs { customer, playbook, request, basis, now, offer }, offer?).ok()
 }

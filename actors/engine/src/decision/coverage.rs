@@ -9,7 +9,7 @@ use crate::decision::reach::{ReachEvaluator, simulated_env};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Decision, DecisionEnv, decide};
 use learning::active::Active;
-use playbook::affinity::number;
+use playbook::affinity::tag_as_f64;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -118,7 +118,7 @@ impl Coverage {
         let is_compared = |tag: &&Tag| !tag.learn && tag.kind != TagKind::Time && tag.purposes().is_empty();
         let mut tags: Vec<&Tag> = active.playbook.tags.values().filter(is_compared).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));
-        let request = |channel: &Name| DecisionRequest::plain(Name::clone(channel), Direction::Inbound);
+        let request = |channel: &Name| DecisionRequest::new(Name::clone(channel), Direction::Inbound);
         Coverage {
             groups: tags.into_iter().take(TAGS_MAX).map(|tag| (tag.number, BTreeMap::new())).collect(),
             requests: channels.iter().map(request).collect(),
@@ -273,7 +273,7 @@ impl Group {
 
 impl GroupKey {
     fn from_value(tag: TagNumber, value: &TagValue, playbook: &Playbook) -> GroupKey {
-        match (value, number(value)) {
+        match (value, tag_as_f64(value)) {
             (_, Some(number)) => {
                 let millionths = (number.clamp(-1e24, 1e24) * 1e6).round() as i128;
                 let step = 10_i128.pow(millionths.unsigned_abs().max(10).ilog10() - 1);

@@ -87,7 +87,7 @@ impl LoggedDecision {
 
     /// The first item, if it counts as an impression. Repeats and decisions for later display do not.
     pub fn impression(&self) -> Option<&Item> {
-        let is_impression = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
+        let is_impression = self.decision.lineage.is_none() && self.request.delivery != Delivery::Prefetch;
         self.decision.items.first().filter(|_| is_impression)
     }
 

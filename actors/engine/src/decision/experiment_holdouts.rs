@@ -3,7 +3,7 @@
 use crate::decision::arbitration::includes;
 use crate::decision::holdout::MarketingAction;
 use playbook::Playbook;
-use playbook::arms::is_in;
+use playbook::arms::is_in_holdout;
 use playbook::base::timestamp::Timestamp;
 use playbook::experiments::{Experiment, ExperimentArm, Holdout};
 use playbook::journeys::Action;
@@ -17,7 +17,7 @@ pub(super) fn is_excluded(
     now: Timestamp,
 ) -> bool {
     let ends = experiment.excluded_until.get_or_init(|| exclusion_ends(experiment, playbook));
-    playbook.holdouts.iter().zip(ends).any(|(holdout, end)| now < *end && is_in(holdout, customer))
+    playbook.holdouts.iter().zip(ends).any(|(holdout, end)| now < *end && is_in_holdout(holdout, customer))
 }
 
 /// For each holdout, when the last treated offer that it covers expires.

@@ -14,7 +14,7 @@ use crate::decision::{
     CapUse, Decision, DecisionEnv, LeadingOffer, Selection, best_hour, central, choose, incremental,
     price_plan, recommendation_key,
 };
-use playbook::base::decision_request::{DecisionRequest, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -274,11 +274,11 @@ fn describe_exclusion(
     let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
     let request = cx.inputs.request;
     match reason {
-        ExclusionReason::NotRequested => match &request.about {
-            Some(OfferChoice::Offers(ids)) => {
+        ExclusionReason::NotRequested => match &request.offer_filter {
+            Some(OfferFilter::Offers(ids)) => {
                 mismatch(format!("one of {}", ids.join(", ")), offer.id.to_string())
             }
-            Some(OfferChoice::UseCase(id)) => {
+            Some(OfferFilter::UseCase(id)) => {
                 let actual_id = offer.use_case().map_or("none", |use_case| &use_case.id);
                 mismatch(format!("an offer of use case {id}"), format!("its use case is {actual_id}"))
             }

@@ -85,7 +85,7 @@ impl ExplorationSampler {
     ) -> Option<usize> {
         match self {
             ExplorationSampler::Uniform { share, pool_size } => {
-                arms::explored(decision_id, *share, *pool_size)
+                arms::sample_explored_rank(decision_id, *share, *pool_size)
             }
             ExplorationSampler::Weighted { share, probabilities, per_unlisted, .. } => {
                 if !arms::explores(decision_id, *share) {

@@ -18,7 +18,7 @@ use crate::decision::{
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::limits::FALLBACK_STANDS_MS;
+use playbook::base::limits::FALLBACK_TTL_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::layers::Layer;
@@ -77,7 +77,7 @@ pub fn decide_without_turn(
     let list: Vec<_> = ranking.lead.into_iter().chain(ranking.list).collect();
     let ends = list.iter().filter_map(|scored| ends_at(&cx, &playbook.offers[scored.ix]));
     let ends = ends.chain(repeated.map(|recommendation| recommendation.expires_at));
-    let expires_at = ends.fold(env.now.plus_ms(FALLBACK_STANDS_MS), Timestamp::min);
+    let expires_at = ends.fold(env.now.plus_ms(FALLBACK_TTL_MS), Timestamp::min);
     let items: Vec<Item> = list.into_iter().enumerate().map(item).collect();
     let skipped = playbook.offers.len() - considered.len();
     let withheld = Withheld { code: CODE.into(), offers: skipped, cap: None, next_free_at: None };

@@ -6,7 +6,7 @@
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::decision::clearance::Objection;
 use crate::decision::protection::is_service;
-use playbook::arms::{BUCKETS, is_in, is_in_run_control};
+use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -103,7 +103,7 @@ impl<'a> MarketingAction<'a> {
 
     /// The holdout that withholds this action from the customer.
     pub fn holdout_of(self, customer: &str) -> Option<&'a Holdout> {
-        self.holdouts().find(|holdout| is_in(holdout, customer))
+        self.holdouts().find(|holdout| is_in_holdout(holdout, customer))
     }
 }
 

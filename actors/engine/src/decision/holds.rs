@@ -9,7 +9,7 @@ use crate::decision::clearance::Objection;
 use learning::active::Active;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::hold::{Hold, HoldMarks, Holds};
+use playbook::base::hold::{Hold, HoldAttributes, Holds};
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use playbook::offer::Offer;
@@ -26,7 +26,11 @@ pub fn find_blocking_hold<'a>(
     playbook: &Playbook,
     holds: &'a Holds,
 ) -> Option<&'a Hold> {
-    if holds.is_empty() { None } else { holds.against(&contact_hold_attributes(contact, customer, playbook)) }
+    if holds.is_empty() {
+        None
+    } else {
+        holds.find_blocking(&contact_hold_attributes(contact, customer, playbook))
+    }
 }
 
 /// A hold as a clearance objection, for callers that send contacts themselves.
@@ -41,7 +45,7 @@ pub fn customer_keys(customer: &Customer, playbook: &Playbook) -> Vec<u64> {
 
 /// The hashes of one id, raw and canonical.
 pub fn id_keys(id: &str, playbook: &Playbook) -> impl Iterator<Item = u64> + use<> {
-    let canonical = playbook.spelling(id).filter(|canonical| canonical != id);
+    let canonical = playbook.normalize_id(id).filter(|canonical| canonical != id);
     std::iter::once(CustomerId::hash_of(id)).chain(canonical.map(|canonical| CustomerId::hash_of(&canonical)))
 }
 
@@ -51,8 +55,8 @@ pub fn holds_for_customer<'a>(
     playbook: &Playbook,
     holds: &'a Arc<Holds>,
 ) -> Cow<'a, Arc<Holds>> {
-    match holds.distinguish_customers() {
-        true => Cow::Owned(Arc::new(holds.of_customer(&customer_keys(customer, playbook)))),
+    match holds.has_customer_filters() {
+        true => Cow::Owned(Arc::new(holds.for_customer(&customer_keys(customer, playbook)))),
         false => Cow::Borrowed(holds),
     }
 }
@@ -66,23 +70,27 @@ pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active
 }
 
 /// The attributes of a contact that holds match on.
-pub fn contact_hold_attributes(contact: &Contact, customer: &Customer, playbook: &Playbook) -> HoldMarks {
+pub fn contact_hold_attributes(
+    contact: &Contact,
+    customer: &Customer,
+    playbook: &Playbook,
+) -> HoldAttributes {
     let needs_consent = needs_consent(&contact.purpose);
-    let base = HoldMarks { needs_consent, ..HoldMarks::of_channel(&contact.channel) };
+    let base = HoldAttributes { needs_consent, ..HoldAttributes::for_channel(&contact.channel) };
     if *contact.kind == *MESSAGE {
-        return HoldMarks { journeys: vec![Name::clone(&contact.offer)], ..base };
+        return HoldAttributes { journeys: vec![Name::clone(&contact.offer)], ..base };
     }
     let run = customer.outbox.message(&contact.id).and_then(WaitingMessage::run).cloned();
     match playbook.offer(&contact.offer) {
-        Some(offer) => HoldMarks { run, ..offer_hold_attributes(offer, &contact.channel, customer) },
-        None => HoldMarks { offer: Some(Name::clone(&contact.offer)), run, ..base },
+        Some(offer) => HoldAttributes { run, ..offer_hold_attributes(offer, &contact.channel, customer) },
+        None => HoldAttributes { offer: Some(Name::clone(&contact.offer)), run, ..base },
     }
 }
 
 /// The attributes of an offer in this channel that holds match on.
-pub fn offer_hold_attributes(offer: &Offer, channel: &Name, customer: &Customer) -> HoldMarks {
+pub fn offer_hold_attributes(offer: &Offer, channel: &Name, customer: &Customer) -> HoldAttributes {
     let offering = customer.journeys.running().filter(|instance| instance.offer.as_ref() == Some(&offer.id));
-    HoldMarks {
+    HoldAttributes {
         channel: Name::clone(channel),
         offer: Some(Name::clone(&offer.id)),
         campaign: offer.campaign().cloned(),

@@ -48,7 +48,7 @@ impl Impact {
         Impact {
             before,
             after,
-            request: DecisionRequest::plain("", Direction::Outbound),
+            request: DecisionRequest::new("", Direction::Outbound),
             customers: 0,
             offers: offers.into_iter().map(|offer| OfferImpact { offer, ..OfferImpact::default() }).collect(),
             steps: steps

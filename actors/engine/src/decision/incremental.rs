@@ -174,8 +174,8 @@ fn is_sampled(cx: &DecisionContext<'_>, offer: Option<&Offer>, share: f64) -> bo
     let customer = cx.inputs.customer.id();
     let period = arms::period(customer, window_ms, cx.inputs.now);
     match offer {
-        Some(offer) => arms::is_contrary(&format!("{customer}/{period}/{}", offer.id), share),
-        None => arms::is_contrary(&format!("{customer}/{period}"), share),
+        Some(offer) => arms::is_inverted(&format!("{customer}/{period}/{}", offer.id), share),
+        None => arms::is_inverted(&format!("{customer}/{period}"), share),
     }
 }
 

@@ -19,7 +19,7 @@ use crate::decision::{CapUse, Decision, DecisionEnv, Item, Revision, central, de
 use learning::PriorTable;
 use learning::active::Active;
 use playbook::Playbook;
-use playbook::arms::is_in;
+use playbook::arms::is_in_holdout;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::hold::Holds;
@@ -179,7 +179,7 @@ impl LoggedDecision {
         // Earlier releases excluded the members of any holdout from all experiments.
         if self.decision.experiment.is_none()
             && self.decision.playbook == playbook.id
-            && playbook.holdouts.iter().any(|holdout| is_in(holdout, id.as_str()))
+            && playbook.holdouts.iter().any(|holdout| is_in_holdout(holdout, id.as_str()))
         {
             units_left.extend(playbook.experiments.iter().map(stopped_marker));
         }
@@ -189,7 +189,7 @@ impl LoggedDecision {
             learning_since: self.learning_since,
             units_left,
             priors: Arc::clone(priors),
-            holds: Arc::new(Holds::of(self.decision.holds.clone())),
+            holds: Arc::new(Holds::new(self.decision.holds.clone())),
             address: self.address.clone(),
             revision: Revision(self.revision),
         };

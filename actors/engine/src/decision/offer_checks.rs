@@ -27,10 +27,10 @@ use jiff::tz::TimeZone;
 use learning::PriorTable;
 use learning::offer_model::CustomerFeatures;
 use learning::uplift::{EffectModel, Rules};
-use playbook::arms::{AssignedArm, held_out, is_in};
+use playbook::arms::{AssignedArm, find_global_holdout, is_in_holdout};
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds};
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -111,7 +111,7 @@ impl<'a> DecisionContext<'a> {
         let outbound = request.direction == Direction::Outbound;
         // An inbound offer is shown immediately; an outbound contact may be sent until it expires.
         let sending =
-            SendingSpan { from: now, until: now.plus_ms(if outbound { CONTACT_LIVES_MS } else { 1 }) };
+            SendingSpan { from: now, until: now.plus_ms(if outbound { CONTACT_TTL_MS } else { 1 }) };
         let zone = customer.zone(playbook, now);
         let slot = RequestedSlot {
             sending,
@@ -138,14 +138,14 @@ impl<'a> DecisionContext<'a> {
             .filter_map(|hours| Some((hours, quiet_until(hours, now, &zone)?)))
             .collect();
         let with_tags = DecisionInputs { basis: Basis::Full, ..inputs };
-        let holdout = held_out(&playbook.holdouts, customer.id());
+        let holdout = find_global_holdout(&playbook.holdouts, customer.id());
         let overrides =
             |action| customer.overrides.in_effect(now).filter(move |candidate| candidate.action == action);
         let mut pins: Vec<&Override> = overrides(OverrideAction::Pin).collect();
         pins.shared_sort_by_key(|pin| std::cmp::Reverse(pin.at));
         let blocks = overrides(OverrideAction::Block).collect();
         let holds = Some(&env.holds).filter(|holds| outbound && !holds.is_empty());
-        let holds = holds.map(|holds| match request.delivery.leaves() {
+        let holds = holds.map(|holds| match request.delivery.uses_outbox() {
             true => Arc::new(holds.blocking_selection()),
             false => Arc::clone(holds),
         });
@@ -169,7 +169,7 @@ impl<'a> DecisionContext<'a> {
             budget_phase: assignment.map_or(1, |assignment| {
                 open_experiment::budget_phase(assignment.experiment, &env.units_left)
             }),
-            is_in_control: playbook.holdouts.iter().any(|group| is_in(group, customer.id())),
+            is_in_control: playbook.holdouts.iter().any(|group| is_in_holdout(group, customer.id())),
             pins,
             blocks,
             holds,
@@ -362,7 +362,13 @@ impl<'a> DecisionContext<'a> {
     /// Checks that the request includes the offer. Depends on the offer's id and use case, which the index does not group offers by.
     pub fn passes_request_filter(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         let use_case = offer.use_case().map(|use_case| &use_case.id);
-        match self.inputs.request.about.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case)) {
+        match self
+            .inputs
+            .request
+            .offer_filter
+            .as_ref()
+            .is_none_or(|filter| filter.includes(&offer.id, use_case))
+        {
             true => Ok(()),
             false => Err(ExclusionReason::NotRequested),
         }
@@ -427,36 +433,40 @@ impl<'a> DecisionContext<'a> {
     /// The hold that stops the offer.
     pub fn hold_of(&self, offer: &Offer) -> Option<&Hold> {
         let inputs = &self.inputs;
-        self.holds.as_ref()?.against(&offer_hold_attributes(offer, &inputs.request.channel, inputs.customer))
+        self.holds.as_ref()?.find_blocking(&offer_hold_attributes(
+            offer,
+            &inputs.request.channel,
+            inputs.customer,
+        ))
     }
 
     /// The hold that stops everything, the channel or the offer's campaign. Depends on the offer's campaign and purpose.
     fn broad_hold(&self, offer: &Offer) -> Option<&Hold> {
         let holds = self.holds.as_ref()?;
-        let base = HoldMarks::of_channel(&self.inputs.request.channel);
+        let base = HoldAttributes::for_channel(&self.inputs.request.channel);
         let needs_consent = !is_service(&offer.purpose);
-        holds.against(&HoldMarks { campaign: offer.campaign().cloned(), needs_consent, ..base })
+        holds.find_blocking(&HoldAttributes { campaign: offer.campaign().cloned(), needs_consent, ..base })
     }
 
     /// The holds to log, which suffice to replay the decision. A hold on the whole channel makes the others irrelevant.
     pub fn holds_to_log(&self) -> Vec<Hold> {
         let Some(holds) = &self.holds else { return Vec::new() };
-        if let Some(hold) = holds.against(&HoldMarks::of_channel(&self.inputs.request.channel)) {
+        if let Some(hold) = holds.find_blocking(&HoldAttributes::for_channel(&self.inputs.request.channel)) {
             return vec![hold.clone()];
         }
         let stops = |hold: &&Hold| {
-            let single_hold = Holds::of(vec![Hold::clone(hold)]);
+            let single_hold = Holds::new(vec![Hold::clone(hold)]);
             let is_stopped = |offer: &Offer| {
                 let attributes =
                     offer_hold_attributes(offer, &self.inputs.request.channel, self.inputs.customer);
-                self.passes_validity(offer).is_ok() && single_hold.against(&attributes).is_some()
+                self.passes_validity(offer).is_ok() && single_hold.find_blocking(&attributes).is_some()
             };
             match hold.scope {
                 HoldScope::Offer => self.inputs.playbook.offer(&hold.subject).is_some_and(is_stopped),
                 HoldScope::Campaign | HoldScope::Journey => {
                     self.inputs.playbook.offers.iter().any(is_stopped)
                 }
-                HoldScope::All => hold.of_marketing && self.inputs.playbook.offers.iter().any(is_stopped),
+                HoldScope::All => hold.marketing_only && self.inputs.playbook.offers.iter().any(is_stopped),
                 HoldScope::Channel | HoldScope::Run => false,
             }
         };

@@ -7,7 +7,7 @@ use crate::decision::context::DecisionInputs;
 use crate::decision::experiment_holdouts::is_excluded;
 use crate::decision::totals::{TakenUnit, UnitsLeft};
 use learning::active::Active;
-use playbook::arms::{AssignedArm, dealt};
+use playbook::arms::{AssignedArm, assign_arm};
 use playbook::base::value::Name;
 use playbook::experiments::Experiment;
 use playbook::phases::report_id;
@@ -38,7 +38,7 @@ pub fn stopped_marker(experiment: &Experiment) -> UnitsLeft {
 
 /// The customer's experiment and arm.
 pub fn assign<'a>(inputs: &DecisionInputs<'a>, units_left: &[UnitsLeft]) -> Option<AssignedArm<'a>> {
-    dealt(&inputs.playbook.experiments, inputs.customer.id(), |experiment| {
+    assign_arm(&inputs.playbook.experiments, inputs.customer.id(), |experiment| {
         is_open(experiment, inputs, units_left)
     })
 }

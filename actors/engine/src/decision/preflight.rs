@@ -457,7 +457,7 @@ fn rules_need_context(offer: &Offer) -> bool {
 }
 
 fn inbound_request(channel: Name) -> DecisionRequest {
-    DecisionRequest::plain(channel, Direction::Inbound)
+    DecisionRequest::new(channel, Direction::Inbound)
 }
 
 /// The playbook's declared channels, or else those that its offers name, or else `app`.

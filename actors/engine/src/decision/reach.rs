@@ -190,7 +190,7 @@ pub(crate) fn request_for(channel: Name) -> DecisionRequest {
     DecisionRequest {
         delivery: Delivery::Outbox,
         limit: 1,
-        ..DecisionRequest::plain(channel, Direction::Outbound)
+        ..DecisionRequest::new(channel, Direction::Outbound)
     }
 }
 
@@ -205,7 +205,7 @@ pub(crate) fn sending_channels(playbook: &Playbook) -> impl Iterator<Item = &Nam
 pub fn has_control_group(request: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> bool {
     let is_requested = |offer: &&Offer| {
         let chosen = request
-            .about
+            .offer_filter
             .as_ref()
             .is_none_or(|filter| filter.includes(&offer.id, offer.use_case().map(|use_case| &use_case.id)));
         chosen && request.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)

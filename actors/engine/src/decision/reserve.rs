@@ -6,7 +6,7 @@ use crate::decision::result::Decision;
 use crate::decision::totals::{TakenUnit, is_total};
 use crate::decision::{ListedOffer, contact_policy, ends_at};
 use playbook::base::decision_request::Direction;
-use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::response::ResponseKind;
 use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CountedContacts};
@@ -27,7 +27,7 @@ pub(crate) fn reserve(
     }
     for (item, listed) in decision.items.iter_mut().zip(list) {
         let offer = &playbook.offers[listed.scored.ix];
-        let latest_expiry = decision.at.plus_ms(CONTACT_LIVES_MS);
+        let latest_expiry = decision.at.plus_ms(CONTACT_TTL_MS);
         let inputs = cx.inputs.with_offer(offer);
         let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &inputs);
         let takes_slot = match outbound {

@@ -108,7 +108,7 @@ pub(crate) fn check_text(
     localiser: &Localiser<'_>,
 ) -> Result<(), RenderError> {
     let request = cx.inputs.request;
-    let is_sent = request.delivery.leaves();
+    let is_sent = request.delivery.uses_outbox();
     let Renderer { inputs, event, localiser, conditions, fields, on_missing } =
         renderer(cx, offer, None, localiser);
     // Assume that plan placeholders resolve: the offer passes screening only if its plan can be quoted.

@@ -31,7 +31,7 @@ pub fn is_member(
         true => Basis::Full,
         false => Basis::ContextOnly,
     };
-    let request = DecisionRequest::plain(Name::clone(channel), Direction::Outbound);
+    let request = DecisionRequest::new(Name::clone(channel), Direction::Outbound);
     let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
     rule.holds(&inputs) == Some(true)
 }

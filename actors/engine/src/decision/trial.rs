@@ -17,7 +17,7 @@ use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recomm
 use learning::uplift::TrialExample;
 use playbook::arms::{self, BUCKETS};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, Delivery, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -55,11 +55,11 @@ impl Trial {
         env: &DecisionEnv,
         effects: &DecisionEffects,
     ) -> Option<Trial> {
-        let window_ms = playbook.objective.window_ms().filter(|_| request.delivery != Delivery::Later)?;
+        let window_ms = playbook.objective.window_ms().filter(|_| request.delivery != Delivery::Prefetch)?;
         let is_sole_marketing_offer = markets_one_offer(playbook, env.now)
             && playbook.journeys.iter().all(|journey| journey.is_archived || is_service(&journey.purpose));
         let requests_single_offer =
-            matches!(&request.about, Some(OfferChoice::Offers(ids)) if ids.len() == 1);
+            matches!(&request.offer_filter, Some(OfferFilter::Offers(ids)) if ids.len() == 1);
         // The rounds of a run share their control group, and may send different offers.
         let run = request
             .run

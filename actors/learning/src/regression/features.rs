@@ -4,7 +4,7 @@ use super::{Linear, Row};
 use crate::binary_features::{
     BinaryFeature, Known, TagTest, active_features_of, common_values, side_min, steps, survey,
 };
-use playbook::affinity::{logit, number};
+use playbook::affinity::{logit, tag_as_f64};
 use playbook::base::sort::SharedSort;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> boo
     };
     let mut features = vec![Feature::new(None, most_common(seen.channels))];
     for (tag, values) in seen.values {
-        let numbers: Vec<f64> = values.iter().filter_map(|value| number(value)).collect();
+        let numbers: Vec<f64> = values.iter().filter_map(|value| tag_as_f64(value)).collect();
         let tests = if numbers.is_empty() {
             let is = |(count, value)| (count, BinaryFeature::Tag(tag, TagTest::Is(value)));
             most_common(common_values(&values).into_iter().map(is).collect())
@@ -188,7 +188,7 @@ impl Feature {
 
     fn bin_of(&self, value: &TagValue) -> usize {
         let holds = |test: &BinaryFeature| matches!(test, BinaryFeature::Tag(_, test) if test.holds(value));
-        match number(value) {
+        match tag_as_f64(value) {
             // Counting has no branches to mispredict, unlike a binary search.
             Some(number) => {
                 let threshold = |test: &BinaryFeature| match test {

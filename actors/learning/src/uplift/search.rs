@@ -7,7 +7,7 @@
 use super::TrialExample;
 use super::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
 use crate::binary_features::{BinaryFeature, TagTest};
-use playbook::affinity::number;
+use playbook::affinity::tag_as_f64;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
@@ -165,7 +165,7 @@ impl Column {
         let values =
             trials.iter().map(|one| Some(&one.tags[one.tags.binary_search_by_key(&tag, |it| it.0).ok()?].1));
         let condition = |test| Condition::Customer(BinaryFeature::Tag(tag, test));
-        let mut numbers: Vec<f64> = values.clone().filter_map(|value| number(value?)).collect();
+        let mut numbers: Vec<f64> = values.clone().filter_map(|value| tag_as_f64(value?)).collect();
         if numbers.is_empty() {
             return Column::categorical(values.map(|value| {
                 let key = match value? {
@@ -188,7 +188,7 @@ impl Column {
         let code = |number: f64| 1 + thresholds.partition_point(|threshold| *threshold <= number) as u32;
         let tests = std::iter::once(TagTest::Known).chain(thresholds.iter().copied().map(TagTest::AtLeast));
         Column {
-            codes: values.map(|value| value.and_then(number).map_or(0, code)).collect(),
+            codes: values.map(|value| value.and_then(tag_as_f64).map_or(0, code)).collect(),
             conditions: tests.map(condition).collect(),
             is_ordered: true,
         }

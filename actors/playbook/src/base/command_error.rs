@@ -5,10 +5,10 @@ use crate::base::word::Word;
 /// A machine-readable code with a human-readable message.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CommandError {
-    /// One of a closed list: `unknown_event_type`, `bad_event_data`, `unknown_tag`...
+    /// A code from a fixed set, such as `unknown_event_type`, `bad_event_data` or `unknown_tag`.
     #[serde(deserialize_with = "crate::base::word::known")]
     pub code: Word,
-    /// What is wrong and what to do.
+    /// A description of the error and how to fix it.
     pub detail: String,
 }
 

@@ -3,10 +3,9 @@
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 
-/// The channel that stands for all channels.
+/// The wildcard channel.
 pub const ANY_CHANNEL: &str = "any";
 
-/// The purpose of messages that sell.
 pub const MARKETING: &str = "marketing";
 
 /// The earliest valid consent time: 1 January 1900.
@@ -22,13 +21,12 @@ pub struct ConsentRecord {
     pub state: ConsentState,
     /// Lawful basis.
     pub basis: Option<String>,
-    /// Who recorded it.
+    /// The system or person that recorded the consent.
     pub source: Option<String>,
     /// Version of the text the customer saw.
     pub text_version: Option<String>,
-    /// When the customer said it.
+    /// When the customer made this choice.
     pub at: Timestamp,
-    /// When it ends.
     pub expires_at: Option<Timestamp>,
     /// For an `at` that came without an offset and was read as UTC: how much later it would be in the tenant's zone. Otherwise 0.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -54,7 +52,7 @@ impl ConsentRecord {
         }
     }
 
-    /// The time by which the record is ordered among others. Of two readings of `at` it is the one that permits less.
+    /// The time by which records are ordered. If the zone of `at` is ambiguous, this is the interpretation that permits less.
     pub fn ordered_at(&self) -> Timestamp {
         let shift = self.zone_shift_ms;
         self.at.plus_ms(i64::from(if self.state == ConsentState::Granted {
@@ -77,7 +75,7 @@ crate::word_enum! {
         Granted = "granted",
         Denied = "denied",
         Withdrawn = "withdrawn",
-        /// Not asked.
+        /// The customer has not been asked.
         Unknown = "unknown",
     }
 }

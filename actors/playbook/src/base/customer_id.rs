@@ -4,11 +4,11 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
-/// A customer's id as the outside names it: 1 to 128 bytes without control characters.
+/// An externally assigned customer id: 1 to 128 bytes without control characters.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct CustomerId(Arc<str>);
 
-/// What programs write in place of an id that they do not have, in lower case.
+/// Values that clients send in place of a missing id, in lower case.
 const PLACEHOLDERS: [&str; 24] = [
     "null",
     "undefined",
@@ -39,21 +39,21 @@ const PLACEHOLDERS: [&str; 24] = [
 impl CustomerId {
     /// `None` when the text is empty, longer than 128 bytes or holds control characters.
     pub fn new(text: &str) -> Option<Self> {
-        let fits = (1..=128).contains(&text.len()) && !text.chars().any(char::is_control);
-        fits.then(|| CustomerId(text.into()))
+        let is_valid = (1..=128).contains(&text.len()) && !text.chars().any(char::is_control);
+        is_valid.then(|| CustomerId(text.into()))
     }
 
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether it stands for a missing id, such as `null`, zeros alone or an unfilled template. Many people share such an id.
+    /// Whether this is a stand-in for a missing id, such as `null`, all zeros or an unfilled template. Many people share such an id.
     pub fn is_placeholder(&self) -> bool {
         let id = self.0.trim();
         let bare = id.trim_matches(['"', '\'', '(', ')', '[', ']', '<', '>', '#', ' ']);
         id.bytes().all(|byte| matches!(byte, b'0' | b' ') || byte.is_ascii_punctuation())
             || id.ends_with('}') && (id.starts_with("{{") || id.starts_with("${"))
-            || PLACEHOLDERS.iter().any(|word| word.eq_ignore_ascii_case(bare))
+            || PLACEHOLDERS.iter().any(|placeholder| placeholder.eq_ignore_ascii_case(bare))
     }
 
     #[inline]
@@ -85,14 +85,13 @@ impl Borrow<str> for CustomerId {
     }
 }
 
-/// The id as text.
 impl serde::Serialize for CustomerId {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.0)
     }
 }
 
-/// Refuses what [`CustomerId::new`] refuses.
+/// Validates the id like [`CustomerId::new`].
 impl<'de> serde::Deserialize<'de> for CustomerId {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
@@ -100,7 +99,7 @@ impl<'de> serde::Deserialize<'de> for CustomerId {
     }
 }
 
-/// Never the id itself: it may be a telephone number.
+/// Prints the pseudonym, since the id may be a phone number.
 impl fmt::Debug for CustomerId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "customer {}", self.pseudonym())

@@ -10,9 +10,9 @@ use std::fmt;
 pub struct Day(Date);
 
 impl Day {
-    /// The day of a moment, on clocks of this zone.
+    /// The local date of `at` in `zone`.
     #[inline]
-    pub fn of(at: Timestamp, zone: &TimeZone) -> Self {
+    pub fn from_timestamp(at: Timestamp, zone: &TimeZone) -> Self {
         Day(at.to_jiff().to_zoned(zone.clone()).date())
     }
 
@@ -22,13 +22,13 @@ impl Day {
         date.parse().ok().map(Day)
     }
 
-    /// So many days later, or earlier.
+    /// Adds `days`, which may be negative.
     #[inline]
     pub fn plus(self, days: i32) -> Self {
         Day(self.0.saturating_add(days.days()))
     }
 
-    /// How many days later than another this is.
+    /// The number of days from `earlier` to this day.
     #[inline]
     pub fn since(self, earlier: Day) -> i32 {
         (self.0 - earlier.0).get_days()
@@ -56,7 +56,7 @@ pub struct Period {
 
 impl Period {
     /// The month, the quarter and the year that contain a day.
-    pub fn around(day: Day) -> [Period; 3] {
+    pub fn containing(day: Day) -> [Period; 3] {
         [1, 3, 12].map(|months| {
             let month = (day.0.month() - 1) / months * months + 1;
             Period { first: jiff::civil::date(day.0.year(), month, 1), months }
@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn a_day_lies_in_a_month_a_quarter_and_a_year() {
-        let periods = Period::around(Day::parse("2024-11-30").expect("a day"));
+        let periods = Period::containing(Day::parse("2024-11-30").expect("a day"));
         assert_eq!(
             periods.map(|period| format!("{period} {} {}", period.first(), period.last())),
             ["2024-11 2024-11-01 2024-11-30", "2024-Q4 2024-10-01 2024-12-31", "2024 2024-01-01 2024-12-31"]
@@ -102,14 +102,14 @@ mod tests {
         let day = |text: &str| Day::parse(text).map(|day| day.to_string());
         assert_eq!(day("2026-01-31").as_deref(), Some("2026-01-31"));
         assert_eq!(day("2026-01-31T10:00:00Z").as_deref(), Some("2026-01-31"));
-        for wrong in ["", "2026-02-30", "31.01.2026", "2026-1-31", "2026-01-31x", "2026-01-3é"] {
-            assert_eq!(day(wrong), None, "{wrong}");
+        for invalid in ["", "2026-02-30", "31.01.2026", "2026-1-31", "2026-01-31x", "2026-01-3é"] {
+            assert_eq!(day(invalid), None, "{invalid}");
         }
         let last = Day::parse("2024-02-28").expect("a day");
         assert_eq!((last.plus(2).to_string(), last.plus(2).since(last)), ("2024-03-01".into(), 2));
         assert_eq!(last.number(), 20_240_228);
         let late = Timestamp::parse("2026-01-31T23:30:00Z").expect("a time");
         let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
-        assert_eq!(Day::of(late, &berlin).to_string(), "2026-02-01");
+        assert_eq!(Day::from_timestamp(late, &berlin).to_string(), "2026-02-01");
     }
 }

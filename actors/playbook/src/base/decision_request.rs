@@ -9,49 +9,49 @@ use serde::ser::{Serialize, SerializeStruct, Serializer};
 /// A request for the next best action.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
 pub struct DecisionRequest {
-    /// Where the answer will be shown or sent.
+    /// The channel in which the result is shown or sent.
     pub channel: Name,
-    /// The place within the channel.
+    /// The position within the channel, such as a banner.
     pub placement: Option<Name>,
     pub direction: Direction,
     /// Only offers of this purpose; `None`: any.
     pub purpose: Option<Name>,
     /// The request context, such as location and session.
     pub context: Value,
-    /// How many items at most, 1 to 13.
+    /// The maximum number of items, 1 to 13.
     pub limit: usize,
     /// The idempotency key.
     pub request_id: Option<String>,
-    /// The customer's line or device that the answer is for; `None`: whichever.
+    /// The customer's line or device that the decision is for; `None` for any.
     #[serde(default)]
     pub line: Option<Name>,
-    /// Who sends what is decided.
     #[serde(default)]
     pub delivery: Delivery,
-    /// Only these offers; `None`: all.
-    #[serde(default)]
-    pub about: Option<OfferChoice>,
+    /// Restricts the decision to these offers; `None` allows all.
+    #[serde(rename = "about", default)]
+    pub offer_filter: Option<OfferFilter>,
     /// Determines the id of an outbound decision's contact, so that a restored store repeats it; `None`: the decision's id does.
     #[serde(default)]
     pub contact_key: Option<u64>,
-    /// The campaign run that makes the request. It stays with what is deferred or waits in the outbox.
+    /// The campaign run that makes the request. It is retained with deferred requests and outbox messages.
     #[serde(default)]
-    pub run: Option<Box<RunTerms>>,
-    /// What makes the request; `None`: a caller of the API. Read it with [`DecisionRequest::origin`].
-    #[serde(default)]
-    pub made_by: Option<Box<Origin>>,
+    pub run: Option<Box<RunParams>>,
+    /// The request's origin; `None` for an API caller. Read it with [`DecisionRequest::origin`].
+    #[serde(rename = "made_by", default)]
+    pub explicit_origin: Option<Box<Origin>>,
 }
 
-/// What a campaign run adds to its decision requests.
+/// The parameters that a campaign run adds to its decision requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct RunTerms {
+pub struct RunParams {
     pub run: Name,
     /// The length of a short link to this customer; 0: links stay as they are.
     pub link_chars: u16,
-    /// The totals that pay for the message, each with its limit in parts.
+    /// The budgets that the message is charged to, each with its limit in message parts.
     pub budgets: Vec<(Name, u32)>,
-    /// The parts that were charged for it so far.
-    pub parts_paid: u32,
+    /// The message parts charged so far.
+    #[serde(rename = "parts_paid")]
+    pub parts_charged: u32,
     /// The size of the run's own control group, in hash buckets.
     #[serde(default)]
     pub control_buckets: u16,
@@ -60,14 +60,14 @@ pub struct RunTerms {
     pub is_recurring: bool,
 }
 
-/// Rows are positional. Unset fields at the end are left out, so a request without them is encoded as the releases did.
+/// Rows are positional. Unset trailing fields are omitted, so a request without them is encoded as in earlier releases.
 impl Serialize for DecisionRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let has_origin = self.made_by.is_some();
+        let has_origin = self.explicit_origin.is_some();
         let has_run = has_origin || self.run.is_some();
         let has_key = has_run || self.contact_key.is_some();
-        let has_about = has_key || self.about.is_some();
-        let count = 9 + [has_about, has_key, has_run, has_origin].into_iter().filter(|has| *has).count();
+        let has_filter = has_key || self.offer_filter.is_some();
+        let count = 9 + [has_filter, has_key, has_run, has_origin].into_iter().filter(|has| *has).count();
         let mut fields = serializer.serialize_struct("DecisionRequest", count)?;
         fields.serialize_field("channel", &self.channel)?;
         fields.serialize_field("placement", &self.placement)?;
@@ -78,8 +78,8 @@ impl Serialize for DecisionRequest {
         fields.serialize_field("request_id", &self.request_id)?;
         fields.serialize_field("line", &self.line)?;
         fields.serialize_field("delivery", &self.delivery)?;
-        if has_about {
-            fields.serialize_field("about", &self.about)?;
+        if has_filter {
+            fields.serialize_field("about", &self.offer_filter)?;
         }
         if has_key {
             fields.serialize_field("contact_key", &self.contact_key)?;
@@ -88,7 +88,7 @@ impl Serialize for DecisionRequest {
             fields.serialize_field("run", &self.run)?;
         }
         if has_origin {
-            fields.serialize_field("made_by", &self.made_by)?;
+            fields.serialize_field("made_by", &self.explicit_origin)?;
         }
         fields.end()
     }
@@ -96,16 +96,16 @@ impl Serialize for DecisionRequest {
 
 /// Restricts a request to some offers.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum OfferChoice {
-    /// These, by their ids.
+pub enum OfferFilter {
+    /// The offers with these ids.
     Offers(Vec<Name>),
-    /// Those of a use case.
+    /// The offers of this use case.
     UseCase(Name),
 }
 
 impl DecisionRequest {
     /// A request for offers of any purpose, with the maximum limit.
-    pub fn plain(channel: impl Into<Name>, direction: Direction) -> Self {
+    pub fn new(channel: impl Into<Name>, direction: Direction) -> Self {
         DecisionRequest {
             channel: channel.into(),
             placement: None,
@@ -116,69 +116,69 @@ impl DecisionRequest {
             request_id: None,
             line: None,
             delivery: Delivery::Caller,
-            about: None,
+            offer_filter: None,
             contact_key: None,
             run: None,
-            made_by: None,
+            explicit_origin: None,
         }
     }
 
-    /// Its origin, before an offer is selected.
+    /// The request's origin, before an offer is selected.
     pub fn origin(&self) -> Origin {
-        match (&self.made_by, &self.run, self.direction) {
+        match (&self.explicit_origin, &self.run, self.direction) {
             (Some(origin), ..) => Origin::clone(origin),
-            (None, Some(terms), _) => Origin::Campaign(RunRound { run: Name::clone(&terms.run), round: 0 }),
+            (None, Some(params), _) => Origin::Campaign(RunRound { run: Name::clone(&params.run), round: 0 }),
             (None, None, Direction::Outbound) => Origin::Request,
             (None, None, Direction::Inbound) => Origin::Inbound,
         }
     }
 }
 
-impl OfferChoice {
-    /// Whether an offer of this id, rolled out with this use case, is meant.
+impl OfferFilter {
+    /// Whether the filter includes the offer with this id and use case.
     #[inline]
     pub fn includes(&self, offer: &Name, use_case: Option<&Name>) -> bool {
         match self {
-            OfferChoice::Offers(ids) => ids.contains(offer),
-            OfferChoice::UseCase(id) => use_case == Some(id),
+            OfferFilter::Offers(ids) => ids.contains(offer),
+            OfferFilter::UseCase(id) => use_case == Some(id),
         }
     }
 }
 
-/// Who sends the top recommendation of an outbound decision.
+/// The party that sends the top recommendation of an outbound decision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Delivery {
     #[default]
     Caller,
-    /// The customer's outbox, by the channel's adapter; where the playbook says so, at the customer's best hour.
+    /// The customer's outbox, through the channel's adapter, and at the customer's best hour if the playbook enables that.
     Outbox,
     /// A system that prefetches the decision, and may or may not show it before it expires.
-    Later,
+    #[serde(rename = "Later")]
+    Prefetch,
     /// The outbox, ignoring the best hour: the message has already waited, or is time-critical.
     OutboxNow,
 }
 
 impl Delivery {
-    /// Whether the customer's outbox sends it.
-    pub fn leaves(self) -> bool {
+    pub fn uses_outbox(self) -> bool {
         matches!(self, Delivery::Outbox | Delivery::OutboxNow)
     }
 }
 
 crate::word_enum! {
-    /// Who began a conversation.
+    /// The side that initiated an interaction.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum Direction {
-        /// The customer came to us.
+        /// Initiated by the customer.
         Inbound = "inbound",
-        /// We go to the customer: a contact is reserved.
+        /// Initiated by us, which reserves a contact.
         Outbound = "outbound",
     }
 }
 
 impl Direction {
-    /// How long an offer can be answered when the playbook does not say.
-    pub fn answer_within_ms(self) -> i64 {
+    /// The response window to use if the playbook sets none.
+    pub fn default_response_window_ms(self) -> i64 {
         match self {
             Direction::Inbound => INBOUND_RESPONSE_WINDOW_MS,
             Direction::Outbound => OUTBOUND_RESPONSE_WINDOW_MS,
@@ -192,18 +192,18 @@ mod tests {
 
     #[test]
     fn a_request_without_an_offer_filter_keeps_its_encoding() {
-        let plain = DecisionRequest::plain("sms", Direction::Outbound);
-        let about = Some(OfferChoice::Offers(vec!["a".into()]));
-        let chosen = DecisionRequest { about, ..plain.clone() };
-        let written = |question: &DecisionRequest| rmp_serde::to_vec(question).expect("plain data");
-        // A list's first byte says how long it is.
-        assert_eq!((written(&plain)[0], written(&chosen)[0]), (0x99, 0x9a));
+        let plain = DecisionRequest::new("sms", Direction::Outbound);
+        let filter = Some(OfferFilter::Offers(vec!["a".into()]));
+        let filtered = DecisionRequest { offer_filter: filter, ..plain.clone() };
+        let encode = |request: &DecisionRequest| rmp_serde::to_vec(request).expect("plain data");
+        // The first byte of a MessagePack array encodes its length.
+        assert_eq!((encode(&plain)[0], encode(&filtered)[0]), (0x99, 0x9a));
         let keyed = DecisionRequest { contact_key: Some(u64::MAX), ..plain.clone() };
-        let of_run = DecisionRequest { run: Some(Box::default()), ..plain.clone() };
-        let resent = DecisionRequest { made_by: Some(Box::new(Origin::Resend)), ..plain.clone() };
-        for question in [plain, chosen, keyed, of_run, resent] {
-            let read: DecisionRequest = rmp_serde::from_slice(&written(&question)).expect("readable");
-            assert_eq!(read, question);
+        let with_run = DecisionRequest { run: Some(Box::default()), ..plain.clone() };
+        let resent = DecisionRequest { explicit_origin: Some(Box::new(Origin::Resend)), ..plain.clone() };
+        for request in [plain, filtered, keyed, with_run, resent] {
+            let decoded: DecisionRequest = rmp_serde::from_slice(&encode(&request)).expect("readable");
+            assert_eq!(decoded, request);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The customers of an import of consents, by hashes of their ids: ten million take 80 MB.
+//! The customers of a consent import, stored as hashes of their ids. Ten million take 80 MB.
 //!
 //! Two ids may share a hash, so a few more customers may be held, and never fewer.
 
@@ -8,7 +8,7 @@ const RUN_LENGTH: usize = 1 << 17;
 /// The customers to whom a hold is limited.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldCustomers {
-    /// Each sorted, but for the last while more are coming.
+    /// Each run is sorted, except the last one while it is being extended.
     runs: Vec<Vec<u64>>,
 }
 
@@ -21,7 +21,7 @@ impl HeldCustomers {
         self.runs.is_empty()
     }
 
-    /// Whether one of these hashes is there.
+    /// Whether the set contains any of these hashes.
     pub fn has_any(&self, keys: &[u64]) -> bool {
         keys.iter().any(|key| self.runs.iter().any(|run| run.binary_search(key).is_ok()))
     }
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_hash_is_found_whatever_the_parts_in_which_it_came() {
+    fn every_hash_is_found_regardless_of_batching() {
         let key = |n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mut customers = HeldCustomers::default();
         let count = 3 * RUN_LENGTH as u64 + 5;

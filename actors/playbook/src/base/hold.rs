@@ -21,12 +21,12 @@ const RECHECK_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
 const RECHECK_AFTER_MS_MIN: i64 = 1_000;
 
 crate::word_enum! {
-    /// What a hold stops.
+    /// The kind of target that a hold stops.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum HoldScope {
         /// Every message.
         All = "all",
-        /// What goes by a channel.
+        /// All messages on a channel.
         Channel = "channel",
         /// Offers of a campaign.
         Campaign = "campaign",
@@ -41,23 +41,22 @@ crate::word_enum! {
 /// A sending pause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
-    /// What kind of thing is stopped.
     pub scope: HoldScope,
-    /// Which one; empty for [`HoldScope::All`], unless it is `of_marketing`.
+    /// The target's id. Empty for [`HoldScope::All`], unless `marketing_only` is set.
     pub subject: Name,
     pub reason: Name,
-    /// Who set it.
+    /// The user or system that set the hold.
     pub by: Name,
     pub at: Timestamp,
     /// Limits a global hold to messages that need consent. The subject names the consent import.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub of_marketing: bool,
+    #[serde(rename = "of_marketing", default, skip_serializing_if = "is_false")]
+    pub marketing_only: bool,
     /// Stops the experiment named by the subject, not any sending.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub of_experiment: bool,
+    #[serde(rename = "of_experiment", default, skip_serializing_if = "is_false")]
+    pub stops_experiment: bool,
     /// Set by a restore or by `start_paused`. Unlike other holds it stops orders, vouchers and billing too.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub of_recovery: bool,
+    #[serde(rename = "of_recovery", default, skip_serializing_if = "is_false")]
+    pub is_recovery: bool,
 }
 
 fn is_false(flag: &bool) -> bool {
@@ -68,22 +67,22 @@ impl Hold {
     /// Identifies the target, which can have only one hold.
     pub fn id(&self) -> String {
         match self.scope {
-            HoldScope::All if !self.of_marketing => self.word().to_owned(),
-            _ => format!("{}:{}", self.word(), self.subject),
+            HoldScope::All if !self.marketing_only => self.scope_name().to_owned(),
+            _ => format!("{}:{}", self.scope_name(), self.subject),
         }
     }
 
-    /// The word of the API for what it stops.
+    /// The hold's scope as named in the API.
     #[inline]
-    pub fn word(&self) -> &'static str {
-        match (self.of_marketing, self.of_experiment) {
+    pub fn scope_name(&self) -> &'static str {
+        match (self.marketing_only, self.stops_experiment) {
             (true, _) => "marketing",
             (_, true) => "experiment",
             _ => self.scope.word(),
         }
     }
 
-    /// For people: what was stopped, by whom and why.
+    /// A readable summary of the target, author and reason.
     pub fn description(&self) -> String {
         format!("{} is held by {}: {}", self.id(), self.by, self.reason)
     }
@@ -92,15 +91,15 @@ impl Hold {
     /// long one is cheap. `key` seeds the jitter.
     pub fn next_check_at(&self, key: &str, now: Timestamp) -> Timestamp {
         let after_ms = (now.since_ms(self.at) / 4).clamp(RECHECK_AFTER_MS_MIN, RECHECK_AFTER_MS_MAX);
-        let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
-        now.plus_ms(after_ms + (draw % (after_ms as u64 / 4 + 1)) as i64)
+        let hash = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
+        now.plus_ms(after_ms + (hash % (after_ms as u64 / 4 + 1)) as i64)
     }
 
     #[inline]
-    fn stops(&self, message: &HoldMarks) -> bool {
+    fn stops(&self, message: &HoldAttributes) -> bool {
         match self.scope {
-            _ if self.of_experiment => false,
-            HoldScope::All => !self.of_marketing || message.needs_consent,
+            _ if self.stops_experiment => false,
+            HoldScope::All => !self.marketing_only || message.needs_consent,
             HoldScope::Channel => message.channel == self.subject,
             HoldScope::Campaign => message.campaign.as_ref() == Some(&self.subject),
             HoldScope::Offer => message.offer.as_ref() == Some(&self.subject),
@@ -112,41 +111,41 @@ impl Hold {
 
 /// The attributes of a message that holds match on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct HoldMarks {
+pub struct HoldAttributes {
     pub channel: Name,
-    /// About which offer; `None`: about none.
+    /// The message's offer, if any.
     pub offer: Option<Name>,
     /// The offer's campaign.
     pub campaign: Option<Name>,
-    /// Which journeys send it.
+    /// The journeys that send the message.
     pub journeys: Vec<Name>,
-    /// The campaign run that decided it.
+    /// The campaign run that produced the message.
     pub run: Option<Name>,
-    /// Its purpose needs a consent.
+    /// Whether the message's purpose needs consent.
     pub needs_consent: bool,
-    /// The customer's hashes in [`HeldCustomers`]; empty: it may be any customer.
+    /// The customer's hashes in [`HeldCustomers`]. If empty, matches any customer.
     pub customer: Vec<u64>,
 }
 
-impl HoldMarks {
-    /// Of everything that goes by a channel.
-    pub fn of_channel(channel: &Name) -> Self {
-        HoldMarks { channel: Name::clone(channel), ..HoldMarks::default() }
+impl HoldAttributes {
+    /// The attributes shared by all messages on a channel.
+    pub fn for_channel(channel: &Name) -> Self {
+        HoldAttributes { channel: Name::clone(channel), ..HoldAttributes::default() }
     }
 }
 
 /// When a campaign run stops sending.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunDeadline {
-    /// From then on its deferred requests are cancelled.
+    /// The time from which the run's deferred requests are cancelled.
     pub at: Timestamp,
-    /// Set if its decided messages are cancelled too. It keeps them from their gateway until their customer's next turn ends them.
+    /// Set if already decided messages are cancelled too. The hold blocks their dispatch until the customer's next turn cancels them.
     pub cancellation: Option<Hold>,
-    /// Of two deadlines of a run, the one with the higher revision applies.
+    /// If a run has two deadlines, the higher revision wins.
     pub revision: u64,
 }
 
-/// By the name of the run.
+/// Deadlines by run name.
 pub type RunDeadlines = BTreeMap<Name, RunDeadline>;
 
 /// All active holds.
@@ -157,7 +156,7 @@ pub struct Holds {
     /// The customers to whom each hold is limited, by hold id, if this node has received them. Not persisted: without an entry a
     /// hold applies to everybody.
     #[serde(skip)]
-    only: BTreeMap<String, Arc<HeldCustomers>>,
+    customer_filters: BTreeMap<String, Arc<HeldCustomers>>,
     /// Distributed with the holds, and never listed or logged with them.
     #[serde(skip)]
     deadlines: Option<Arc<RunDeadlines>>,
@@ -165,11 +164,10 @@ pub struct Holds {
 
 impl Holds {
     #[inline]
-    pub fn of(holds: Vec<Hold>) -> Self {
-        Holds { all: holds, only: BTreeMap::new(), deadlines: None }
+    pub fn new(holds: Vec<Hold>) -> Self {
+        Holds { all: holds, customer_filters: BTreeMap::new(), deadlines: None }
     }
 
-    /// The same, with the deadlines of campaign runs.
     #[must_use]
     pub fn with_deadlines(self, deadlines: RunDeadlines) -> Self {
         Holds { deadlines: (!deadlines.is_empty()).then(|| Arc::new(deadlines)), ..self }
@@ -180,34 +178,34 @@ impl Holds {
         self.deadlines.as_ref()?.get(run)
     }
 
-    /// The hold that names a campaign run.
+    /// The hold on a campaign run, if any.
     pub fn on_run(&self, run: &str) -> Option<&Hold> {
         self.all.iter().find(|hold| hold.scope == HoldScope::Run && *hold.subject == *run)
     }
 
-    /// The same, each concerning these customers alone.
+    /// Limits holds, by id, to the given customers.
     #[must_use]
-    pub fn only_for(self, only: BTreeMap<String, Arc<HeldCustomers>>) -> Self {
-        Holds { only, ..self }
+    pub fn with_customer_filters(self, customer_filters: BTreeMap<String, Arc<HeldCustomers>>) -> Self {
+        Holds { customer_filters, ..self }
     }
 
-    /// Those that concern a customer.
-    pub fn of_customer(&self, keys: &[u64]) -> Holds {
-        let all = self.all.iter().filter(|hold| self.concerns(hold, keys)).cloned().collect();
-        Holds { deadlines: self.deadlines.clone(), ..Holds::of(all) }
+    /// The holds that apply to the customer with these hashes.
+    pub fn for_customer(&self, keys: &[u64]) -> Holds {
+        let all = self.all.iter().filter(|hold| self.applies_to(hold, keys)).cloned().collect();
+        Holds { deadlines: self.deadlines.clone(), ..Holds::new(all) }
     }
 
-    /// Whether some concern only some customers.
+    /// Whether any hold is limited to specific customers.
     #[inline]
-    pub fn distinguish_customers(&self) -> bool {
-        !self.only.is_empty()
+    pub fn has_customer_filters(&self) -> bool {
+        !self.customer_filters.is_empty()
     }
 
     #[inline]
-    fn concerns(&self, hold: &Hold, keys: &[u64]) -> bool {
-        self.only.is_empty()
+    fn applies_to(&self, hold: &Hold, keys: &[u64]) -> bool {
+        self.customer_filters.is_empty()
             || keys.is_empty()
-            || self.only.get(&hold.id()).is_none_or(|customers| customers.has_any(keys))
+            || self.customer_filters.get(&hold.id()).is_none_or(|customers| customers.has_any(keys))
     }
 
     /// The holds, oldest first.
@@ -224,13 +222,12 @@ impl Holds {
         self.all.len() >= HOLDS_MAX
     }
 
-    /// A hold by its name.
     #[inline]
     pub fn get(&self, id: &str) -> Option<&Hold> {
         self.all.iter().find(|hold| hold.id() == id)
     }
 
-    /// Adds a hold on something that is not held.
+    /// Adds a hold. Its target must not be held already.
     pub fn add(&mut self, hold: Hold) {
         debug_assert!(self.get(&hold.id()).is_none(), "the same thing is held once");
         self.all.push(hold);
@@ -238,29 +235,30 @@ impl Holds {
 
     /// Ends a hold.
     pub fn release(&mut self, id: &str) -> Option<Hold> {
-        let place = self.all.iter().position(|hold| hold.id() == id)?;
-        Some(self.all.remove(place))
+        let position = self.all.iter().position(|hold| hold.id() == id)?;
+        Some(self.all.remove(position))
     }
 
     /// The holds that exclude an offer from decisions that the outbox sends. Consent-import holds do not: the offer is selected
     /// and waits in the outbox.
     pub fn blocking_selection(&self) -> Holds {
-        Holds::of(self.all.iter().filter(|hold| !hold.of_marketing).cloned().collect())
+        Holds::new(self.all.iter().filter(|hold| !hold.marketing_only).cloned().collect())
     }
 
     /// The first hold that stops a message.
     #[inline]
-    pub fn against(&self, message: &HoldMarks) -> Option<&Hold> {
-        let held = self.all.iter().find(|hold| hold.stops(message) && self.concerns(hold, &message.customer));
-        held.or_else(|| self.deadline(message.run.as_ref()?)?.cancellation.as_ref())
+    pub fn find_blocking(&self, message: &HoldAttributes) -> Option<&Hold> {
+        let blocking =
+            self.all.iter().find(|hold| hold.stops(message) && self.applies_to(hold, &message.customer));
+        blocking.or_else(|| self.deadline(message.run.as_ref()?)?.cancellation.as_ref())
     }
 
-    /// As they are stored: with names, so that fields can be added.
+    /// Encodes with field names, so that fields can be added.
     pub fn encode(&self) -> Vec<u8> {
         msgpack::to_vec_named(self)
     }
 
-    /// Reads what [`Holds::encode`] made.
+    /// Decodes the output of [`Holds::encode`].
     ///
     /// # Errors
     /// [`Unreadable`] when it is damaged or of a newer version.
@@ -283,15 +281,15 @@ mod tests {
             reason,
             by,
             at,
-            of_marketing: false,
-            of_experiment: false,
-            of_recovery: false,
+            marketing_only: false,
+            stops_experiment: false,
+            is_recovery: false,
         }
     }
 
     #[test]
-    fn a_hold_stops_what_it_names_and_nothing_else() {
-        let message = HoldMarks {
+    fn hold_stops_only_its_target() {
+        let message = HoldAttributes {
             channel: "sms".into(),
             offer: Some("data-xl".into()),
             campaign: Some("xmas".into()),
@@ -301,8 +299,8 @@ mod tests {
             customer: Vec::new(),
         };
         let check = |scope, subject: &str, expected: bool| {
-            let holds = Holds::of(vec![hold(scope, subject)]);
-            assert_eq!(holds.against(&message).is_some(), expected, "{scope:?} {subject}");
+            let holds = Holds::new(vec![hold(scope, subject)]);
+            assert_eq!(holds.find_blocking(&message).is_some(), expected, "{scope:?} {subject}");
         };
         check(HoldScope::All, "", true);
         for (scope, subject) in [
@@ -319,52 +317,61 @@ mod tests {
     }
 
     #[test]
-    fn an_import_of_consents_stops_what_needs_one() {
-        let import = Hold { of_marketing: true, ..hold(HoldScope::All, "import-1") };
+    fn consent_import_holds_messages_that_need_consent() {
+        let import = Hold { marketing_only: true, ..hold(HoldScope::All, "import-1") };
         assert_eq!(import.id(), "marketing:import-1");
-        let holds = Holds::decode(&Holds::of(vec![import]).encode()).expect("whole");
-        let marks = |needs_consent| HoldMarks { needs_consent, ..HoldMarks::of_channel(&"sms".into()) };
-        assert!(holds.against(&marks(true)).is_some() && holds.against(&marks(false)).is_none());
+        let holds = Holds::decode(&Holds::new(vec![import]).encode()).expect("decodable");
+        let attributes =
+            |needs_consent| HoldAttributes { needs_consent, ..HoldAttributes::for_channel(&"sms".into()) };
+        assert!(
+            holds.find_blocking(&attributes(true)).is_some()
+                && holds.find_blocking(&attributes(false)).is_none()
+        );
         assert!(holds.blocking_selection().is_empty());
     }
 
     #[test]
     fn a_stopped_experiment_holds_no_message() {
-        let stopped = Hold { of_experiment: true, ..hold(HoldScope::Journey, "welcome") };
-        let holds = Holds::decode(&Holds::of(vec![stopped]).encode()).expect("whole");
-        let message = HoldMarks { journeys: vec!["welcome".into()], ..HoldMarks::of_channel(&"sms".into()) };
-        assert!(holds.against(&message).is_none() && holds.get("experiment:welcome").is_some());
+        let stopped = Hold { stops_experiment: true, ..hold(HoldScope::Journey, "welcome") };
+        let holds = Holds::decode(&Holds::new(vec![stopped]).encode()).expect("decodable");
+        let message =
+            HoldAttributes { journeys: vec!["welcome".into()], ..HoldAttributes::for_channel(&"sms".into()) };
+        assert!(holds.find_blocking(&message).is_none() && holds.get("experiment:welcome").is_some());
     }
 
     #[test]
-    fn a_hold_of_some_customers_stops_nothing_for_others() {
-        let import = Hold { of_marketing: true, ..hold(HoldScope::All, "import-1") };
+    fn customer_limited_hold_does_not_affect_others() {
+        let import = Hold { marketing_only: true, ..hold(HoldScope::All, "import-1") };
         let customers = Arc::new([7, 3, 5].into_iter().collect::<HeldCustomers>());
-        let holds = Holds::of(vec![import, hold(HoldScope::Channel, "sms")]);
-        let holds = holds.only_for([("marketing:import-1".to_owned(), customers)].into());
+        let holds = Holds::new(vec![import, hold(HoldScope::Channel, "sms")]);
+        let holds = holds.with_customer_filters([("marketing:import-1".to_owned(), customers)].into());
         let check = |customer: &[u64], channel: &str, expected: bool| {
-            let marks = HoldMarks {
+            let attributes = HoldAttributes {
                 needs_consent: true,
                 customer: customer.to_vec(),
-                ..HoldMarks::of_channel(&channel.into())
+                ..HoldAttributes::for_channel(&channel.into())
             };
-            assert_eq!(holds.against(&marks).is_some(), expected, "{customer:?} by {channel}");
-            assert_eq!(holds.of_customer(customer).against(&marks).is_some(), expected, "{customer:?}");
+            assert_eq!(holds.find_blocking(&attributes).is_some(), expected, "{customer:?} by {channel}");
+            assert_eq!(
+                holds.for_customer(customer).find_blocking(&attributes).is_some(),
+                expected,
+                "{customer:?}"
+            );
         };
         check(&[1, 5], "push", true);
         check(&[1, 2], "push", false);
         check(&[1, 2], "sms", true);
         check(&[], "push", true);
-        let stored = Holds::decode(&holds.encode()).expect("whole");
-        assert!(!stored.distinguish_customers(), "after a restart it concerns everybody");
+        let stored = Holds::decode(&holds.encode()).expect("decodable");
+        assert!(!stored.has_customer_filters(), "after a restart it concerns everybody");
     }
 
     #[test]
     fn the_recheck_interval_grows_with_the_age_of_a_hold() {
-        let check = |held_ms: i64, least_ms: i64| {
+        let check = |held_ms: i64, min_ms: i64| {
             let now = Timestamp::from_ms(held_ms);
             let after_ms = hold(HoldScope::All, "").next_check_at("m-1", now).since_ms(now);
-            assert!((least_ms..=least_ms * 5 / 4).contains(&after_ms), "{held_ms}: {after_ms}");
+            assert!((min_ms..=min_ms * 5 / 4).contains(&after_ms), "{held_ms}: {after_ms}");
         };
         check(-HOUR_MS, 1_000);
         check(0, 1_000);
@@ -374,9 +381,9 @@ mod tests {
 
     #[test]
     fn holds_are_read_back_as_they_were_stored() {
-        let mut holds = Holds::of(vec![hold(HoldScope::Channel, "sms")]);
+        let mut holds = Holds::new(vec![hold(HoldScope::Channel, "sms")]);
         holds.add(hold(HoldScope::All, ""));
-        assert_eq!(Holds::decode(&holds.encode()).expect("whole"), holds);
+        assert_eq!(Holds::decode(&holds.encode()).expect("decodable"), holds);
         assert!(Holds::decode(b"rubbish").is_err());
         let released = holds.release("channel:sms").expect("it was held");
         assert_eq!((&*released.subject, holds.iter().count()), ("sms", 1));

@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// The source of events, tags and consents that come from Segment's SDKs. Data of any other source makes a visitor a known customer.
 pub const SEGMENT_SOURCE: &str = "segment";
 
-/// What a caller says an id is.
+/// The kind of an id, as declared by the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum IdKind {
     /// The id of a person.
@@ -22,56 +22,58 @@ pub enum IdKind {
 
 /// The alias through which a request was routed. The customer verifies it against its own links.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Via {
-    /// The id that was named.
+pub struct AliasRoute {
+    /// The id in the request.
     pub alias: CustomerId,
-    /// The number of the link.
-    pub proof: u64,
+    #[serde(rename = "proof")]
+    pub link_number: u64,
 }
 
 /// The target of an alias.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Pointer {
-    /// The customer it stands for.
+pub struct AliasTarget {
     pub customer: CustomerId,
-    /// The line of the customer it belongs to, such as a SIM or a fixed line.
+    /// The customer's line that the alias belongs to, such as a SIM or a fixed line.
     pub line: Option<Name>,
     /// The link's number, assigned by the customer and never reused.
-    pub proof: u64,
+    #[serde(rename = "proof")]
+    pub link_number: u64,
 }
 
 /// Why an entry can't handle a command itself.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub enum Elsewhere {
-    /// The id is another customer's: ask there.
-    AliasOf(Pointer),
-    /// The customer does not know the id that named it: it is nobody's alias any more.
-    NotMine,
-    /// A merge, or the undoing of one, has to be brought to its end first.
-    Unfinished(Unfinished),
+pub enum IdentityRedirect {
+    /// The id is an alias. Resend the command to its target.
+    AliasOf(AliasTarget),
+    /// The customer does not list the alias that the request used, so the alias is stale.
+    #[serde(rename = "NotMine")]
+    StaleAlias,
+    /// A merge or unmerge must be completed first.
+    Unfinished(UnfinishedMerge),
 }
 
 /// A merge between two of its steps.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct Unfinished {
+pub struct UnfinishedMerge {
     pub merge: MergeRef,
     pub stage: UnfinishedStage,
 }
 
-/// A merge, and who takes part.
+/// Identifies a merge and its two customers.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct MergeRef {
-    /// Its name, given by the caller.
+    /// Chosen by the caller.
     pub merge_id: Name,
     /// The survivor.
     pub into: CustomerId,
     /// The absorbed customer.
     pub from: CustomerId,
-    /// The number of the link that it makes, new with each try.
-    pub proof: u64,
+    /// The number of the link that the merge creates. Each attempt gets a new one, which identifies it in later steps.
+    #[serde(rename = "proof")]
+    pub link_number: u64,
 }
 
-/// Where an unfinished merge stands.
+/// The progress of an unfinished merge.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum UnfinishedStage {
     /// Started, with no state transferred. Must be aborted.
@@ -87,158 +89,165 @@ pub enum UnfinishedStage {
 /// A protocol step. Only the coordinator sends these, never a client.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum IdentityStep {
-    /// To the customer: record a pending alias. Returns [`IdentityReply::Noted`].
-    NoteAlias {
+    /// To the customer: record a pending alias. Returns [`IdentityReply::Recorded`].
+    #[serde(rename = "NoteAlias")]
+    RecordAlias {
         alias: CustomerId,
-        /// The line it belongs to.
+        /// The line that the alias belongs to.
         line: Option<Name>,
     },
-    /// To the alias' own entry: stand for a customer from now on.
-    BecomeAlias(Pointer),
+    /// To the alias's entry: point to a customer.
+    BecomeAlias(AliasTarget),
     /// To the customer: activate the alias.
-    ConfirmAlias(Via),
-    /// To the customer: the alias is about to end. Answered [`IdentityReply::Noted`], or `NotListed`.
+    ConfirmAlias(AliasRoute),
+    /// To the customer: mark the alias as ending. Returns [`IdentityReply::Recorded`] or `NotFound`.
     RetireAlias {
         alias: CustomerId,
-        /// Since when it belongs to somebody else; `None`: it is only taken away.
-        #[serde(default)]
-        given_on_at: Option<Timestamp>,
+        /// When the alias was reassigned to somebody else; `None` if it is only removed.
+        #[serde(rename = "given_on_at", default)]
+        reassigned_at: Option<Timestamp>,
     },
-    /// To the alias' own entry: stand for nobody, if it still is the link with this number or an older one. Answered
-    /// `Erased`, or [`IdentityReply::Done`] when it is not.
-    EndAlias(Pointer),
-    /// To the customer: the alias' entry is gone.
-    ForgetAlias(Via),
-    /// Checks that a customer exists. Returns [`IdentityReply::Done`] or `NotListed`.
-    Who,
-    /// To the survivor: begin a merge. Answered [`IdentityReply::Merge`].
+    /// To the alias's entry: remove the pointer, if its link has this number or an older one. Returns `Erased` if so, and otherwise
+    /// [`IdentityReply::Done`].
+    EndAlias(AliasTarget),
+    /// To the customer: drop the link, whose alias entry has been removed.
+    ForgetAlias(AliasRoute),
+    /// Checks that a customer exists. Returns [`IdentityReply::Done`] or `NotFound`.
+    #[serde(rename = "Who")]
+    CheckExists,
+    /// To the survivor: begin a merge. Returns [`IdentityReply::Merge`].
     OpenMerge {
         merge_id: Name,
-        /// Who is to be taken in.
+        /// The customer to absorb.
         from: CustomerId,
     },
-    /// To the one to be taken in: take no more turns. Answered [`IdentityReply::Frozen`], or `Done` when it is taken in.
+    /// To the customer being absorbed: stop processing turns. Returns [`IdentityReply::Frozen`], or `Done` if already absorbed.
     Freeze(MergeRef),
-    /// To the survivor: take over a frozen state. `NotListed` when the merge was called off.
+    /// To the survivor: merge in a frozen state. Returns `NotFound` if the merge was aborted.
     Absorb {
-        /// The number of the merge.
-        proof: u64,
-        /// The state of the other.
-        #[serde(with = "super::shared_bytes")]
-        kept: Arc<[u8]>,
+        #[serde(rename = "proof")]
+        link_number: u64,
+        /// The absorbed customer's state.
+        #[serde(rename = "kept", with = "super::shared_bytes")]
+        state: Arc<[u8]>,
     },
-    /// To the frozen one: be an id of the survivor from now on.
+    /// To the frozen customer: become an alias of the survivor.
     Join {
-        /// The number of the merge.
-        proof: u64,
+        #[serde(rename = "proof")]
+        link_number: u64,
     },
-    /// To the survivor: the other has joined.
+    /// To the survivor: complete the merge, now that the absorbed customer is an alias.
     SealMerge {
-        /// The number of the merge.
-        proof: u64,
+        #[serde(rename = "proof")]
+        link_number: u64,
     },
-    /// To the survivor: call an open merge off. Answered [`IdentityReply::Merge`] when it is not open any more.
-    CallOff {
-        /// The number of the merge.
-        proof: u64,
+    /// To the survivor: abort an open merge. Returns [`IdentityReply::Merge`] if it is no longer open.
+    #[serde(rename = "CallOff")]
+    AbortMerge {
+        #[serde(rename = "proof")]
+        link_number: u64,
     },
-    /// To the frozen one, after the survivor called the merge off: go on as before.
+    /// To the frozen customer, after the merge was aborted: resume processing.
     Thaw {
-        /// The number of the merge.
-        proof: u64,
+        #[serde(rename = "proof")]
+        link_number: u64,
     },
-    /// To the survivor: where does a merge stand? Answered [`IdentityReply::Merge`], `Done` when it was undone, or
-    /// `NotListed`.
+    /// To the survivor: report a merge's stage. Returns [`IdentityReply::Merge`], `Done` if it was undone, or `NotFound`.
     FindMerge { merge_id: Name },
-    /// To the survivor: give up what was taken over. Answered [`IdentityReply::Released`].
+    /// To the survivor: release the absorbed state. Returns [`IdentityReply::Released`].
     Release {
-        /// The number of the merge.
-        proof: u64,
+        #[serde(rename = "proof")]
+        link_number: u64,
     },
-    /// To the one taken in: be a customer of your own again.
+    /// To the absorbed customer: become a separate customer again.
     Restore {
-        /// The number of the merge.
-        proof: u64,
-        /// What the survivor gave up.
+        #[serde(rename = "proof")]
+        link_number: u64,
         released: ReleasedState,
     },
-    /// To the survivor: the other is on its own again.
+    /// To the survivor: complete the unmerge, now that the other customer is restored.
     CloseMerge {
-        /// The number of the merge.
-        proof: u64,
+        #[serde(rename = "proof")]
+        link_number: u64,
     },
-    /// To the customer: forget everything; the entries of these links are gone.
-    EraseWithout {
+    /// To the customer: erase all data, now that the alias entries of these links are removed.
+    #[serde(rename = "EraseWithout")]
+    EraseUnlinked {
         /// Numbers of the links whose entries are gone.
         links: Vec<u64>,
     },
-    /// To a customer: you were named by an id of this kind. Creates one that was never seen. Answered [`IdentityReply::Kind`].
-    Named(IdKind),
-    /// As [`IdentityStep::NoteAlias`], for an anonymous id.
-    NoteAnonymousId(CustomerId),
+    /// To a customer: record that a request used an id of this kind, creating the customer if needed. Returns [`IdentityReply::Kind`].
+    #[serde(rename = "Named")]
+    RecordIdKind(IdKind),
+    /// As [`IdentityStep::RecordAlias`], for an anonymous id.
+    #[serde(rename = "NoteAnonymousId")]
+    RecordAnonymousId(CustomerId),
     /// As [`IdentityStep::OpenMerge`], for an anonymous visitor: the state of a known customer is not taken over.
     OpenSignIn {
         merge_id: Name,
         /// The visitor.
         from: CustomerId,
     },
-    /// To the customer: the oldest anonymous ids beyond the limit are about to end. Answered [`IdentityReply::Linked`].
+    /// To the customer: mark the oldest anonymous ids beyond the limit as ending. Returns [`IdentityReply::LinksToEnd`].
     RetireSurplusIds,
 }
 
-/// What an entry says to a step.
+/// An entry's reply to a protocol step.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum IdentityReply {
-    /// Done, now or before.
+    /// The step succeeded, or had already been applied.
     Done,
-    /// The link's number and the id that its entry names.
-    Noted(Pointer),
+    /// The link's number and the customer that its entry points to.
+    #[serde(rename = "Noted")]
+    Recorded(AliasTarget),
     /// The customer has no such link.
-    NotListed,
+    #[serde(rename = "NotListed")]
+    NotFound,
     /// These links have to be ended.
-    Linked(Vec<Link>),
-    /// Where the merge stands; `None`: at its end.
+    #[serde(rename = "Linked")]
+    LinksToEnd(Vec<Link>),
+    /// The merge and its stage; `None` if it is complete.
     Merge(MergeRef, Option<UnfinishedStage>),
-    /// The state of the one to be taken in.
+    /// The state of the customer being absorbed.
     Frozen(#[serde(with = "super::shared_bytes")] Arc<[u8]>),
-    /// What the survivor gives the other back.
+    /// The state that the survivor returns to the restored customer.
     Released(ReleasedState),
     /// Whether the customer is known, or an anonymous visitor.
     Kind(IdKind),
 }
 
-/// What a survivor gives back when a merge is undone.
+/// The state that a survivor returns when a merge is undone.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct ReleasedState {
     /// The survivor's state. Its refusals, consent denials, contacts and deduplication ids also apply to the restored customer.
     #[serde(with = "super::shared_bytes")]
     pub survivor: Arc<[u8]>,
-    /// Numbers of the links that came with the other and still are.
+    /// The numbers of the absorbed customer's links that still exist.
     pub links: Vec<u64>,
-    /// Products of the other that were given up while the two were one.
-    pub lost: Vec<Name>,
+    /// The absorbed customer's products that were given up while merged.
+    #[serde(rename = "lost")]
+    pub removed_products: Vec<Name>,
 }
 
-/// An id that stands for a customer, as the customer lists it.
+/// An alias, as listed by its customer.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Link {
     pub alias: CustomerId,
-    /// What its entry holds.
-    pub pointer: Pointer,
-    /// Since when.
+    /// The contents of the alias's entry.
+    pub pointer: AliasTarget,
     pub since: Timestamp,
     pub state: LinkState,
-    /// Whether the id was a customer of its own, and still has rows of that time.
+    /// Whether the id used to be a separate customer, and still has rows from that time.
     pub merged: bool,
 }
 
 crate::word_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum LinkState {
-        /// Wanted: its entry may or may not point here yet.
+        /// Requested. The alias's entry may not point here yet.
         Pending = "pending",
         Active = "active",
-        /// About to end: its entry may or may not point here still.
+        /// Being removed. The alias's entry may still point here.
         Ending = "ending",
     }
 }

@@ -1,72 +1,75 @@
 //! "Did you mean" suggestions by case-insensitive edit distance.
 
-/// A dictionary may hold 90,000 words that look alike; this many are compared letter by letter.
+/// Limits the edit distance computations, since a dictionary may hold 90,000 similar names.
 const COMPARED_MAX: usize = 5000;
 
-/// The word nearest to what was written, when it is near enough to be meant.
-pub fn nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let near_max = 1 + written.chars().count() / 4;
-    words
+/// The candidate nearest to `input`, if it is close enough to suggest.
+pub fn nearest<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let distance_max = 1 + input.chars().count() / 4;
+    candidates
         .into_iter()
-        .filter(|word| word.len().abs_diff(written.len()) <= near_max && *word != written)
-        .filter(|word| (letters(word) ^ letters(written)).count_ones() as usize <= 2 * near_max)
+        .filter(|candidate| candidate.len().abs_diff(input.len()) <= distance_max && *candidate != input)
+        .filter(|candidate| {
+            (char_mask(candidate) ^ char_mask(input)).count_ones() as usize <= 2 * distance_max
+        })
         .take(COMPARED_MAX)
-        .map(|word| (distance(written, word, near_max), word))
-        .filter(|(far, _)| *far <= near_max)
+        .map(|candidate| (distance(input, candidate, distance_max), candidate))
+        .filter(|(edits, _)| *edits <= distance_max)
         .min()
-        .map(|(_, word)| word)
+        .map(|(_, candidate)| candidate)
 }
 
-/// The fix for an unknown word: `did you mean sms?`, or `otherwise` when none is near.
-pub fn suggest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>, otherwise: &str) -> String {
-    nearest(written, words).map_or_else(|| otherwise.to_owned(), |near| format!("did you mean {near}?"))
+/// The fix for an unknown name: `did you mean sms?`, or `otherwise` if no candidate is close.
+pub fn suggest<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>, otherwise: &str) -> String {
+    nearest(input, candidates)
+        .map_or_else(|| otherwise.to_owned(), |suggestion| format!("did you mean {suggestion}?"))
 }
 
-/// Ends a message about a word that nobody knows: `; did you mean sms?`, or nothing when none is near.
-pub fn or_nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> String {
-    nearest(written, words).map_or_else(String::new, |near| format!("; did you mean {near}?"))
+/// The suffix for a message about an unknown name: `; did you mean sms?`, or empty if no candidate is close.
+pub fn suggestion_suffix<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
+    nearest(input, candidates).map_or_else(String::new, |suggestion| format!("; did you mean {suggestion}?"))
 }
 
-/// The word of which `written` is almost certainly a typo. In short words an insertion, deletion or transposition counts, but not
-/// a substitution: `link` is not `line`.
-pub fn typo_of<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let length = written.chars().count();
-    let far_max = if length < 7 { 1 } else { 2 };
-    let is_slip = |word: &&str| {
-        let far = distance(written, word, far_max);
-        let has_same_letters = letters(word) == letters(written);
-        (1..=far_max).contains(&far) && (word.len() > 4 || word.len() != written.len() || has_same_letters)
+/// The candidate of which `input` is almost certainly a typo. In short words an insertion, deletion or transposition counts, but not a
+/// substitution: `link` is not `line`.
+pub fn typo_of<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let length = input.chars().count();
+    let distance_max = if length < 7 { 1 } else { 2 };
+    let is_typo = |candidate: &&str| {
+        let edits = distance(input, candidate, distance_max);
+        let has_same_letters = char_mask(candidate) == char_mask(input);
+        (1..=distance_max).contains(&edits)
+            && (candidate.len() > 4 || candidate.len() != input.len() || has_same_letters)
     };
-    words.into_iter().find(is_slip)
+    candidates.into_iter().find(is_typo)
 }
 
-/// Which letters a word has, roughly: one bit for each of 64 groups.
-fn letters(word: &str) -> u64 {
+/// An approximate set of a word's characters, hashed into 64 bits.
+fn char_mask(word: &str) -> u64 {
     word.bytes().fold(0, |set, byte| set | 1 << (byte.to_ascii_lowercase() % 64))
 }
 
-/// Edit distance with transpositions. Returns at least `enough + 1` if it exceeds `enough`.
-fn distance(from: &str, to: &str, enough: usize) -> usize {
-    let small =
-        |word: &str| -> Vec<char> { word.chars().map(|letter| letter.to_ascii_lowercase()).collect() };
-    let (from, to) = (small(from), small(to));
+/// Edit distance with transpositions. Returns at least `limit + 1` if it exceeds `limit`.
+fn distance(from: &str, to: &str, limit: usize) -> usize {
+    let lowercase = |word: &str| -> Vec<char> { word.chars().map(|ch| ch.to_ascii_lowercase()).collect() };
+    let (from, to) = (lowercase(from), lowercase(to));
     if from.len() > 64 || to.len() > 64 {
-        return enough + 1;
+        return limit + 1;
     }
-    let mut before: Vec<usize> = Vec::new();
+    let mut previous_row: Vec<usize> = Vec::new();
     let mut row: Vec<usize> = (0..=to.len()).collect();
     for (i, a) in from.iter().enumerate() {
         let mut next = vec![i + 1];
         for (j, b) in to.iter().enumerate() {
             let mut best = (row[j] + usize::from(a != b)).min(row[j + 1] + 1).min(next[j] + 1);
             if i > 0 && j > 0 && *a == to[j - 1] && from[i - 1] == *b {
-                best = best.min(before[j - 1] + 1);
+                best = best.min(previous_row[j - 1] + 1);
             }
             next.push(best);
         }
-        before = std::mem::replace(&mut row, next);
+        previous_row = std::mem::replace(&mut row, next);
     }
-    row.last().copied().unwrap_or(enough + 1)
+    row.last().copied().unwrap_or(limit + 1)
 }
 
 #[cfg(test)]
@@ -74,9 +77,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_word_is_one_that_may_be_meant() {
-        let check = |written: &str, expected: Option<&str>| {
-            assert_eq!(nearest(written, ["eligible", "age", "offers"]), expected, "{written}");
+    fn only_close_candidates_are_suggested() {
+        let check = |input: &str, expected: Option<&str>| {
+            assert_eq!(nearest(input, ["eligible", "age", "offers"]), expected, "{input}");
         };
         check("agee", Some("age"));
         check("eligibel", Some("eligible"));
@@ -88,9 +91,9 @@ mod tests {
 
     #[test]
     fn a_typo_needs_a_closer_match_than_a_suggestion() {
-        let check = |written: &str, expected: Option<&str>| {
-            let words = ["purpose", "channel", "line", "kind", "owner", "offer"];
-            assert_eq!(typo_of(written, words), expected, "{written}");
+        let check = |input: &str, expected: Option<&str>| {
+            let candidates = ["purpose", "channel", "line", "kind", "owner", "offer"];
+            assert_eq!(typo_of(input, candidates), expected, "{input}");
         };
         check("purpos", Some("purpose"));
         check("prupose", Some("purpose"));

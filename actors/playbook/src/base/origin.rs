@@ -1,4 +1,4 @@
-//! What caused a decision or a contact. Receipts, responses and costs are credited to it, and to nothing else.
+//! The cause of a decision or contact. Receipts, responses and costs are credited only to this origin.
 
 use crate::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub enum Origin {
     /// Any other outbound request.
     #[serde(rename = "r")]
     Request,
-    /// A request made because the customer came to us.
+    /// A request in an interaction that the customer initiated.
     #[serde(rename = "i")]
     Inbound,
     /// A contact that another tool reported.
@@ -55,7 +55,7 @@ impl Origin {
         }
     }
 
-    /// The campaign run behind it, directly or through a journey.
+    /// The originating campaign run, directly or through a journey.
     pub fn run(&self) -> Option<&RunRound> {
         match self {
             Origin::Campaign(run) => Some(run),
@@ -77,7 +77,7 @@ impl Origin {
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Origin::Campaign(of) => f.write_str(&campaign_key(&of.run)),
+            Origin::Campaign(round) => f.write_str(&campaign_key(&round.run)),
             Origin::Journey { journey, step, .. } => write!(f, "journey:{journey}/{step}"),
             other => f.write_str(other.kind()),
         }

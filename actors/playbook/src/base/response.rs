@@ -4,43 +4,42 @@ crate::word_enum! {
     /// A delivery status or a customer's response.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
     pub enum ResponseKind {
-        /// It left for the channel.
+        /// Handed to the channel.
         Sent = "sent",
-        /// It reached the device.
+        /// Received by the device.
         Delivered = "delivered",
-        /// It was on the screen.
+        /// Displayed on screen.
         Seen = "seen",
-        /// It was followed.
         Clicked = "clicked",
         Accepted = "accepted",
         Rejected = "rejected",
-        /// Nothing came back.
+        /// The customer did not respond.
         Ignored = "ignored",
-        /// It could not be delivered.
+        /// Delivery failed.
         Failed = "failed",
-        /// Its time ran out before it was sent.
+        /// Expired before it was sent.
         Expired = "expired",
-        /// It was called back before it was sent.
+        /// Cancelled before it was sent.
         Cancelled = "cancelled",
     }
 }
 
 impl ResponseKind {
-    /// What a rule of suppression can count: answers, not receipts.
+    /// The kinds that suppression rules can count: customer responses, not delivery receipts.
     pub const MAY_SUPPRESS: [ResponseKind; 4] =
         [ResponseKind::Rejected, ResponseKind::Ignored, ResponseKind::Clicked, ResponseKind::Accepted];
 
-    /// Whether a rule of suppression can count it.
+    /// Whether suppression rules can count this kind.
     pub fn may_suppress(self) -> bool {
         ResponseKind::MAY_SUPPRESS.contains(&self)
     }
 }
 
 crate::word_enum! {
-    /// Who gave a response.
+    /// The originator of a response.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum ResponseBy {
-        /// The customer's (or the channel's on the customer's behalf).
+        /// The customer, or the channel on the customer's behalf.
         #[default]
         Customer = "customer",
         /// An agent's judgement.

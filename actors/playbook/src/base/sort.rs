@@ -60,11 +60,11 @@ mod tests {
     proptest! {
         #[test]
         fn the_order_is_that_of_the_standard_stable_sort(keys in proptest::collection::vec(0..8u8, 0..100)) {
-            let mut ours: Vec<_> = keys.into_iter().enumerate().collect();
-            let mut expected = ours.clone();
-            ours.shared_sort_by_key(|(_, key)| *key);
+            let mut actual: Vec<_> = keys.into_iter().enumerate().collect();
+            let mut expected = actual.clone();
+            actual.shared_sort_by_key(|(_, key)| *key);
             expected.sort_by_key(|(_, key)| *key);
-            prop_assert_eq!(ours, expected);
+            prop_assert_eq!(actual, expected);
         }
     }
 }

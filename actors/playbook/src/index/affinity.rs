@@ -6,7 +6,7 @@
 
 use super::quantised::{BitSplit, PackedTerms};
 use super::slots::TagSlots;
-use crate::affinity::{PROBABILITY_MIN, logit, number, strength};
+use crate::affinity::{PROBABILITY_MIN, feature_strength, logit, tag_as_f64};
 use crate::base::sort::SharedSort;
 use crate::{Affinity, TagNumber, TagValue};
 use std::collections::HashMap;
@@ -132,9 +132,9 @@ impl Feature {
     pub fn strength(&self, value: &TagValue) -> Option<f64> {
         // The value is usually in the CPU cache and the feature is not. The value's type implies the kind of feature, so
         // branching on it first lets the loads of successive features overlap.
-        match (number(value), &self.look) {
+        match (tag_as_f64(value), &self.look) {
             (Some(_), FeatureLookup::Curve { center, scale, mean_logit }) => {
-                strength(value, *center, *scale, *mean_logit)
+                feature_strength(value, *center, *scale, *mean_logit)
             }
             (Some(chance), FeatureLookup::Odds { mean_logit }) => Some(logit(chance) - mean_logit),
             (None, FeatureLookup::Curve { .. } | FeatureLookup::Odds { .. }) => None,

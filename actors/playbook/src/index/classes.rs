@@ -2,8 +2,8 @@
 
 use super::bits::{Bits, Members};
 use crate::Rule;
+use crate::base::case_folding::word_key;
 use crate::base::sort::SharedSort;
-use crate::base::spelling::word_key;
 use crate::base::value::Name;
 use crate::offer::{ContextWeight, Offer, OfferScope};
 use crate::rules::expr::{Expr, Literal};

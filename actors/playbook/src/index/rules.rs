@@ -7,7 +7,7 @@
 use super::bits::{Bits, Members};
 use super::limits::Limits;
 use super::slots::TagSlots;
-use crate::affinity::number;
+use crate::affinity::tag_as_f64;
 use crate::base::sort::SharedSort;
 use crate::base::value::Name;
 use crate::fields::OF_THE_OFFER;
@@ -61,7 +61,7 @@ impl Group {
     pub fn apply(&self, value: &TagValue, fail: &mut Bits, unknown: &mut Bits, offers: usize) {
         if !self.limits.is_empty() {
             // Whole numbers beyond 2^53 are rounded, which no limit notices: limits lie below.
-            match number(value) {
+            match tag_as_f64(value) {
                 Some(number) => self.limits.add_failing(number, fail),
                 None => self.limits.add_all(unknown),
             }

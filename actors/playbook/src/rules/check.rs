@@ -7,7 +7,7 @@ mod names;
 use super::expr::{Comparison, Expr, Literal, Operation, PastResponse};
 use super::parse::RuleTree;
 use super::{ExpectedType, Fault, Scope};
-use crate::base::limits::RESPONSE_KEPT_MS;
+use crate::base::limits::RESPONSE_RETENTION_MS;
 use crate::base::nearest::nearest;
 use crate::base::response::ResponseKind;
 use crate::base::timestamp::DAY_MS;
@@ -207,7 +207,7 @@ impl Checker<'_> {
             return self
                 .fault(format!("'{word}' is not a response"), "use accepted, rejected, clicked or ignored");
         };
-        let days_max = RESPONSE_KEPT_MS / DAY_MS;
+        let days_max = RESPONSE_RETENTION_MS / DAY_MS;
         if !(1..=days_max).contains(days) {
             return self.fault(format!("responded() looks back {days} days"), format!("use 1 to {days_max}"));
         }

@@ -8,8 +8,8 @@
 
 use super::expr::{Comparison, Expr, Literal, Operation};
 use super::{Facts, Scalar};
-use crate::audiences::NOT_LISTED;
-use crate::base::spelling::is_same_word;
+use crate::audiences::NOT_A_MEMBER;
+use crate::base::case_folding::is_same_word;
 use crate::base::timestamp::DAY_MS;
 use crate::dictionary::TagValue;
 use std::cmp::Ordering;
@@ -22,7 +22,7 @@ impl Expr {
             Expr::Any(parts) => junction::<true>(parts, facts),
             Expr::Not(inner) => inner.holds(facts).map(|holds| !holds),
             Expr::HasTag(tag) => Some(facts.tag(*tag).is_some()),
-            Expr::Listed(tag) => Some(*facts.tag(*tag)? != NOT_LISTED),
+            Expr::Listed(tag) => Some(*facts.tag(*tag)? != NOT_A_MEMBER),
             Expr::Responded(past) => facts.responded(past),
             Expr::HasContext(path) => Some(facts.context(path).is_some()),
             Expr::HasData(field) => Some(facts.data(field).is_some()),

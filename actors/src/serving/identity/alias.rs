@@ -11,7 +11,7 @@ use crate::serving::call::CallResponse;
 use engine::command::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{IdentityReply, IdentityStep, Pointer, Via};
+use playbook::base::identity::{AliasRoute, AliasTarget, IdentityReply, IdentityStep};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
@@ -35,7 +35,7 @@ pub async fn add_alias<E: EntryRouter>(
     alias: &CustomerId,
     line: Option<Name>,
 ) -> IdentityChange<AliasOutcome, E::Error> {
-    link(router, customer, alias, IdentityStep::NoteAlias { alias: alias.clone(), line }).await
+    link(router, customer, alias, IdentityStep::RecordAlias { alias: alias.clone(), line }).await
 }
 
 /// Creates an alias. `list_step` is the first step, which lists it on the customer.
@@ -52,9 +52,9 @@ pub(super) async fn link<E: EntryRouter>(
         Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let IdentityReply::Noted(pointer) = reply else { return Err(unexpected_reply().into()) };
+    let IdentityReply::Recorded(pointer) = reply else { return Err(unexpected_reply().into()) };
     let customer = response.customer;
-    let via = Via { alias: alias.clone(), proof: pointer.proof };
+    let via = AliasRoute { alias: alias.clone(), link_number: pointer.link_number };
     let alias_response = run_step(router, alias, IdentityStep::BecomeAlias(pointer)).await?;
     match alias_response.reply {
         Reply::Identity(IdentityReply::Done) => {}
@@ -70,7 +70,7 @@ pub(super) async fn link<E: EntryRouter>(
             Ok(Ok(AliasOutcome { response: confirmation, applied: true }))
         }
         // Removed concurrently. If its entry was written after the removal, the first call through the alias clears it.
-        Reply::Identity(IdentityReply::NotListed) => Ok(Err(CommandError::new(
+        Reply::Identity(IdentityReply::NotFound) => Ok(Err(CommandError::new(
             "alias_removed",
             "the alias was removed while it was being added; add it again if it is still wanted",
         ))),
@@ -110,12 +110,12 @@ async fn end_alias<E: EntryRouter>(
     alias: &CustomerId,
     reassigned_at: Option<Timestamp>,
 ) -> IdentityChange<AliasOutcome, E::Error> {
-    let retire = IdentityStep::RetireAlias { alias: alias.clone(), given_on_at: reassigned_at };
+    let retire = IdentityStep::RetireAlias { alias: alias.clone(), reassigned_at };
     let (response, reply) = match identity_reply(run_customer_step(router, customer, retire).await?)? {
         Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let IdentityReply::Noted(pointer) = reply else {
+    let IdentityReply::Recorded(pointer) = reply else {
         return Ok(Ok(AliasOutcome { response, applied: false }));
     };
     let response = unlink(router, &response.customer, alias, pointer).await?;
@@ -127,9 +127,9 @@ pub(super) async fn unlink<E: EntryRouter>(
     router: &E,
     customer: &CustomerId,
     alias: &CustomerId,
-    pointer: Pointer,
+    pointer: AliasTarget,
 ) -> Result<CallResponse, E::Error> {
-    let via = Via { alias: alias.clone(), proof: pointer.proof };
+    let via = AliasRoute { alias: alias.clone(), link_number: pointer.link_number };
     let response = run_step(router, alias, IdentityStep::EndAlias(pointer)).await?;
     if !matches!(response.reply, Reply::Erased(_) | Reply::Identity(IdentityReply::Done)) {
         return Err(unexpected_reply().into());

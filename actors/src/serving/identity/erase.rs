@@ -7,7 +7,7 @@ use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
 use engine::command::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{IdentityReply, IdentityStep, Pointer};
+use playbook::base::identity::{AliasTarget, IdentityReply, IdentityStep};
 use std::sync::Arc;
 
 /// Maximum rounds of clearing aliases. The list can't grow once erasure has started, so a second round is rare.
@@ -31,11 +31,11 @@ pub async fn erase<E: EntryRouter>(
                 break;
             }
             Reply::Refused(refusal) => return Ok(Err(refusal.clone())),
-            Reply::Identity(IdentityReply::Linked(links)) => std::mem::take(links),
+            Reply::Identity(IdentityReply::LinksToEnd(links)) => std::mem::take(links),
             _ => return Err(unexpected_reply().into()),
         };
         for link in links {
-            cleared_link_numbers.push(link.pointer.proof);
+            cleared_link_numbers.push(link.pointer.link_number);
             if link.alias == *customer {
                 caller_alias = Some(link.pointer);
             } else {
@@ -47,7 +47,7 @@ pub async fn erase<E: EntryRouter>(
                 TurnError::Unavailable("the customer's ids changed during the erasure".to_owned()).into()
             );
         }
-        let erase_step = IdentityStep::EraseWithout { links: cleared_link_numbers.clone() };
+        let erase_step = IdentityStep::EraseUnlinked { links: cleared_link_numbers.clone() };
         response = run_customer_step(router, &response.customer, erase_step).await?;
     }
     if let (Some(pointer), Reply::Erased(receipt)) = (caller_alias, &mut response.reply) {
@@ -60,7 +60,7 @@ pub async fn erase<E: EntryRouter>(
 async fn clear_alias<E: EntryRouter>(
     router: &E,
     alias: &CustomerId,
-    pointer: Pointer,
+    pointer: AliasTarget,
 ) -> Result<[u64; 4], E::Error> {
     match run_step(router, alias, IdentityStep::EndAlias(pointer)).await?.reply {
         Reply::Erased(receipt) => Ok(receipt.removed),

@@ -14,7 +14,7 @@ use engine::command::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
-    Elsewhere, IdentityReply, IdentityStep, MergeRef, Unfinished, UnfinishedStage,
+    IdentityRedirect, IdentityReply, IdentityStep, MergeRef, UnfinishedMerge, UnfinishedStage,
 };
 use playbook::base::value::Name;
 use std::sync::Arc;
@@ -47,8 +47,8 @@ pub async fn merge<E: EntryRouter>(
     if let Err(refusal) = check_linkable([customer, from]) {
         return Ok(Err(refusal));
     }
-    let source = run_customer_step(router, from, IdentityStep::Who).await?;
-    if source.reply == Reply::Identity(IdentityReply::NotListed) {
+    let source = run_customer_step(router, from, IdentityStep::CheckExists).await?;
+    if source.reply == Reply::Identity(IdentityReply::NotFound) {
         return Ok(Err(unknown_customer()));
     }
     run_merge(router, customer, IdentityStep::OpenMerge { merge_id, from: source.customer }).await
@@ -80,7 +80,7 @@ pub(super) async fn run_merge<E: EntryRouter>(
         },
         Some(stage) => {
             let is_undone = stage == UnfinishedStage::Released;
-            settle(router, Unfinished { merge: merge.clone(), stage }).await?;
+            settle(router, UnfinishedMerge { merge: merge.clone(), stage }).await?;
             match is_undone {
                 true => Ok(Err(interrupted())),
                 false => outcome(response, true),
@@ -101,7 +101,7 @@ pub async fn unmerge<E: EntryRouter>(
     let find = || run_customer_step(router, customer, IdentityStep::FindMerge { merge_id: merge_id.clone() });
     let mut response = find().await?;
     if let Reply::Identity(IdentityReply::Merge(merge, Some(stage))) = &response.reply {
-        let unfinished = Unfinished { merge: merge.clone(), stage: stage.clone() };
+        let unfinished = UnfinishedMerge { merge: merge.clone(), stage: stage.clone() };
         settle(router, unfinished).await?;
         response = find().await?;
     }
@@ -115,7 +115,7 @@ pub async fn unmerge<E: EntryRouter>(
             let from = response.customer.clone();
             Ok(Ok(MergeOutcome { response, from, applied: false }))
         }
-        Reply::Identity(IdentityReply::NotListed) => Ok(Err(CommandError {
+        Reply::Identity(IdentityReply::NotFound) => Ok(Err(CommandError {
             code: "unknown_merge",
             detail:
                 "this customer has no such merge; one that lies within a later merge is undone after that one"
@@ -126,8 +126,8 @@ pub async fn unmerge<E: EntryRouter>(
 }
 
 /// Rolls an unfinished merge forward if the state was or can be absorbed, and back otherwise.
-pub(super) async fn settle<E: EntryRouter>(router: &E, unfinished: Unfinished) -> Result<(), E::Error> {
-    let Unfinished { merge, stage } = unfinished;
+pub(super) async fn settle<E: EntryRouter>(router: &E, unfinished: UnfinishedMerge) -> Result<(), E::Error> {
+    let UnfinishedMerge { merge, stage } = unfinished;
     match stage {
         UnfinishedStage::Open => abort(router, &merge).await?,
         UnfinishedStage::Frozen(frozen_state) => {
@@ -150,7 +150,7 @@ async fn freeze<E: EntryRouter>(router: &E, merge: &MergeRef) -> IdentityChange<
         match response.reply {
             Reply::Identity(IdentityReply::Frozen(frozen_state)) => return Ok(Ok(frozen_state)),
             Reply::Refused(refusal) => return Ok(Err(refusal)),
-            Reply::Redirect(Elsewhere::Unfinished(other)) => settle(router, other).await?,
+            Reply::Redirect(IdentityRedirect::Unfinished(other)) => settle(router, other).await?,
             _ => return Ok(Err(interrupted())),
         }
     }
@@ -163,12 +163,12 @@ async fn absorb_and_seal<E: EntryRouter>(
     merge: &MergeRef,
     frozen_state: Arc<[u8]>,
 ) -> IdentityChange<CallResponse, E::Error> {
-    let absorb = IdentityStep::Absorb { proof: merge.proof, kept: frozen_state };
+    let absorb = IdentityStep::Absorb { link_number: merge.link_number, state: frozen_state };
     let refusal = match run_step(router, &merge.into, absorb).await?.reply {
         Reply::Identity(IdentityReply::Done) => return seal(router, merge).await.map(Ok),
         Reply::Refused(refusal) => refusal,
         // The merge was aborted. The survivor may have been merged or erased since, which an open merge would have prevented.
-        Reply::Identity(IdentityReply::NotListed) | Reply::Redirect(_) => interrupted(),
+        Reply::Identity(IdentityReply::NotFound) | Reply::Redirect(_) => interrupted(),
         _ => return Err(unexpected_reply().into()),
     };
     abort(router, merge).await?;
@@ -176,17 +176,18 @@ async fn absorb_and_seal<E: EntryRouter>(
 }
 
 async fn seal<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<CallResponse, E::Error> {
-    run_step(router, &merge.from, IdentityStep::Join { proof: merge.proof }).await?;
-    run_step(router, &merge.into, IdentityStep::SealMerge { proof: merge.proof }).await
+    run_step(router, &merge.from, IdentityStep::Join { link_number: merge.link_number }).await?;
+    run_step(router, &merge.into, IdentityStep::SealMerge { link_number: merge.link_number }).await
 }
 
 /// Aborts a merge. Thaws the frozen customer only once the survivor can no longer absorb it.
 async fn abort<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<(), E::Error> {
-    let response = run_step(router, &merge.into, IdentityStep::CallOff { proof: merge.proof }).await?;
+    let response =
+        run_step(router, &merge.into, IdentityStep::AbortMerge { link_number: merge.link_number }).await?;
     match response.reply {
         // A survivor that was since merged or erased had no unfinished merge at that time.
         Reply::Identity(IdentityReply::Done) | Reply::Redirect(_) => {
-            run_step(router, &merge.from, IdentityStep::Thaw { proof: merge.proof }).await?;
+            run_step(router, &merge.from, IdentityStep::Thaw { link_number: merge.link_number }).await?;
         }
         Reply::Identity(IdentityReply::Merge(_, Some(UnfinishedStage::Absorbed))) => {
             seal(router, merge).await?;
@@ -197,23 +198,21 @@ async fn abort<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<(), E::Er
 }
 
 async fn split<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<CallResponse, E::Error> {
-    let link_number = merge.proof;
-    let released =
-        match run_step(router, &merge.into, IdentityStep::Release { proof: link_number }).await?.reply {
-            Reply::Identity(IdentityReply::Released(released)) => released,
-            _ => {
-                return Err(TurnError::Unavailable(
-                    "a concurrent request changed this merge; try again".to_owned(),
-                )
-                .into());
-            }
-        };
-    let restored =
-        run_step(router, &merge.from, IdentityStep::Restore { proof: link_number, released }).await?;
+    let link_number = merge.link_number;
+    let released = match run_step(router, &merge.into, IdentityStep::Release { link_number }).await?.reply {
+        Reply::Identity(IdentityReply::Released(released)) => released,
+        _ => {
+            return Err(TurnError::Unavailable(
+                "a concurrent request changed this merge; try again".to_owned(),
+            )
+            .into());
+        }
+    };
+    let restored = run_step(router, &merge.from, IdentityStep::Restore { link_number, released }).await?;
     if let Reply::Refused(refusal) = restored.reply {
         return Err(TurnError::Corrupt(refusal.detail).into());
     }
-    run_step(router, &merge.into, IdentityStep::CloseMerge { proof: link_number }).await
+    run_step(router, &merge.into, IdentityStep::CloseMerge { link_number }).await
 }
 
 fn unknown_customer() -> CommandError {

@@ -33,7 +33,7 @@ pub async fn sign_in<E: EntryRouter>(
     }
     let customer = record_id_kind(router, customer, IdKind::Known).await?.0;
     if resolve_id(router, anonymous_id).await?.is_none() {
-        let list_step = IdentityStep::NoteAnonymousId(anonymous_id.clone());
+        let list_step = IdentityStep::RecordAnonymousId(anonymous_id.clone());
         match link(router, &customer, anonymous_id, list_step).await? {
             Ok(_) => return drop_surplus_ids(router, &customer).await.map(Ok),
             // A concurrent first call has created the visitor's profile.
@@ -88,8 +88,8 @@ pub async fn link_previous_id<E: EntryRouter>(
 
 /// Resolves an id to its customer's own id, or `None` if it is unknown.
 async fn resolve_id<E: EntryRouter>(router: &E, id: &CustomerId) -> Result<Option<CustomerId>, E::Error> {
-    let response = run_customer_step(router, id, IdentityStep::Who).await?;
-    Ok((response.reply != Reply::Identity(IdentityReply::NotListed)).then_some(response.customer))
+    let response = run_customer_step(router, id, IdentityStep::CheckExists).await?;
+    Ok((response.reply != Reply::Identity(IdentityReply::NotFound)).then_some(response.customer))
 }
 
 /// Records that `id` was used as an id of this kind. Returns the customer's own id and kind.
@@ -98,7 +98,7 @@ async fn record_id_kind<E: EntryRouter>(
     id: &CustomerId,
     kind: IdKind,
 ) -> Result<(CustomerId, IdKind), E::Error> {
-    let response = run_customer_step(router, id, IdentityStep::Named(kind)).await?;
+    let response = run_customer_step(router, id, IdentityStep::RecordIdKind(kind)).await?;
     match response.reply {
         Reply::Identity(IdentityReply::Kind(kind)) => Ok((response.customer, kind)),
         _ => Err(unexpected_reply().into()),
@@ -108,7 +108,7 @@ async fn record_id_kind<E: EntryRouter>(
 /// Unlinks anonymous ids beyond the limit. If interrupted, the next sign-in with a new id finishes the work.
 async fn drop_surplus_ids<E: EntryRouter>(router: &E, customer: &CustomerId) -> Result<(), E::Error> {
     let response = run_customer_step(router, customer, IdentityStep::RetireSurplusIds).await?;
-    let Reply::Identity(IdentityReply::Linked(surplus)) = response.reply else {
+    let Reply::Identity(IdentityReply::LinksToEnd(surplus)) = response.reply else {
         return Err(unexpected_reply().into());
     };
     for link in surplus {

@@ -7,7 +7,7 @@ use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_timeout};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::limits::UNSENT_KEPT_MS;
+use playbook::base::limits::UNSENT_RETENTION_MS;
 use storage::Row;
 
 /// The number of partitions. Each stays below 100,000 rows even if a campaign to 25 million customers fails entirely.
@@ -26,7 +26,7 @@ pub fn row(customer: &CustomerId, now_ms: i64) -> Row {
         key: format!("{hash:016x}"),
         version: now_ms.saturating_mul(1_000).max(1),
         value: customer.as_str().into(),
-        expires_at_ms: Some(now_ms.saturating_add(UNSENT_KEPT_MS)),
+        expires_at_ms: Some(now_ms.saturating_add(UNSENT_RETENTION_MS)),
     }
 }
 

@@ -63,10 +63,11 @@ impl Delta {
         let received_at = Timestamp::from_ms(turn.place.at_us / 1_000);
         let mut withdrawals = facts.iter().filter(|fact| fact.body.is_withdrawal(&fact.kind));
         if withdrawals.any(|fact| received_at.since_ms(fact.at) <= OPT_OUT_DELAY_MS_MAX) {
-            self.days.entry(Day::of(received_at, zone).to_string()).or_default().all.opt_outs += 1;
+            self.days.entry(Day::from_timestamp(received_at, zone).to_string()).or_default().all.opt_outs +=
+                1;
         }
         for fact in &facts {
-            let day = Day::of(fact.at, zone).to_string();
+            let day = Day::from_timestamp(fact.at, zone).to_string();
             let is_new = !self.days.contains_key(&day);
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);

@@ -112,7 +112,8 @@ async fn phase_report(
     let stop = active.experiment_stop(id).filter(|_| phase.ended_at.is_none());
     report.stopped = stop.map(|hold| hold.reason.clone());
     if let [_, .., latest] = phases {
-        let (day, reason) = (Day::of(phase.started_at, &playbook.tenant.zone), phase.cause.description());
+        let (day, reason) =
+            (Day::from_timestamp(phase.started_at, &playbook.tenant.zone), phase.cause.description());
         let (number, latest) = (phase.number, latest.number);
         report
             .told
@@ -235,5 +236,5 @@ fn days_asked(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<(Day,
 
 fn today(core: &Core) -> Day {
     let zone = core.node.playbook().map_or(TimeZone::UTC, |active| active.playbook.tenant.zone.clone());
-    Day::of((core.clock)(), &zone)
+    Day::from_timestamp((core.clock)(), &zone)
 }

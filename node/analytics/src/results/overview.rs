@@ -25,7 +25,7 @@ pub async fn overview_of(
     playbook: Option<&Playbook>,
     today: Day,
 ) -> Result<OverviewAnswer, Problem> {
-    let period = period.map_or(Ok(Period::around(today)[0]), |text| read_period(text, today))?;
+    let period = period.map_or(Ok(Period::containing(today)[0]), |text| read_period(text, today))?;
     let (before, is_running) = (period_before(period), today <= period.last());
     let last = today.min(period.last());
     let last_before = match is_running {
@@ -45,7 +45,7 @@ pub async fn overview_of(
         let groups = programme(store, id, &assigned, Some(period)).await?;
         Ok::<_, StoreError>(effect(&reported, &groups, period, churn.as_deref()))
     };
-    let (mut months, mut month) = (Vec::new(), Period::around(last)[0]);
+    let (mut months, mut month) = (Vec::new(), Period::containing(last)[0]);
     for _ in 0..MONTHS {
         months.extend(effect_in(month).await?);
         month = period_before(month);
@@ -80,7 +80,7 @@ pub async fn overview_of(
 fn read_period(text: &str, today: Day) -> Result<Period, Problem> {
     let year = text.get(..4).unwrap_or_default();
     let firsts = (1..=12).filter_map(|month| Day::parse(&format!("{year}-{month:02}-01")));
-    let detail = match firsts.flat_map(Period::around).find(|period| period.to_string() == text) {
+    let detail = match firsts.flat_map(Period::containing).find(|period| period.to_string() == text) {
         Some(period) if period.first() <= today => return Ok(period),
         Some(_) => format!("period {text} has not begun; today is {today}"),
         None => format!("period must be a month, quarter or year (2026-03, 2026-Q1, 2026), not {text:?}"),
@@ -90,8 +90,8 @@ fn read_period(text: &str, today: Day) -> Result<Period, Problem> {
 
 /// The month before a month, the quarter before a quarter, the year before a year.
 fn period_before(period: Period) -> Period {
-    let length = Period::around(period.first()).iter().position(|one| *one == period).unwrap_or(0);
-    Period::around(period.first().plus(-1))[length]
+    let length = Period::containing(period.first()).iter().position(|one| *one == period).unwrap_or(0);
+    Period::containing(period.first().plus(-1))[length]
 }
 
 /// Of the outcomes of which less is better, the one that has lost most per event. Until one has, a `worth` and the longest window decide.

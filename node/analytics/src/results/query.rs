@@ -60,7 +60,7 @@ pub async fn report_of(
     }
     if is_programme {
         // The shortest calendar period that contains both days.
-        let mut periods = from.or(to).into_iter().flat_map(Period::around);
+        let mut periods = from.or(to).into_iter().flat_map(Period::containing);
         let period = periods.find(|period| to.unwrap_or(today) <= period.last());
         let rows = groups_of(store, kind.word(), id, &Span::default()).await?;
         let assigned = programme(store, id, &rows, period).await?;

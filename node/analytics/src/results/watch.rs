@@ -51,7 +51,9 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     core.singleton(after_counts(DRIFT), async |core, job| {
         let mut drifts = DriftWatch::default();
         while let Some(active) = core.node.playbook() {
-            drifts.look(&*core.store, Day::of((core.clock)(), &active.playbook.tenant.zone)).await?;
+            drifts
+                .look(&*core.store, Day::from_timestamp((core.clock)(), &active.playbook.tenant.zone))
+                .await?;
             wait_for_change(job, DRIFTS_EVERY).await;
         }
         Ok(())
@@ -135,9 +137,9 @@ pub async fn stop_decided(
             reason: reason.into(),
             by: active.phases.stop_author(&experiment.id),
             at: now,
-            of_marketing: false,
-            of_experiment: true,
-            of_recovery: false,
+            marketing_only: false,
+            stops_experiment: true,
+            is_recovery: false,
         };
         holds.hold(&stop, node).await?;
     }

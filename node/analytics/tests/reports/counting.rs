@@ -43,7 +43,7 @@ fn time(n: i64) -> Timestamp {
 }
 
 fn day(n: i64) -> String {
-    Day::of(time(n), &TimeZone::UTC).to_string()
+    Day::from_timestamp(time(n), &TimeZone::UTC).to_string()
 }
 
 fn place(n: i64) -> FactPlace {

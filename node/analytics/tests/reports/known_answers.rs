@@ -8,7 +8,7 @@ use engine::decision::backtest::Backtest;
 use node_analytics::results::kpis::{KpisBy, feedback, total_of};
 use node_api::report::{ResultWord, ResultsAnswer, ResultsQuery};
 use playbook::Value;
-use playbook::arms::is_in;
+use playbook::arms::is_in_holdout;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::response::ResponseKind::{Accepted, Delivered, Rejected, Sent};
 use storage::{FactPlace, StoredFacts};
@@ -46,8 +46,9 @@ fn tenant(more: &str) -> Tenant {
 fn sides(tenant: &mut Tenant, each: usize) -> [Vec<Person>; 2] {
     let playbook = tenant.active.playbook.clone();
     [false, true].map(|is_held_out| {
-        let ids =
-            (0..1_000).map(|n| format!("c{n}")).filter(|id| is_in(&playbook.holdouts[0], id) == is_held_out);
+        let ids = (0..1_000)
+            .map(|n| format!("c{n}"))
+            .filter(|id| is_in_holdout(&playbook.holdouts[0], id) == is_held_out);
         ids.take(each).enumerate().map(|(n, id)| tenant.person(&id, [20, 50][n % 2])).collect()
     })
 }

@@ -9,7 +9,7 @@ use learning::active::Active;
 use node_analytics::results::kpis::{KpisBy, figures};
 use node_api::report::{KpiAnswer, ResultWord, ResultsQuery};
 use playbook::Value;
-use playbook::arms::held_out;
+use playbook::arms::find_global_holdout;
 use playbook::base::consent::ConsentState;
 use playbook::base::response::ResponseKind;
 use std::collections::BTreeMap;
@@ -166,8 +166,9 @@ impl World {
 
     /// An exposure has just happened. The treated side is that outside the universal holdout, unless `is_treated` says.
     fn plant(&mut self, person: &mut Person, effect: usize, is_treated: Option<bool>, is_reached: bool) {
-        let is_treated = is_treated
-            .unwrap_or_else(|| held_out(&self.tenant.active.playbook.holdouts, person.id.as_str()).is_none());
+        let is_treated = is_treated.unwrap_or_else(|| {
+            find_global_holdout(&self.tenant.active.playbook.holdouts, person.id.as_str()).is_none()
+        });
         assert!(is_treated || !is_reached, "a control group got the treatment of {}", PLANTED[effect]);
         self.reach[effect][0] += f64::from(u8::from(is_treated));
         self.reach[effect][1] += f64::from(u8::from(is_reached));

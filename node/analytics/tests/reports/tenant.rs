@@ -188,7 +188,7 @@ impl Tenant {
     }
 
     pub fn visit(&mut self, person: &mut Person, channel: &str) -> LoggedDecision {
-        let request = DecisionRequest { limit: 2, ..DecisionRequest::plain(channel, Direction::Inbound) };
+        let request = DecisionRequest { limit: 2, ..DecisionRequest::new(channel, Direction::Inbound) };
         self.apply(person, &Command::Decide(Box::new(request))).decisions.remove(0)
     }
 
@@ -196,10 +196,10 @@ impl Tenant {
     pub fn run(&mut self, person: &mut Person, round: u32) -> Option<String> {
         let request = DecisionRequest {
             request_id: Some(format!("campaign:weekly:{round}:{}", person.id.as_str())),
-            made_by: Some(Box::new(Origin::Campaign(RunRound { run: "weekly".into(), round }))),
+            explicit_origin: Some(Box::new(Origin::Campaign(RunRound { run: "weekly".into(), round }))),
             delivery: Delivery::OutboxNow,
             limit: 1,
-            ..DecisionRequest::plain("sms", Direction::Outbound)
+            ..DecisionRequest::new("sms", Direction::Outbound)
         };
         let outcome = self.apply(person, &Command::Decide(Box::new(request)));
         outcome.dispatches.first().map(|message| message.contact_id.clone())
@@ -239,8 +239,8 @@ impl Tenant {
         let mut step = |step| self.apply(survivor, &Command::Identity(Box::new(step))).reply;
         let opened = step(IdentityStep::OpenMerge { merge_id: "m".into(), from: other.id.clone() });
         let Reply::Identity(IdentityReply::Merge(merge, _)) = opened else { panic!("{opened:?}") };
-        step(IdentityStep::Absorb { proof: merge.proof, kept: other.snapshot.clone().into() });
-        step(IdentityStep::SealMerge { proof: merge.proof });
+        step(IdentityStep::Absorb { link_number: merge.link_number, state: other.snapshot.clone().into() });
+        step(IdentityStep::SealMerge { link_number: merge.link_number });
     }
 
     pub async fn count(&mut self) {
@@ -267,7 +267,7 @@ impl Tenant {
 
     pub async fn report_for(&mut self, kind: ReportKind, id: &str, query: &ResultsQuery) -> ResultsAnswer {
         self.count().await;
-        let today = Day::of(self.now, &TimeZone::UTC);
+        let today = Day::from_timestamp(self.now, &TimeZone::UTC);
         let report = report_of(
             &*self.store,
             (kind, id),
@@ -282,14 +282,16 @@ impl Tenant {
 
     pub async fn overview(&mut self, period: &str) -> Result<OverviewAnswer, String> {
         self.count().await;
-        let today = Day::of(self.now, &TimeZone::UTC);
+        let today = Day::from_timestamp(self.now, &TimeZone::UTC);
         let overview = overview_of(&*self.store, Some(period), Some(&self.active.playbook), today).await;
         overview.map_err(|problem| problem.to_string())
     }
 
     pub async fn days(&mut self) -> Vec<(String, Activity)> {
         self.count().await;
-        watch::days_of(&*self.store, Day::of(day(0.0), &TimeZone::UTC), 100).await.expect("a store")
+        watch::days_of(&*self.store, Day::from_timestamp(day(0.0), &TimeZone::UTC), 100)
+            .await
+            .expect("a store")
     }
 
     pub async fn kpis(&mut self, by: KpisBy) -> (KpiAnswer, Vec<KpiAnswer>) {

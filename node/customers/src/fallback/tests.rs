@@ -82,7 +82,7 @@ async fn a_contact_that_was_reserved_too_late_is_given_back_unless_it_can_be_ask
     tokio::time::pause();
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let core = core(&store);
-    let question = DecisionRequest::plain("sms", Direction::Outbound);
+    let question = DecisionRequest::new("sms", Direction::Outbound);
     let ann = decided_too_late(&core, &store, question.clone()).await;
     while contact_state(&core, &ann).await != "cancelled" {
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -101,7 +101,7 @@ async fn a_wrong_question_is_refused_as_ever() {
     let core = core(&store);
     let question = DecisionRequest {
         delivery: playbook::base::decision_request::Delivery::Outbox,
-        ..DecisionRequest::plain("sms", Direction::Inbound)
+        ..DecisionRequest::new("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");
     let refused = decide_or_fall_back(&core, &TagMask::of(Caller::Anybody, None), &ann, question)

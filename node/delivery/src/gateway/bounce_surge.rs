@@ -152,9 +152,9 @@ async fn check(core: &Core, channel: &Name, own: Window, now: Timestamp) -> JobR
         reason: reason.into(),
         by: HELD_BY.into(),
         at: now,
-        of_marketing: false,
-        of_experiment: false,
-        of_recovery: false,
+        marketing_only: false,
+        stops_experiment: false,
+        is_recovery: false,
     };
     core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     Ok(())

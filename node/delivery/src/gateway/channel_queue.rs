@@ -212,7 +212,7 @@ impl QueueWorker {
             hold_attributes.as_ref().map(|marks| self.context.under_way.begin(contact_id, *attempt, marks));
         let holds = self.context.router.node().holds();
         if let Some(hold) =
-            hold_attributes.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.against(marks))
+            hold_attributes.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.find_blocking(marks))
         {
             metrics::count_message("held");
             let not_before = Some(hold.next_check_at(contact_id, now));

@@ -12,7 +12,7 @@ use node_web::Core;
 use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::held_customers::HeldCustomers;
-use playbook::base::hold::{HOLDS_MAX, Hold, HoldMarks, HoldScope, Holds, RunDeadline, RunDeadlines};
+use playbook::base::hold::{HOLDS_MAX, Hold, HoldAttributes, HoldScope, Holds, RunDeadline, RunDeadlines};
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
@@ -34,7 +34,7 @@ const DEADLINES_MAX: usize = 512;
 
 /// The hold that a restore or `start_paused` has set, until it is released.
 pub fn of_recovery(holds: &Holds) -> Option<&Hold> {
-    holds.iter().find(|hold| hold.of_recovery)
+    holds.iter().find(|hold| hold.is_recovery)
 }
 
 /// The key of a campaign run's record, which a hold on the run needs to exist.
@@ -192,9 +192,9 @@ impl HoldRegistry {
                 reason: reason.into(),
                 by: "recovery".into(),
                 at,
-                of_marketing: false,
-                of_experiment: false,
-                of_recovery: true,
+                marketing_only: false,
+                stops_experiment: false,
+                is_recovery: true,
             };
             holds.add(hold);
             stored.version += 1;
@@ -210,7 +210,7 @@ impl HoldRegistry {
                 .ok_or_else(|| HoldError::Unknown { id: id.to_owned(), there_are: listed(holds) })
         };
         let released = self.change(&mut edit, node).await?;
-        if released.of_marketing {
+        if released.marketing_only {
             self.forget_customers(id).await;
         }
         info!(hold = id, "sending is released");
@@ -273,7 +273,9 @@ impl HoldRegistry {
             known.version = version;
             known.only.retain(|id, _| holds.get(id).is_some());
             known.uploads.retain(|id, _| holds.get(id).is_some());
-            node.hold(Arc::new(holds.only_for(known.only.clone()).with_deadlines(run_deadlines)));
+            node.hold(Arc::new(
+                holds.with_customer_filters(known.only.clone()).with_deadlines(run_deadlines),
+            ));
         }
         node.holds()
     }
@@ -288,13 +290,18 @@ fn listed(holds: &Holds) -> String {
 
 /// Messages that a gateway is being handed at this moment: no hold can call them back.
 #[derive(Default)]
-pub struct MessagesUnderWay(Mutex<HashMap<(String, u32), HoldMarks>>);
+pub struct MessagesUnderWay(Mutex<HashMap<(String, u32), HoldAttributes>>);
 
 impl MessagesUnderWay {
     /// Counts an attempt until what this returns is dropped. Begun before the holds are asked, so that every message is either counted
     /// or stopped.
     #[must_use]
-    pub fn begin(self: &Arc<Self>, contact_id: &str, attempt: u32, marks: &HoldMarks) -> MessageUnderWay {
+    pub fn begin(
+        self: &Arc<Self>,
+        contact_id: &str,
+        attempt: u32,
+        marks: &HoldAttributes,
+    ) -> MessageUnderWay {
         let key = (contact_id.to_owned(), attempt);
         self.0.lock().insert(key.clone(), marks.clone());
         MessageUnderWay { key, all: Arc::clone(self) }
@@ -302,9 +309,9 @@ impl MessagesUnderWay {
 
     /// How many there are that a hold came too late for.
     pub fn count(&self, hold: &Hold) -> usize {
-        let holds = Holds::of(vec![hold.clone()]);
+        let holds = Holds::new(vec![hold.clone()]);
         let all = self.0.lock();
-        all.values().filter(|marks| holds.against(marks).is_some()).count()
+        all.values().filter(|marks| holds.find_blocking(marks).is_some()).count()
     }
 }
 
@@ -342,9 +349,9 @@ mod tests {
             reason,
             by: by.into(),
             at,
-            of_marketing: false,
-            of_experiment: false,
-            of_recovery: false,
+            marketing_only: false,
+            stops_experiment: false,
+            is_recovery: false,
         }
     }
 
@@ -372,7 +379,7 @@ mod tests {
         let migrated = "9185A573636F7065A74368616E6E656CA77375626A656374A3736D73A6726561736F6EAB77726F6E67207072696365A26279A3616E6EA2617400";
         assert_eq!(store.compare_and_set(HOLDS_KEY, None, migrated).await, Ok(true));
         let (book, n1) = (HoldRegistry::new(Arc::clone(&store)), node());
-        assert_eq!(*book.look(&n1).await.expect("read"), Holds::of(vec![hold("sms", "ann")]));
+        assert_eq!(*book.look(&n1).await.expect("read"), Holds::new(vec![hold("sms", "ann")]));
         book.hold(&hold("email", "bob"), &n1).await.expect("held");
         assert_eq!(
             HoldRegistry::new(Arc::clone(&store)).look(&node()).await.expect("read").iter().count(),
@@ -404,7 +411,7 @@ mod tests {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let nodes = [(); 2].map(|()| (HoldRegistry::new(Arc::clone(&store)), node()));
         let (book, node) = &nodes[0];
-        let import = Hold { scope: HoldScope::All, of_marketing: true, ..hold("import-1", "ops") };
+        let import = Hold { scope: HoldScope::All, marketing_only: true, ..hold("import-1", "ops") };
         let (id, now) = (import.id(), Timestamp::from_ms(1));
         let name = async |through: usize, after, keys: &[u64], is_last| {
             let part = HeldPart { after, ids: keys.len() as u64, keys: keys.to_vec(), is_last };
@@ -412,12 +419,12 @@ mod tests {
         };
         let is_held = async |key: u64| {
             book.load_customers(now, node).await.expect("read");
-            let marks = HoldMarks {
+            let marks = HoldAttributes {
                 needs_consent: true,
                 customer: vec![key],
-                ..HoldMarks::of_channel(&"sms".into())
+                ..HoldAttributes::for_channel(&"sms".into())
             };
-            node.holds().against(&marks).is_some()
+            node.holds().find_blocking(&marks).is_some()
         };
         assert!(matches!(name(0, 0, &[1], true).await, Err(HoldError::Unknown { .. })));
         book.hold(&import, node).await.expect("held");
@@ -443,7 +450,7 @@ mod tests {
     #[test]
     fn what_is_under_way_is_counted_until_it_ends() {
         let all = Arc::new(MessagesUnderWay::default());
-        let marks = HoldMarks::of_channel(&"sms".into());
+        let marks = HoldAttributes::for_channel(&"sms".into());
         let one = all.begin("m-1", 1, &marks);
         assert_eq!((all.count(&hold("sms", "ann")), all.count(&hold("push", "ann"))), (1, 0));
         drop(one);

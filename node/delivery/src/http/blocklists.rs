@@ -4,7 +4,7 @@ use crate::addresses::lists::ListState;
 use crate::addresses::{Addresses, Cause, Lift};
 use actix_web::{HttpRequest, web};
 use actors::serving::address_book::AddressBook;
-use compiler::text::or_nearest;
+use compiler::text::suggestion_suffix;
 use node_api::blocklist::{
     ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer, BlocklistLift,
     BlocklistLiftAnswer, BlocklistLoadAnswer, BlocklistsAnswer, LiftedCause, ListedAnswer, RejectedAddress,
@@ -16,7 +16,9 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
-use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, listed_phone_number};
+use playbook::addresses::{
+    ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, normalize_blocklist_phone,
+};
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
@@ -36,7 +38,8 @@ impl NamedList {
         let playbook = core.node.require_playbook()?.playbook;
         let declared = playbook.blocklists.iter().find(|list| *list.id == *id).cloned();
         if declared.is_none() && id != SUPPRESSION {
-            let meant = or_nearest(id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
+            let meant =
+                suggestion_suffix(id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
             return Err(Problem::missing(
                 "unknown_blocklist",
                 format!("the playbook has no blocklist {id}{meant}"),
@@ -74,7 +77,7 @@ impl NamedList {
         let Some(list) = self.declared.as_ref().filter(|list| list.kind == AddressKind::Phone) else {
             return Ok(address);
         };
-        listed_phone_number(written, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
+        normalize_blocklist_phone(written, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
             "not a phone number, or an incomplete or ambiguous one; write it in one column, with `+`, calling \
              code and area code",
         )

@@ -2,7 +2,7 @@
 
 use crate::gateway::holds::{HeldPart, HoldError, HoldRegistry, run_key};
 use actix_web::{HttpRequest, web};
-use compiler::text::or_nearest;
+use compiler::text::suggestion_suffix;
 use engine::decision::holds::id_keys;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
@@ -100,16 +100,18 @@ fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
             playbook.calendar.iter().map(|entry| &entry.id).chain(named).collect()
         }
         HoldScope::Offer => of_offers().map(|offer| &offer.id).collect(),
-        HoldScope::Journey if hold.of_experiment => playbook.experiments.iter().map(|one| &one.id).collect(),
+        HoldScope::Journey if hold.stops_experiment => {
+            playbook.experiments.iter().map(|one| &one.id).collect()
+        }
         HoldScope::Journey => playbook.journeys.iter().map(|one| &one.id).collect(),
     };
     if known.contains(&hold.subject) {
         return Ok(());
     }
-    let meant = or_nearest(&hold.subject, known.iter().map(|name| &***name));
-    let detail = format!("the playbook has no {} {}{meant}", hold.word(), hold.subject);
+    let meant = suggestion_suffix(&hold.subject, known.iter().map(|name| &***name));
+    let detail = format!("the playbook has no {} {}{meant}", hold.scope_name(), hold.subject);
     Err(match hold.scope {
-        HoldScope::Journey if hold.of_experiment => Problem::invalid("unknown_experiment", detail),
+        HoldScope::Journey if hold.stops_experiment => Problem::invalid("unknown_experiment", detail),
         HoldScope::Journey => Problem::invalid("unknown_journey", detail),
         HoldScope::Campaign => Problem::invalid("unknown_campaign", detail),
         HoldScope::Offer => Problem::invalid("unknown_offer", detail),

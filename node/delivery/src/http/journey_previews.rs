@@ -32,7 +32,7 @@ use node_web::masks::TagMask;
 use node_web::masks::drafts::DraftUse;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use playbook::arms::is_in;
+use playbook::arms::is_in_holdout;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -101,7 +101,8 @@ pub async fn preview(
 fn test_customer(playbook: &Playbook, journey: &Journey) -> Customer {
     let id = |number| CustomerId::new(&format!("preview-{number}")).expect("a valid id");
     let is_treated = |id: &CustomerId| {
-        journey.lets_in(id.as_str()) && !playbook.holdouts.iter().any(|group| is_in(group, id.as_str()))
+        journey.lets_in(id.as_str())
+            && !playbook.holdouts.iter().any(|group| is_in_holdout(group, id.as_str()))
     };
     Customer::new(&(0..1_000).map(id).find(is_treated).unwrap_or_else(|| id(0)))
 }
@@ -218,7 +219,7 @@ impl DryRun {
                 purpose: Some(Name::clone(&offer.purpose)),
                 limit: 1,
                 delivery: Delivery::OutboxNow,
-                ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound)
+                ..DecisionRequest::new(Name::clone(channel), Direction::Outbound)
             },
             None => {
                 let channels = offer
@@ -226,7 +227,7 @@ impl DryRun {
                     .iter()
                     .chain(playbook.channels.keys().filter(|_| offer.channels.is_empty()));
                 let inbound = channels.min_by_key(|channel| playbook.adapter(channel).is_some());
-                DecisionRequest::plain(inbound.map_or("app", |channel| &**channel), Direction::Inbound)
+                DecisionRequest::new(inbound.map_or("app", |channel| &**channel), Direction::Inbound)
             }
         };
         let Reply::DryRun(logged) = self.try_on_copy(&Command::DryRun(Box::new(question))) else {

@@ -123,7 +123,7 @@ fn render_previews(
         if unsigned.is_some() {
             warnings.insert(format!("The message is not sent: {NO_LINKS_URL}."));
         } else if !has_link
-            && request.delivery.leaves()
+            && request.delivery.uses_outbox()
             && content.at("subject").is_some()
             && needs_consent(offer.purpose)
         {
@@ -316,8 +316,10 @@ impl Sampler {
         let unknown =
             || Problem::missing("unknown_offer", format!("the playbook has no offer or message step {id}"));
         let (journey, _, step) = playbook.message_step(id).ok_or_else(unknown)?;
-        let channels =
-            playbook.senders(&step.channel.clone().unwrap_or_else(|| PREFERRED.into())).cloned().collect();
+        let channels = playbook
+            .sending_channels(&step.channel.clone().unwrap_or_else(|| PREFERRED.into()))
+            .cloned()
+            .collect();
         Ok(Subject { id: &journey.id, purpose: &step.purpose, channels, variants: &step.variants })
     }
 
@@ -358,7 +360,7 @@ impl Sampler {
             line: self.line.clone(),
             placement,
             context: Value::Map(context.into_iter().collect()),
-            ..DecisionRequest::plain(channel, direction)
+            ..DecisionRequest::new(channel, direction)
         }
     }
 }

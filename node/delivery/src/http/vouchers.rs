@@ -2,7 +2,7 @@
 
 use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
 use actix_web::web;
-use compiler::text::or_nearest;
+use compiler::text::suggestion_suffix;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
 use node_runtime::store::partial;
 use node_web::error::Problem;
@@ -38,7 +38,7 @@ pub async fn add(
     let codes = body.into_codes()?;
     let playbook = core.node.require_playbook()?.playbook;
     let Some(pool) = playbook.vouchers.get(&*id) else {
-        let meant = or_nearest(&id, playbook.vouchers.keys().map(|known| &**known));
+        let meant = suggestion_suffix(&id, playbook.vouchers.keys().map(|known| &**known));
         let detail = format!("the playbook has no voucher pool {id}{meant}");
         return Err(Problem::missing("unknown_pool", detail));
     };

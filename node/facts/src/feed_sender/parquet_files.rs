@@ -144,7 +144,7 @@ impl FeedRun<'_> {
         let (begun, mut batch) = (self.known.state.writing, None::<Batch>);
         loop {
             for fact in facts {
-                let date = Day::of(recorded_at(&fact), &TimeZone::UTC);
+                let date = Day::from_timestamp(recorded_at(&fact), &TimeZone::UTC);
                 let is_complete = |batch: &Batch| {
                     batch.date != date || begun.map_or(batch.rows.is_full(), |count| batch.count == count)
                 };
@@ -181,7 +181,7 @@ fn recorded_at(fact: &FactAnswer) -> Timestamp {
 fn row(fact: FactAnswer, zone: &TimeZone, key: &SubjectKey) -> Json {
     let mut row = json!({
         "id": fact.id, "type": fact.kind, "subject": fact.subject, "subject_hash": fact.subject.as_deref().map(|id| key.hash(id)),
-        "revision": fact.revision, "time": fact.time, "day": Day::of(fact.time.0, zone).to_string(), "recorded_at": Time(recorded_at(&fact)),
+        "revision": fact.revision, "time": fact.time, "day": Day::from_timestamp(fact.time.0, zone).to_string(), "recorded_at": Time(recorded_at(&fact)),
     });
     let data = Json::Object(fact.data);
     for (name, _) in FIELDS.iter().filter(|(name, _)| !data[*name].is_null()) {

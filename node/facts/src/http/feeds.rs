@@ -7,7 +7,7 @@ use crate::feed_state::{FeedFailure, FeedState, reader_name, replay};
 use crate::http::facts::read_problem;
 use crate::reader::FactReader;
 use actix_web::web;
-use compiler::text::or_nearest;
+use compiler::text::suggestion_suffix;
 use node_api::fact::{FactPosition, WantedFacts};
 use node_api::feed::{FeedAnswer, FeedKind, FeedsAnswer, ReplayBody};
 use node_api::time::Time;
@@ -64,7 +64,7 @@ pub async fn replay_from(
 
 fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
     playbook.feeds.iter().find(|feed| *feed.id == *id).ok_or_else(|| {
-        let meant = or_nearest(id, playbook.feeds.iter().map(|feed| &*feed.id));
+        let meant = suggestion_suffix(id, playbook.feeds.iter().map(|feed| &*feed.id));
         Problem::missing("unknown_feed", format!("the playbook has no feed {id}{meant}"))
     })
 }

@@ -298,7 +298,7 @@ impl CommandQueue for Naming {
     }
 
     fn next(&mut self) -> Option<Command> {
-        self.kind.is_none().then(|| Command::Identity(Box::new(IdentityStep::Named(self.named_as))))
+        self.kind.is_none().then(|| Command::Identity(Box::new(IdentityStep::RecordIdKind(self.named_as))))
     }
 
     fn take_answer(&mut self, answer: Result<Reply, CallError>) {

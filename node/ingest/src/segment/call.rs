@@ -167,7 +167,7 @@ impl Translator {
 
     /// A page must not take the phone number or e-mail address of somebody who is no customer yet.
     fn may_be_anonymous(&self, id: &CustomerId) -> bool {
-        !self.is_page() || self.playbook.spelling(id.as_str()).is_none()
+        !self.is_page() || self.playbook.normalize_id(id.as_str()).is_none()
     }
 
     /// From a page, `alias` is no more than a sign-in.

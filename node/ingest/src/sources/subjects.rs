@@ -63,7 +63,7 @@ async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<
     let mut obstacles = HashMap::new();
     let finished = |check: Check| {
         let fate = match check.reply {
-            Some(Ok(Reply::Identity(IdentityReply::NotListed))) => {
+            Some(Ok(Reply::Identity(IdentityReply::NotFound))) => {
                 let detail =
                     "no customer has this id; import the customer or the alias, and send the event again";
                 EventFate::Refused(FieldError::new("unknown_subject", detail))

@@ -7,7 +7,7 @@ use super::resource::{ResourceKind, is_among};
 use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
 use compiler::source::Source;
 use compiler::text::{FilePosition, Node, NodeKind};
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::version::ClusterVersion;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use serde_json::{Value as Json, json};

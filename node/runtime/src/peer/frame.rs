@@ -13,7 +13,7 @@ use engine::command::export::{Export, ExportPayload};
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::Via;
+use playbook::base::identity::AliasRoute;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -92,7 +92,7 @@ pub struct RoutedCall {
 pub struct PeerCall {
     pub customer: CustomerId,
     /// The alias that led to the customer.
-    pub via: Option<Via>,
+    pub via: Option<AliasRoute>,
     /// What the customer is to do.
     pub command: Arc<Command>,
     /// The W3C trace context of the request.

@@ -23,7 +23,7 @@ pub(super) fn with_kinds(node: &NodeState) -> Option<Arc<Playbook>> {
 
 /// The one spelling of an id that is written in another way.
 pub fn other_spelling(playbook: &Playbook, id: &CustomerId) -> Option<CustomerId> {
-    let spelling = playbook.spelling(id.as_str())?;
+    let spelling = playbook.normalize_id(id.as_str())?;
     if spelling == id.as_str() { None } else { CustomerId::new(&spelling) }
 }
 
@@ -50,12 +50,12 @@ impl IdSearch {
 
 /// Asks an entry whether it is somebody's.
 pub fn who() -> Command {
-    Command::Identity(Box::new(IdentityStep::Who))
+    Command::Identity(Box::new(IdentityStep::CheckExists))
 }
 
 /// Whether nobody is kept under the id that was asked [`who`].
 pub fn is_nobody(answer: &CallResponse) -> bool {
-    answer.reply == Reply::Identity(IdentityReply::NotListed)
+    answer.reply == Reply::Identity(IdentityReply::NotFound)
 }
 
 impl AdmittedCall<'_> {

@@ -3,7 +3,7 @@
 use crate::access::rights::Right;
 use crate::access::token::KnownToken;
 use playbook::Name;
-use playbook::base::spelling::is_same_word;
+use playbook::base::case_folding::is_same_word;
 use std::sync::Arc;
 
 /// Who calls.

@@ -2,7 +2,7 @@
 //!
 //! A route names the right that it needs, and this is the only place that says who has it. Leaves out who has which role.
 
-use compiler::text::or_nearest;
+use compiler::text::suggestion_suffix;
 use playbook::Name;
 use std::fmt;
 
@@ -197,7 +197,7 @@ impl Role {
             Some(kind) => Ok(Role { kind, partner }),
             None => {
                 let known = ROLES.map(|role| if role == "partner" { "partner:NAME" } else { role });
-                let meant = or_nearest(text, known.iter().copied());
+                let meant = suggestion_suffix(text, known.iter().copied());
                 Err(format!("there is no role {text}; there are {}{meant}", known.join(", ")))
             }
         }

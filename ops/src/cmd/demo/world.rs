@@ -2,7 +2,7 @@
 
 use crate::rng::Rng;
 use playbook::Playbook;
-use playbook::arms::held_out;
+use playbook::arms::find_global_holdout;
 use playbook::base::day::Day;
 use playbook::base::timestamp::Timestamp;
 
@@ -45,7 +45,8 @@ impl World {
     pub fn new(seed: u64, customers: u32, days: u32, end: Timestamp, playbook: Playbook) -> Self {
         let mut sizes = [0, 0];
         let rank = |number| {
-            let side = usize::from(held_out(&playbook.holdouts, &World::customer_id(number)).is_some());
+            let side =
+                usize::from(find_global_holdout(&playbook.holdouts, &World::customer_id(number)).is_some());
             sizes[side] += 1;
             sizes[side]
         };
@@ -74,7 +75,7 @@ impl World {
 
     /// The date of a day, which may be in the future.
     pub fn date(&self, day: u32) -> Day {
-        Day::of(self.end, &self.playbook.tenant.zone).plus(day as i32 - self.days as i32)
+        Day::from_timestamp(self.end, &self.playbook.tenant.zone).plus(day as i32 - self.days as i32)
     }
 
     /// The day after this percentage of the history.
@@ -115,7 +116,7 @@ mod tests {
         for seed in (7..500).step_by(50) {
             world.seed = seed;
             let sides: (Vec<u32>, Vec<u32>) = (0..world.customers).partition(|number| {
-                held_out(&world.playbook.holdouts, &World::customer_id(*number)).is_some()
+                find_global_holdout(&world.playbook.holdouts, &World::customer_id(*number)).is_some()
             });
             for side in [sides.0, sides.1] {
                 let complained =

@@ -7,7 +7,7 @@ use crate::clock;
 use crate::error::{Failure, file_failure};
 use crate::output::say;
 use node_tables::row::Row;
-use playbook::base::limits::{EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
+use playbook::base::limits::{EVENT_ID_RETENTION_MS, EVENT_IDS_MAX};
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
@@ -123,8 +123,10 @@ impl ImportRecord {
         if self.most_of_one > KNOWN_AGAIN_MAX {
             return Some(format!("one customer has more than {KNOWN_AGAIN_MAX} events in it"));
         }
-        let remembered = Timestamp::parse(&self.at).is_some_and(|at| now.since_ms(at) < EVENT_ID_KEPT_MS);
-        (!remembered).then(|| format!("a node deduplicates events for {} hours", EVENT_ID_KEPT_MS / HOUR_MS))
+        let remembered =
+            Timestamp::parse(&self.at).is_some_and(|at| now.since_ms(at) < EVENT_ID_RETENTION_MS);
+        (!remembered)
+            .then(|| format!("a node deduplicates events for {} hours", EVENT_ID_RETENTION_MS / HOUR_MS))
     }
 }
 
@@ -194,22 +196,23 @@ mod tests {
             ImportRecord::begin(&file, "http://n1", first.plus_ms(after_ms), again)
         };
         begin(0, Again::Refuse).expect("never sent").keep(&file);
-        begin(EVENT_ID_KEPT_MS - 1, Again::Refuse).expect("still known").keep(&file);
-        let refused = begin(EVENT_ID_KEPT_MS, Again::Refuse).expect_err("sending it twice put nothing off");
+        begin(EVENT_ID_RETENTION_MS - 1, Again::Refuse).expect("still known").keep(&file);
+        let refused =
+            begin(EVENT_ID_RETENTION_MS, Again::Refuse).expect_err("sending it twice put nothing off");
         assert!(
             refused.to_string().contains("48 hours") && refused.to_string().contains("--again"),
             "{refused}"
         );
-        begin(EVENT_ID_KEPT_MS, Again::Send).expect("wanted").keep(&file);
-        let record = begin(EVENT_ID_KEPT_MS + 1, Again::Refuse).expect("known since then");
+        begin(EVENT_ID_RETENTION_MS, Again::Send).expect("wanted").keep(&file);
+        let record = begin(EVENT_ID_RETENTION_MS + 1, Again::Refuse).expect("known since then");
 
         let mut busiest = BusiestCustomer::new();
         (0..=KNOWN_AGAIN_MAX).for_each(|n| busiest.count(&ready(n.into(), Some("ann"), Vec::new())));
         record.end(&file, &busiest, 1);
-        let refused = begin(EVENT_ID_KEPT_MS + 2, Again::Refuse).expect_err("too many of one customer");
+        let refused = begin(EVENT_ID_RETENTION_MS + 2, Again::Refuse).expect_err("too many of one customer");
         assert!(refused.to_string().contains("2048 events"), "{refused}");
         fs::write(&file, "another").expect("written");
-        begin(EVENT_ID_KEPT_MS + 2, Again::Refuse).expect("another file of the same name");
+        begin(EVENT_ID_RETENTION_MS + 2, Again::Refuse).expect("another file of the same name");
     }
 
     #[test]

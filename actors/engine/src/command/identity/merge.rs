@@ -13,7 +13,7 @@ use crate::customer::merges::{MERGES_MAX, Merge, MergeStage};
 use crate::customer::union::MergeUndo;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{IdKind, IdentityReply, MergeRef, ReleasedState, Via};
+use playbook::base::identity::{AliasRoute, IdKind, IdentityReply, MergeRef, ReleasedState};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use std::sync::Arc;
@@ -83,7 +83,7 @@ impl Customer {
 
     pub(super) fn absorb(&mut self, link_number: u64, frozen_state: &[u8], turn: Turn<'_>) -> Outcome {
         let Some(merge) = self.identity.merge(link_number) else {
-            return identity_outcome(IdentityReply::NotListed);
+            return identity_outcome(IdentityReply::NotFound);
         };
         if merge.stage != MergeStage::Open {
             return identity_outcome(IdentityReply::Done);
@@ -146,17 +146,17 @@ impl Customer {
                 identity_outcome(IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage()))
             }
             None if self.identity.undone.contains(merge_id) => identity_outcome(IdentityReply::Done),
-            None => identity_outcome(IdentityReply::NotListed),
+            None => identity_outcome(IdentityReply::NotFound),
         }
     }
 
     /// Splits off the absorbed state. A retry releases the same data, with up-to-date opt-outs, refusals and contacts.
     pub(super) fn release(&mut self, link_number: u64) -> Outcome {
         let Some(merge) = self.identity.merge(link_number).cloned() else {
-            return identity_outcome(IdentityReply::NotListed);
+            return identity_outcome(IdentityReply::NotFound);
         };
         let changed = match merge.stage {
-            MergeStage::Open | MergeStage::Absorbed => return identity_outcome(IdentityReply::NotListed),
+            MergeStage::Open | MergeStage::Absorbed => return identity_outcome(IdentityReply::NotFound),
             MergeStage::Released => false,
             MergeStage::Joined => {
                 let mut merges = std::mem::take(&mut self.identity.merges);
@@ -178,7 +178,7 @@ impl Customer {
         let released = ReleasedState {
             survivor: Arc::from(self.encode()),
             links: inherited.map(|alias_link| alias_link.link_number).collect(),
-            lost: self
+            removed_products: self
                 .identity
                 .merge(link_number)
                 .map(|merge| merge.removed_products.clone())
@@ -202,7 +202,7 @@ impl Customer {
     }
 
     /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.
-    pub(crate) fn apply_via_alias(&mut self, via: &Via, command: &Command, turn: Turn<'_>) -> Outcome {
+    pub(crate) fn apply_via_alias(&mut self, via: &AliasRoute, command: &Command, turn: Turn<'_>) -> Outcome {
         let before = match command {
             Command::PutConsents(_) | Command::ReceiveText(_) => Some(self.consents.history().to_vec()),
             _ => None,
@@ -216,7 +216,7 @@ impl Customer {
             self.consents.history().iter().filter(is_new_grant).cloned().collect();
         if outcome.changed
             && !grants.is_empty()
-            && let Some(merge) = self.identity.merge_mut(via.proof)
+            && let Some(merge) = self.identity.merge_mut(via.link_number)
         {
             merge.undo.record_grants(grants);
         }
@@ -233,10 +233,10 @@ impl Customer {
         let grants =
             survivor.identity.merge(link_number).map(|merge| merge.undo.grants()).unwrap_or_default();
         if self.identity.merges.is_empty() {
-            self.split_from(&survivor, grants, &released.lost);
+            self.split_from(&survivor, grants, &released.removed_products);
         } else {
             // This customer contains merges itself, so a consent granted since can't be attributed and must be obtained again.
-            self.split_from(&survivor, &[], &released.lost);
+            self.split_from(&survivor, &[], &released.removed_products);
             let later_grants: Vec<ConsentRecord> =
                 grants.iter().filter(|grant| self.consents.is_new(grant)).cloned().collect();
             self.consents.deactivate(&later_grants);

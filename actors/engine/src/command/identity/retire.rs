@@ -23,7 +23,7 @@ impl Customer {
     pub(super) fn retire_id(&mut self, id: &CustomerId, at: Timestamp, turn: Turn<'_>) -> Outcome {
         if *id == self.id {
             return match turn.before.is_empty() {
-                true => identity_outcome(IdentityReply::NotListed),
+                true => identity_outcome(IdentityReply::NotFound),
                 false => Outcome::refused(
                     "alias_is_the_customer",
                     "the customer's record is stored under this id, and would go to the next owner with it: \
@@ -34,7 +34,7 @@ impl Customer {
         }
         let links: Vec<Link> = self.identity.links(&self.id).collect();
         let Some(link) = links.iter().find(|link| link.alias == *id && link.since <= at) else {
-            return identity_outcome(IdentityReply::NotListed);
+            return identity_outcome(IdentityReply::NotFound);
         };
         if let Some(unfinished) = self.identity.unfinished_merge(&self.id) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
@@ -49,7 +49,7 @@ impl Customer {
             );
             return Outcome::refused("alias_leads_on", detail);
         }
-        let mut outcome = identity_outcome(IdentityReply::Noted(link.pointer.clone()));
+        let mut outcome = identity_outcome(IdentityReply::Recorded(link.pointer.clone()));
         if let Some(alias_link) =
             self.identity.get_mut(id).filter(|alias_link| alias_link.state != LinkState::Ending)
         {

@@ -10,11 +10,11 @@ use crate::customer::Customer;
 use crate::customer::identity::ANONYMOUS_IDS_MAX;
 use crate::customer::merges::MergeStage;
 use crate::customer::section::Section;
+use playbook::base::case_folding::is_same_word;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::identity::{IdKind, IdentityReply, IdentityStep, LinkState, SEGMENT_SOURCE};
-use playbook::base::spelling::is_same_word;
 use std::borrow::Cow;
 
 /// A visitor has no links, so its identity section is smaller than this. Larger ones need not be decoded in every turn.
@@ -70,7 +70,7 @@ impl Customer {
         link_numbers.sort_unstable();
         link_numbers.truncate(link_numbers.len().saturating_sub(ANONYMOUS_IDS_MAX));
         if link_numbers.is_empty() {
-            return identity_outcome(IdentityReply::Linked(Vec::new()));
+            return identity_outcome(IdentityReply::LinksToEnd(Vec::new()));
         }
         let mut surplus = Vec::new();
         for alias_link in &mut self.identity.aliases {
@@ -81,7 +81,7 @@ impl Customer {
         }
         let merged = self.identity.merges.iter().filter(|merge| link_numbers.contains(&merge.link_number));
         surplus.extend(merged.map(|merge| merge.link(&self.id)));
-        Outcome { changed: true, ..identity_outcome(IdentityReply::Linked(surplus)) }
+        Outcome { changed: true, ..identity_outcome(IdentityReply::LinksToEnd(surplus)) }
     }
 
     /// Drops SDK consent records that only repeat the SDK's latest ones. SDKs attach the same consents to every call, which would fill the
@@ -120,7 +120,7 @@ fn identifies_person(command: &Command) -> bool {
         Command::Decide(request) => request.direction == Direction::Inbound,
         Command::ReceiveText(_) | Command::PutOverride(_) | Command::RecordExternalContact(_) => true,
         Command::Identity(step) => {
-            matches!(**step, IdentityStep::NoteAlias { .. } | IdentityStep::OpenMerge { .. })
+            matches!(**step, IdentityStep::RecordAlias { .. } | IdentityStep::OpenMerge { .. })
         }
         _ => false,
     }

@@ -13,7 +13,7 @@ use crate::customer::outbox::UnsentMessage;
 use crate::decision::holds::{self, offer_hold_attributes};
 use crate::decision::main_reason::main_reason;
 use crate::decision::{Arm, DecisionEffects};
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferChoice};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
@@ -87,8 +87,8 @@ impl Customer {
             purpose: Some(Name::clone(&offer.purpose)),
             limit: 1,
             delivery: Delivery::OutboxNow,
-            made_by: Some(Box::new(origin)),
-            ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound)
+            explicit_origin: Some(Box::new(origin)),
+            ..DecisionRequest::new(Name::clone(channel), Direction::Outbound)
         };
         let retry_later = NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS));
         if let Some(refusal) = self.check_delivery_channel(&step_request, playbook) {
@@ -111,15 +111,15 @@ impl Customer {
         if is_first(&effects) {
             let before = self.encode();
             // If the message waits and is decided again, it must not turn into another offer.
-            let offer_filter = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
-            let step_request = DecisionRequest { about: offer_filter, ..step_request };
+            let offer_filter = Some(OfferFilter::Offers(vec![Name::clone(&step.offer)]));
+            let step_request = DecisionRequest { offer_filter, ..step_request };
             let pending = PendingRequest { request: &step_request, since: turn.now, give_up_at: None };
             let sent = self.record_decision(&pending, request, effects, env, &before, turn);
             outcome.absorb(sent);
             return (NextAttempt::Never, None);
         }
         let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
-        if let Some(hold) = turn.active.holds.against(&hold_attributes) {
+        if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
             return (NextAttempt::At(hold.next_check_at(self.id(), turn.now)), Some(holds::CODE.into()));
         }
         if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
@@ -128,9 +128,9 @@ impl Customer {
         }
         let quiet_hold = effects.quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
         // Decide for this offer alone, because the decision's reasons cover all offers.
-        let offer_filter = Some(OfferChoice::Offers(vec![Name::clone(&step.offer)]));
+        let offer_filter = Some(OfferFilter::Offers(vec![Name::clone(&step.offer)]));
         let isolated = self
-            .decide_across_channels(&DecisionRequest { about: offer_filter, ..step_request }, turn, &mut env)
+            .decide_across_channels(&DecisionRequest { offer_filter, ..step_request }, turn, &mut env)
             .1
             .decision;
         let code = if isolated.items.is_empty() {

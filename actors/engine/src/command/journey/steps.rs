@@ -497,5 +497,5 @@ fn offer_channels(offer: &Offer, playbook: &Playbook) -> Vec<Name> {
 }
 
 fn outbound_request(channel: &Name) -> DecisionRequest {
-    DecisionRequest { limit: 1, ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound) }
+    DecisionRequest { limit: 1, ..DecisionRequest::new(Name::clone(channel), Direction::Outbound) }
 }

@@ -34,7 +34,7 @@ impl Customer {
     ) -> Result<(Value, Option<Treatment>), StepTextError> {
         let (journey, message) =
             find_message_step(journey, step_ref, turn).ok_or(StepTextError::StepRemoved)?;
-        let request = DecisionRequest::plain(channel, Direction::Outbound);
+        let request = DecisionRequest::new(channel, Direction::Outbound);
         let inputs = self.step_inputs(journey, purpose, &request, turn);
         check_only_while(message, &inputs)?;
         let (key, default_contents) =

@@ -12,7 +12,7 @@ const ACCEPTED_LATE: u16 = 1 << 10;
 impl Contact {
     /// The exclusive end of the response window, counted from the latest possible send time.
     pub fn response_deadline(&self) -> Timestamp {
-        let within_ms = self.response_window_ms.unwrap_or(self.direction.answer_within_ms());
+        let within_ms = self.response_window_ms.unwrap_or(self.direction.default_response_window_ms());
         self.span().1.plus_ms(within_ms)
     }
 

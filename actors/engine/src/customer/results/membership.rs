@@ -85,7 +85,7 @@ impl ReportMembership {
             group: Name::clone(&assignment.group),
             channel: Name::clone(exposure.channel),
             offer: None,
-            day: Day::of(exposure.at, exposure.zone).number(),
+            day: Day::from_timestamp(exposure.at, exposure.zone).number(),
             since: exposure.at,
             streak_start_ms: 0,
             last_ms: 0,

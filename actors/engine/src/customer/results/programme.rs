@@ -59,7 +59,8 @@ impl ReportMemberships {
                 |membership: &ReportMembership| membership.id == **holdout && membership.day <= day.number();
             let Some(all_time_ix) = self.programme.iter().position(is_all_time) else { continue };
             counts.push(self.programme[all_time_ix].credit(outcome));
-            for period in Period::around(day).into_iter().filter(|period| period.last().number() >= open_from)
+            for period in
+                Period::containing(day).into_iter().filter(|period| period.last().number() >= open_from)
             {
                 let days = [period.first(), period.last()].map(Day::number);
                 counts.push(self.period_mut(all_time_ix, &period_id(holdout, period), days).credit(outcome));

@@ -25,7 +25,7 @@ pub fn screen(
             Err(reason) => withheld.record(cx, representative, reason, class.size),
         }
     }
-    if cx.inputs.request.about.is_some() {
+    if cx.inputs.request.offer_filter.is_some() {
         scratch.marked.fill(index.offers);
         check_marked(cx, scratch, withheld, |offer| cx.passes_request_filter(offer).err());
     }
@@ -43,7 +43,7 @@ pub fn screen(
             Err(reason) => withheld.record(cx, offer, reason, 1),
         }
     }
-    if cx.inputs.request.delivery.leaves() {
+    if cx.inputs.request.delivery.uses_outbox() {
         for class in index.plain_texts.iter() {
             if let Err(reason) = cx.passes_text(&offers[class.example as usize]) {
                 withheld.record_indefinite(reason, class.members.take_from(&mut scratch.survivors));

@@ -58,7 +58,7 @@ fn capacities() -> Vec<usize> {
 #[test]
 fn the_first_decision_sizes_the_memory_and_no_later_one_makes_it_grow() {
     let active = active(300);
-    let request = DecisionRequest::plain("app", Direction::Inbound);
+    let request = DecisionRequest::new("app", Direction::Inbound);
     let id = CustomerId::new("ann").expect("an id");
     let mut sized = None;
     for round in 0..60u64 {

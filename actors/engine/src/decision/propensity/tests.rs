@@ -4,7 +4,7 @@ use super::*;
 use compiler::compile::compile;
 use learning::audience::Impression;
 use learning::{EvidenceTable, OutcomeChange, OutcomeCounts, Outcomes};
-use playbook::affinity::number;
+use playbook::affinity::tag_as_f64;
 use playbook::base::timestamp::Timestamp;
 use playbook::rules::facts_map::FactsMap;
 use playbook::{Dictionary, Playbook, TagValue};
@@ -154,7 +154,7 @@ impl PropensityModel for Linear {
 
     fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
         for (tag, weight) in &self.weights {
-            if let Some(x) = seen.inputs.tag(*tag).and_then(number) {
+            if let Some(x) = seen.inputs.tag(*tag).and_then(tag_as_f64) {
                 each(Term::Tag(*tag), weight * x);
             }
         }
@@ -179,7 +179,7 @@ impl PropensityModel for Trees {
     }
 
     fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
-        let heavy = seen.inputs.tag(self.usage).and_then(number).is_some_and(|x| x > self.threshold);
+        let heavy = seen.inputs.tag(self.usage).and_then(tag_as_f64).is_some_and(|x| x > self.threshold);
         each(Term::Tag(self.usage), if heavy { 0.7 } else { -0.2 });
         let prepaid = seen.inputs.tag(self.prepaid) == Some(&TagValue::Bool(true));
         if heavy && prepaid {

@@ -11,7 +11,7 @@ use std::fmt::Display;
 /// Nesting of arrays and maps at which reading stops by default, so that damaged bytes can't overflow the stack.
 const DEPTH_LIMIT: u16 = 1024;
 
-/// Why bytes are not the MessagePack of the wanted type.
+/// The input is not valid MessagePack for the requested type.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct ReadError(Box<str>);
@@ -30,7 +30,7 @@ fn error(message: &str) -> ReadError {
     ReadError(message.into())
 }
 
-/// Reads values that stand one after the other.
+/// Reads consecutive values from a byte slice.
 #[derive(Debug)]
 pub struct Reader<'de> {
     rest: &'de [u8],
@@ -51,7 +51,6 @@ enum Token<'de> {
 }
 
 impl<'de> Reader<'de> {
-    /// Starts at the first byte.
     pub fn new(bytes: &'de [u8]) -> Self {
         Reader::with_depth_limit(bytes, DEPTH_LIMIT)
     }
@@ -64,7 +63,7 @@ impl<'de> Reader<'de> {
     /// Reads the next value.
     ///
     /// # Errors
-    /// The bytes end early, are damaged, or hold another type. What the reader gives after an error means nothing.
+    /// The input is truncated, corrupt or of another type. After an error, further reads are meaningless.
     pub fn read<T: Deserialize<'de>>(&mut self) -> Result<T> {
         T::deserialize(self)
     }
@@ -125,12 +124,12 @@ impl<'de> Reader<'de> {
         self.rest.split_off(..length).ok_or_else(|| error("unexpected end of data"))
     }
 
-    fn enter(&mut self, left: usize) -> Result<Items<'_, 'de>> {
+    fn enter(&mut self, remaining: usize) -> Result<Items<'_, 'de>> {
         if self.depth_left <= 1 {
             return Err(error("depth limit exceeded"));
         }
         self.depth_left -= 1;
-        Ok(Items { reader: self, left })
+        Ok(Items { reader: self, remaining })
     }
 
     fn visit_array<V: Visitor<'de>>(&mut self, length: usize, visitor: V) -> Result<V::Value> {
@@ -250,13 +249,13 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 /// The elements of an array, or the entries of a map.
 struct Items<'a, 'de> {
     reader: &'a mut Reader<'de>,
-    left: usize,
+    remaining: usize,
 }
 
 impl Items<'_, '_> {
     fn leave(self) -> Result<()> {
         self.reader.depth_left += 1;
-        if self.left == 0 { Ok(()) } else { Err(error("more elements than the type has fields")) }
+        if self.remaining == 0 { Ok(()) } else { Err(error("more elements than the type has fields")) }
     }
 }
 
@@ -264,14 +263,14 @@ impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
     type Error = ReadError;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
-        let Some(left) = self.left.checked_sub(1) else { return Ok(None) };
-        self.left = left;
+        let Some(remaining) = self.remaining.checked_sub(1) else { return Ok(None) };
+        self.remaining = remaining;
         seed.deserialize(&mut *self.reader).map(Some)
     }
 
     /// An element takes a byte at least, so a damaged length allocates no more than the input could fill.
     fn size_hint(&self) -> Option<usize> {
-        Some(self.left.min(self.reader.rest.len()))
+        Some(self.remaining.min(self.reader.rest.len()))
     }
 }
 

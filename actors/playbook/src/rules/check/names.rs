@@ -1,8 +1,8 @@
 //! Names in rules: `t.*`, `c.*`, `data.*` and `event.time`, looked up and typed.
 
 use super::{Checker, ExprType};
+use crate::base::case_folding::is_same_word;
 use crate::base::nearest::{nearest, suggest};
-use crate::base::spelling::is_same_word;
 use crate::dictionary::{TagKind, TagNumber};
 use crate::fields::TEXT_FIELDS;
 use crate::rules::expr::Expr;

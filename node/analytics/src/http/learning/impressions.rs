@@ -58,7 +58,7 @@ async fn impression(
         None => decision
             .counterfactual
             .as_ref()
-            .filter(|_| decision.items.is_empty() && row.request.delivery != Delivery::Later),
+            .filter(|_| decision.items.is_empty() && row.request.delivery != Delivery::Prefetch),
     };
     let withheld = withheld.filter(|_| with_control);
     let item = row.impression().filter(|_| withheld.is_none());

@@ -50,7 +50,7 @@ pub(super) fn start_job(core: &Arc<Core>) {
     core.on_every_node(
         Job::periodic("held_customers", POLL_HOLDS_EVERY / 4).watching(KEY),
         async |core, job| {
-            if core.node.holds().iter().any(|hold| hold.of_marketing) && job.record_may_have_changed() {
+            if core.node.holds().iter().any(|hold| hold.marketing_only) && job.record_may_have_changed() {
                 let registry = core.state::<HoldRegistry>();
                 // The notification of an upload may overtake that of its hold.
                 registry.look(&core.node).await?;
@@ -152,7 +152,7 @@ impl HoldRegistry {
         if is_held() {
             known.uploads.insert(id.to_owned(), upload.number);
             known.only.insert(id.to_owned(), Arc::new(customers));
-            node.hold(Arc::new(Holds::clone(&node.holds()).only_for(known.only.clone())));
+            node.hold(Arc::new(Holds::clone(&node.holds()).with_customer_filters(known.only.clone())));
         }
         Ok(())
     }
