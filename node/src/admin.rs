@@ -21,7 +21,7 @@ use node_web::Core;
 use node_web::access::auth_mode::AuthMode;
 use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::routes::JsonObject;
-use playbook::base::zones::zones_in_use;
+use playbook::base::zones::active_tzdb_version;
 use playbook::{Name, Timestamp};
 use std::sync::Arc;
 
@@ -115,7 +115,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         },
         calls_in_hand: core.router.calls_in_hand(),
         playbook: playbook.as_ref().map(|playbook| written_id(&playbook.id).to_owned()),
-        misspelt_rules: misspelt.map(|found| format!("{}; {}", found.what, found.fix)).collect(),
+        misspelt_rules: misspelt.map(|found| format!("{}; {}", found.message, found.fix)).collect(),
         holds: HoldsAnswer::of(&node.holds()).holds,
         gateways,
         sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_answer).collect(),
@@ -124,8 +124,8 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         not_ready: readiness.err().map(|why| why.to_string()),
         configuration_warnings: [playbook_failures, crate::configuration::warnings(&core)].concat(),
         token_warnings: core.access.exposure_warnings(),
-        time_zones: zones_in_use().to_owned(),
-        access: core.access.auth_mode().word().into(),
+        time_zones: active_tzdb_version().to_owned(),
+        access: core.access.auth_mode().as_str().into(),
         access_warning: core
             .access
             .warning()
@@ -143,7 +143,7 @@ fn agreed(core: &Core, clocks: Clocks) -> AgreedAnswer {
     let Some(peers) = core.router.peers() else { return agreed };
     for member in &mut agreed.members {
         if member.node == ownership.node().as_str() {
-            member.time_zones = Some(zones_in_use().to_owned());
+            member.time_zones = Some(active_tzdb_version().to_owned());
         } else {
             member.time_zones = peers.handshake().time_zones_of(&member.node);
             member.unreached = peers.why_unreached(&member.address);

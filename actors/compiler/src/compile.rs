@@ -136,9 +136,9 @@ fn compile_with(
 /// Points out a typographic character in the value that an error quotes, since it looks like the right one.
 fn name_typography(diagnostic: &mut Diagnostic) {
     if diagnostic.severity == Severity::Error
-        && let Some(letter) = diagnostic.what.chars().find_map(typed_text::describe)
+        && let Some(letter) = diagnostic.message.chars().find_map(typed_text::describe)
     {
-        diagnostic.what += &format!(" (it contains {letter})");
+        diagnostic.message += &format!(" (it contains {letter})");
     }
 }
 
@@ -478,7 +478,7 @@ fn add_tags_of(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::
     tags.extend(offer.value.iter().flat_map(|value| value.reads_tags()));
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|variant| &variant.content);
     for content in std::iter::once(&offer.content).chain(variants) {
-        content.each_template(|text| tags.extend(texts::tags_read(text, &playbook.conditions, &tag)));
+        content.for_each_template(|text| tags.extend(texts::tags_read(text, &playbook.conditions, &tag)));
     }
     if let Some(extras) = &offer.extras {
         tags.extend(extras.fit.iter().flat_map(|fit| fit.usage.reads_tags()));

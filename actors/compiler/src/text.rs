@@ -257,7 +257,7 @@ impl Findings {
 
     fn diagnostic(&self, severity: Severity, at: FilePosition, what: String, fix: String) -> Diagnostic {
         let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
-        Diagnostic { severity, file, line: at.line as usize, what: reveal(what), fix: reveal(fix) }
+        Diagnostic { severity, file, line: at.line as usize, message: reveal(what), fix: reveal(fix) }
     }
 
     /// Warnings never displace errors.
@@ -313,11 +313,11 @@ fn read(file: u32, text: &str, findings: &mut Findings) -> Option<Node> {
         findings.error(FilePosition { file, line }, what, fix);
         return None;
     }
-    if let Some(Damage { line, what, fix }) = find_damage(text) {
+    if let Some(Damage { line, message, fix }) = find_damage(text) {
         // A stored playbook was accepted as it is, and has to open.
         findings.unknown_word(
             FilePosition { file, line: u32::try_from(line).unwrap_or(u32::MAX) },
-            what,
+            message,
             fix,
         );
         if findings.unknown_words == Severity::Error {
@@ -380,7 +380,7 @@ mod tests {
         findings
             .diagnostics
             .iter()
-            .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.what))
+            .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
             .collect()
     }
 

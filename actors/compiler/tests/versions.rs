@@ -54,7 +54,7 @@ fn the_language_follows_the_cluster_version_and_the_edition() {
     ClusterVersion::support_test_release();
     TEST_FEATURES.iter().for_each(|feature| check_gated(feature, ClusterVersion::TEST));
     valid("audiences: [{id: a, match: \"t.name == 'test_release()'\"}]");
-    assert!(propose().unwrap_err()[0].what.contains("needs cluster version"));
+    assert!(propose().unwrap_err()[0].message.contains("needs cluster version"));
     check_catalogue_offers_keep_their_version();
 
     ClusterVersion::TEST.activate();
@@ -88,7 +88,9 @@ fn check_gated(feature: &str, since: ClusterVersion) {
 }
 
 fn check_warnings_become_errors() {
-    assert!(valid(UNREACHABLE_COUNT).warnings.iter().any(|warning| warning.what.contains("never reached")));
+    assert!(
+        valid(UNREACHABLE_COUNT).warnings.iter().any(|warning| warning.message.contains("never reached"))
+    );
     let strict = format!("edition: 2\n{UNREACHABLE_COUNT}");
     assert!(errors(&strict).contains("never reached"));
     from_canonical(&canonical(&strict), &Dictionary::default()).unwrap();
@@ -106,7 +108,7 @@ fn check_defaults() {
     assert_eq!(id("edition: 3"), id("edition: 3\nfamily_max: 1"));
     assert_eq!(from_canonical(&valid("edition: 3").canonical, &Dictionary::default()).unwrap().family_max, 1);
     let changes = |text| {
-        Vec::from_iter(edition_changes(&files(text), Edition::TEST).into_iter().map(|change| change.what))
+        Vec::from_iter(edition_changes(&files(text), Edition::TEST).into_iter().map(|change| change.message))
     };
     assert_eq!(changes(""), ["family_max defaults to 1"]);
     assert!(changes("family_max: 3").is_empty() && changes("edition: 3").is_empty());

@@ -93,7 +93,7 @@ fn main() {
             .items
             .first()
             .map(|item| item.offer[1..].parse::<usize>().expect("offers o0, o1, ..."));
-        println!("{} {}", offer.map_or(-1, |offer| offer as i64), logged.decision.arm.word());
+        println!("{} {}", offer.map_or(-1, |offer| offer as i64), logged.decision.arm.as_str());
         let accepted = offer.is_some_and(|offer| results[1 + 2 * offer] == "1");
         let worth = results[offer.map_or(0, |offer| 2 + 2 * offer)].parse().expect("a worth");
         pending.push_back((id, logged, accepted, worth));

@@ -85,7 +85,7 @@ use playbook::base::decision_request::DecisionRequest;
 use playbook::base::identity::{IdentityRedirect, IdentityReply, IdentityStep};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-pub use playbook::base::word::Word;
+pub use playbook::base::word::InternedStr;
 use std::sync::Arc;
 
 /// An operation on one customer.

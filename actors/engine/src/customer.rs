@@ -383,10 +383,10 @@ pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bo
 pub(crate) fn contact_retention_ms(playbook: &Playbook) -> i64 {
     let windows = playbook.caps.iter().map(|cap| match cap.window {
         CapWindow::Rolling { length_ms } => window_retention_ms(length_ms),
-        CapWindow::Calendar(_) | CapWindow::Life => CONTACT_RETENTION_MS_MIN,
+        CapWindow::Calendar(_) | CapWindow::Lifetime => CONTACT_RETENTION_MS_MIN,
     });
     let off_limits =
-        playbook.off_limits.iter().map(|rule| window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)));
+        playbook.off_limits.iter().map(|rule| window_retention_ms(rule.duration_ms.max(rule.engaged_for_ms)));
     windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_RETENTION_MS_MIN)
 }
 

@@ -23,7 +23,7 @@ pub fn expand<'a>(content: &'a Value, playbook: &Playbook) -> Option<Cow<'a, Val
     let Some([_, Value::Int(key), Value::Bool(is_strict), values @ ..]) = reference_fields(content) else {
         return Some(Cow::Borrowed(content));
     };
-    let template = Contents::of([("", playbook.large_contents.get(&key.cast_unsigned())?)]);
+    let template = Contents::new([("", playbook.large_contents.get(&key.cast_unsigned())?)]);
     let on_missing =
         if *is_strict { MissingValuePolicy::RenderNothing } else { MissingValuePolicy::OmitSentence };
     let mut values = values.iter().cloned();

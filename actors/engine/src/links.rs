@@ -73,7 +73,7 @@ pub fn has_unsigned_link(content: &Value) -> bool {
 /// The content with `url` in place of [`UNSIGNED_LINK`].
 pub fn with_signed_link(content: &Value, url: &str) -> Value {
     let encoded = url.replace(':', "%3A").replace('/', "%2F");
-    content.filled("", &mut |_, text| text.replace(UNSIGNED_LINK, url).replace(ENCODED_LINK, &encoded))
+    content.map_strings("", &mut |_, text| text.replace(UNSIGNED_LINK, url).replace(ENCODED_LINK, &encoded))
 }
 
 /// The length of a short link for this customer: the prefix plus a base64 token. Returns 0 without a prefix, which disables short links.

@@ -60,7 +60,7 @@ pub struct Fallback {
 impl Fallback {
     /// As decisions remember it.
     pub fn text(self) -> Name {
-        format!("{} is {}", self.tier.word(), self.fault.word()).into()
+        format!("{} is {}", self.tier.as_str(), self.fault.word()).into()
     }
 }
 
@@ -122,7 +122,7 @@ impl Scorer {
     pub fn name(self, table: &str) -> Name {
         match self {
             Scorer::Interactions => table.into(),
-            _ => format!("{table}/{}", self.tier().word()).into(),
+            _ => format!("{table}/{}", self.tier().as_str()).into(),
         }
     }
 
@@ -130,7 +130,7 @@ impl Scorer {
     #[inline]
     pub fn read(name: &str) -> (&str, Scorer) {
         let (id, word) = name.split_once('/').unwrap_or((name, ""));
-        let scorer = Scorer::ALL.into_iter().find(|one| one.tier().word() == word);
+        let scorer = Scorer::ALL.into_iter().find(|one| one.tier().as_str() == word);
         (id, scorer.unwrap_or(Scorer::Interactions))
     }
 }

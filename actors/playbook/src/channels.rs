@@ -7,18 +7,18 @@ use crate::http_channel::HttpChannel;
 use crate::protocols::Alphabet;
 use std::sync::Arc;
 
-/// How a channel is reached.
+/// A channel's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Channel {
-    /// The customer comes to us; nothing can be sent.
+    /// The channel serves only inbound requests, and cannot send.
     pub inbound_only: bool,
-    /// It leads to a system that carries out orders, not to customers.
+    /// The channel connects to a fulfilment system, not to customers.
     pub orders_only: bool,
-    /// Who carries its messages, and may limit them; `None`: the channel stands for itself.
+    /// The carrier of the messages, which may have its own limits. Defaults to the channel itself.
     pub provider: Option<Name>,
-    /// Where a customer's address is found; `None`: the gateway knows.
+    /// The source of a customer's address; `None` if the gateway resolves it.
     pub to: Option<AddressSource>,
-    /// The alphabet of its text messages, which are billed by the part; `None`: it sends something else.
+    /// The SMS alphabet, which determines the billable parts; `None` for other channels.
     pub sms: Option<Alphabet>,
     /// `None`: the channel does not send.
     pub adapter: Option<Adapter>,
@@ -27,8 +27,8 @@ pub struct Channel {
 /// A channel's destination, limits and retry policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adapter {
-    /// Where they go; `None`: they are orders for a code of a pool, which the node itself gives.
-    pub reach: Option<Destination>,
+    /// `None` for orders of a voucher code from a pool, which the node fulfils itself.
+    pub destination: Option<Destination>,
     /// How long one attempt may take.
     pub timeout_ms: i64,
     /// Maximum concurrent attempts.
@@ -42,53 +42,50 @@ pub struct Adapter {
     /// The first delay of the exponential backoff, which doubles. At least twice the timeout, so that attempts never overlap.
     pub retry_first_ms: i64,
     /// The maximum retry delay, before 25 % jitter.
-    pub retry_most_ms: i64,
-    /// A message that was not sent by this age is given up.
+    pub retry_max_ms: i64,
+    /// A message that is still unsent at this age is abandoned.
     pub give_up_after_ms: i64,
-    /// What becomes of an attempt that may have been sent.
-    pub delivery: Guarantee,
+    /// How to handle an attempt whose outcome is unknown.
+    pub delivery: DeliveryGuarantee,
 }
 
 impl Adapter {
     /// Whether an attempt that may have been sent is the last one.
     pub fn is_at_most_once(&self) -> bool {
-        self.delivery == Guarantee::AtMostOnce
+        self.delivery == DeliveryGuarantee::AtMostOnce
     }
 }
 
-/// A channel's `delivery`.
+/// The delivery guarantee, configured by a channel's `delivery` key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guarantee {
-    /// An attempt in doubt is repeated under the same key, by which the gateway deduplicates.
+pub enum DeliveryGuarantee {
+    /// An attempt with an unknown outcome is retried under the same idempotency key, so the gateway can deduplicate it.
     AtLeastOnce,
-    /// It is listed for an operator instead.
+    /// An attempt with an unknown outcome is not retried, but listed for an operator.
     AtMostOnce,
 }
 
 /// Where messages go.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Destination {
-    /// To an HTTP system, one request each: channels of the kinds `http` and `webhook`.
+    /// One HTTP request per message, for channels of kind `http` or `webhook`.
     Http(Arc<HttpChannel>),
-    /// To this address: the facts of a feed, in batches.
-    Webhook {
-        /// `http://...`
-        url: Name,
-    },
-    /// Into this file, one line each.
+    /// A feed's facts, posted in batches.
+    Webhook { url: Name },
+    /// One line per message.
     File {
-        /// Its path, on the node that sends.
+        /// The path on the sending node.
         path: Name,
     },
-    /// Into this topic, one record each.
+    /// One record per message.
     Kafka {
-        /// Its brokers. With a user, the secret of the channel or feed is the password.
+        /// If a user is set, the secret of the channel or feed is the password.
         brokers: crate::sources::BrokerAccess,
         topic: Name,
     },
-    /// To an SMSC, one text each.
+    /// Text messages to an SMSC.
     Smpp(Arc<crate::protocols::Smpp>),
-    /// To a relay, one mail each.
+    /// E-mails to a relay.
     Smtp(Arc<crate::protocols::Smtp>),
 }
 
@@ -97,12 +94,12 @@ pub enum Destination {
 pub struct PreferredChannel {
     /// The tag that holds the customer's own choice.
     pub tag: Option<TagNumber>,
-    /// Then these, in this order.
+    /// The channels to try next, in order.
     pub order: Vec<Name>,
 }
 
 /// The channel name for billing events, and the name of its secret.
 pub const BILLING: &str = "billing";
 
-/// The word that stands for the customer's preferred channel where one is asked for.
+/// The pseudo-channel that selects the customer's preferred channel.
 pub const PREFERRED: &str = "preferred";

@@ -23,20 +23,20 @@ pub enum Token<'a> {
 pub fn tokens(text: &str) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     for piece in pieces(text) {
-        let Piece::Words(words) = piece else {
+        let Piece::Words(literal) = piece else {
             tokens.push(Token::Piece(piece));
             continue;
         };
         let mut copied = 0;
-        for (start, _) in words.match_indices("{%") {
-            let Some(tag @ Token::Tag { source, .. }) = read_tag(&words[start..]) else { continue };
-            let (before, after) = (&words[copied..start], &words[start + source.len()..]);
+        for (start, _) in literal.match_indices("{%") {
+            let Some(tag @ Token::Tag { source, .. }) = read_tag(&literal[start..]) else { continue };
+            let (before, after) = (&literal[copied..start], &literal[start + source.len()..]);
             let before = if source.starts_with("{%-") { before.trim_end() } else { before };
             let after = if source.ends_with("-%}") { after.trim_start() } else { after };
             tokens.extend([Token::Piece(Piece::Words(before)), tag]);
-            copied = words.len() - after.len();
+            copied = literal.len() - after.len();
         }
-        tokens.push(Token::Piece(Piece::Words(&words[copied..])));
+        tokens.push(Token::Piece(Piece::Words(&literal[copied..])));
     }
     tokens
 }
@@ -49,10 +49,10 @@ pub fn rules_in(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The pieces of the branches whose conditions hold. `None` if the tags are not balanced, or `holds` does not know a rule.
+/// The pieces of the branches whose conditions are true. `None` if the tags are unbalanced or `evaluate` returns `None`.
 pub fn select_branches<'a>(
     text: &'a str,
-    holds: &mut dyn FnMut(&str) -> Option<bool>,
+    evaluate: &mut dyn FnMut(&str) -> Option<bool>,
 ) -> Option<Vec<Piece<'a>>> {
     let (mut selected, mut open) = (Vec::new(), Vec::<OpenCondition>::new());
     for token in tokens(text) {
@@ -68,7 +68,7 @@ pub fn select_branches<'a>(
                     _ => open.pop().filter(|condition| !condition.is_in_else)?.is_decided,
                 };
                 let is_in_else = keyword == "else";
-                let is_active = (is_in_else || holds(rule)?) && !is_decided;
+                let is_active = (is_in_else || evaluate(rule)?) && !is_decided;
                 open.push(OpenCondition { is_active, is_decided: is_decided || is_active, is_in_else });
             }
         }
@@ -86,8 +86,8 @@ struct OpenCondition {
 /// The tag with which a text begins. Reads no further than the next `{%`, which keeps [`tokens`] linear.
 fn read_tag(text: &str) -> Option<Token<'_>> {
     let (inner, _) = text[2..].split("{%").next()?.split_once("%}")?;
-    let words = inner.trim_matches('-').trim();
-    let (keyword, rule) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
+    let body = inner.trim_matches('-').trim();
+    let (keyword, rule) = body.split_once(char::is_whitespace).unwrap_or((body, ""));
     let is_tag = matches!((keyword, rule.is_empty()), ("if" | "elsif", false) | ("else" | "endif", true));
     is_tag.then(|| Token::Tag { source: &text[..inner.len() + 4], keyword, rule: rule.trim() })
 }

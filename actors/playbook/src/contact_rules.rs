@@ -8,9 +8,8 @@ use crate::rules::Rule;
 #[derive(Debug)]
 pub struct Cap {
     pub id: Name,
-    /// Which contacts count.
+    /// Selects the contacts that count.
     pub matches: Rule,
-    /// Over what they are counted together.
     pub subject: CapSubject,
     pub limit: u32,
     pub window: CapWindow,
@@ -19,12 +18,12 @@ pub struct Cap {
     pub reserve: Option<f64>,
 }
 
-/// Over what a cap counts contacts together.
+/// The scope in which a cap counts contacts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CapSubject {
     /// All contacts of a customer, over all lines.
     Customer,
-    /// The contacts of each line apart. A contact that names no line may have gone to any, and counts for each.
+    /// Each line separately. A contact without a line may have gone to any, so it counts for all.
     Line,
     /// All contacts of all customers: a total, granted to shards in slices.
     OfferTotal,
@@ -39,8 +38,8 @@ pub enum CapWindow {
     Calendar(CalendarUnit),
     /// A sliding window.
     Rolling { length_ms: i64 },
-    /// From the first contact on, for ever. Only for totals.
-    Life,
+    /// A lifetime limit that never resets. Only for totals.
+    Lifetime,
 }
 
 crate::word_enum! {
@@ -50,9 +49,8 @@ crate::word_enum! {
         Day = "day",
         /// Monday to Monday.
         Week = "week",
-        /// First to first.
         Month = "month",
-        /// January, April, July, October.
+        /// Starting in January, April, July and October.
         Quarter = "quarter",
     }
 }
@@ -60,105 +58,100 @@ crate::word_enum! {
 /// Which contacts a cap counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CountedContacts {
-    /// Contacts we began (outbound), from their reservation on.
+    /// Outbound contacts, from their reservation.
     Reserved,
-    /// Those and offers shown when the customer came to us.
+    /// Outbound contacts and inbound impressions.
     Shown,
     /// Acceptances, in whichever channel. Only for a total over all customers.
     Accepted,
 }
 
-/// What a response suppresses.
+/// A rule that suppresses offers after certain responses.
 #[derive(Debug)]
-pub struct Suppress {
-    /// Which response: rejected, ignored, clicked or accepted.
+pub struct SuppressionRule {
+    /// The response to count: rejected, ignored, clicked or accepted.
     pub on: crate::base::response::ResponseKind,
     /// Counts only responses from this originator; `None`: from any.
     pub by: Option<crate::base::response::ResponseBy>,
-    /// After how many of them.
+    /// The number of responses that triggers the suppression.
     pub count: u32,
-    /// Within this time; `None`: ever.
+    /// The window in which responses are counted; `None` for unlimited.
     pub within_ms: Option<i64>,
     pub scope: SuppressScope,
-    /// In which channels; empty: all.
+    /// The channels to suppress; empty for all.
     pub channels: Vec<Name>,
-    /// For how long; `None`: for ever.
-    pub for_ms: Option<i64>,
+    /// `None` makes the suppression permanent.
+    pub duration_ms: Option<i64>,
 }
 
-impl Suppress {
+impl SuppressionRule {
     /// Whether the rule counts responses from this originator.
     #[inline]
     pub fn counts_responses_by(&self, by: crate::base::response::ResponseBy) -> bool {
-        self.by.is_none_or(|one| one == by)
+        self.by.is_none_or(|required| required == by)
     }
 }
 
 crate::word_enum! {
-    /// How far a suppression reaches.
+    /// The offers that a suppression covers.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
     pub enum SuppressScope {
         Offer = "offer",
         Family = "family",
         Group = "group",
-        /// All offers of its owner.
+        /// All offers with the same owner.
         Partner = "partner",
         /// Every offer.
         All = "all",
     }
 }
 
-/// When contacts of a kind wait.
+/// Times at which matching contacts must not be sent.
 #[derive(Debug)]
 pub struct QuietHours {
-    /// Which contacts.
     pub matches: Rule,
-    /// Local times of day, minutes after midnight, start included, end excluded; an end before its start reaches
-    /// into the next day.
+    /// Half-open ranges in minutes after local midnight. A range that ends before its start continues into the next day.
     pub local: Vec<(u16, u16)>,
-    /// On which weekdays they begin, Monday = 0; empty: every day.
+    /// The weekdays on which the ranges start, with Monday as 0; empty for every day.
     pub days: Vec<u8>,
     /// Local dates that are quiet all day.
     pub holidays: Vec<jiff::civil::Date>,
-    /// What becomes of a contact.
     pub on_hit: OnQuiet,
     /// How long a deferred contact may wait altogether.
     pub expire_ms: i64,
 }
 
-/// What becomes of a contact in quiet hours.
+/// How to handle a contact during quiet hours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum OnQuiet {
-    /// It is decided again later.
+    /// Decide again later.
     Defer,
-    /// It is dropped.
     Drop,
-    /// It goes by another channel.
     SwitchChannel,
 }
 
 /// Minimum spacing between our contacts and those of external campaigns.
 #[derive(Debug)]
 pub struct OffLimits {
-    /// Contacts that open an off-limits window; asked of each contact alone.
+    /// Selects the contacts that open an off-limits window. Evaluated on the contact alone.
     pub matches: Rule,
-    /// How long our own marketing leaves the customer alone after one.
-    pub for_ms: i64,
+    /// How long such a contact suspends our own marketing.
+    pub duration_ms: i64,
     /// How long a contact of ours keeps the customer engaged.
     pub engaged_for_ms: i64,
 }
 
-/// A campaign's time.
+/// A campaign's period in the calendar.
 #[derive(Debug)]
 pub struct CalendarEntry {
     /// The campaign's id; offers name it in `campaign`.
     pub id: Name,
-    /// Whom it is for; `None`: everybody.
+    /// The campaign's audience; `None` for all customers.
     pub segment: Option<Rule>,
     /// Inclusive.
     pub from: Timestamp,
     /// Exclusive.
     pub to: Timestamp,
-    /// Marketing offers of no or another campaign wait meanwhile.
+    /// Whether marketing offers outside this campaign are withheld during the period.
     pub exclusive: bool,
 }

@@ -12,7 +12,7 @@ use std::fmt;
 pub const ANY_CHANNEL: &str = "default";
 /// The field with which a rendered content refers to its template. Authors can't use it.
 pub const REFERENCE: &str = "$template";
-/// From these sizes on, a content with HTML and any other content are stored by reference.
+/// The sizes above which HTML content and other content, respectively, are stored by reference.
 const LARGE_HTML_BYTES: usize = 512;
 const LARGE_BYTES: usize = 4_096;
 
@@ -33,8 +33,7 @@ mod kind {
 }
 
 impl Contents {
-    /// Packs contents.
-    pub fn of<'a>(contents: impl IntoIterator<Item = (&'a str, &'a Value)>) -> Self {
+    pub fn new<'a>(contents: impl IntoIterator<Item = (&'a str, &'a Value)>) -> Self {
         let mut bytes = Vec::new();
         for (channel, content) in contents {
             let mut packed = Vec::new();
@@ -48,30 +47,30 @@ impl Contents {
 
     #[inline]
     pub fn get(&self, channel: &str) -> Option<Content<'_>> {
-        self.parts().find(|(name, _)| *name == channel).map(|(_, content)| content)
+        self.entries().find(|(name, _)| *name == channel).map(|(_, content)| content)
     }
 
-    /// The channels and placements there is a content for.
+    /// The channels and placements that have content.
     pub fn keys(&self) -> impl Iterator<Item = &str> {
-        self.parts().map(|(key, _)| key)
+        self.entries().map(|(key, _)| key)
     }
 
-    /// Each content's names and texts, with a few bytes between them. Equal contents have equal bytes.
+    /// The encoded bytes of each content. Equal contents have equal bytes.
     pub fn packed(&self) -> impl Iterator<Item = &[u8]> {
-        self.parts().map(|(_, content)| content.0.0)
+        self.entries().map(|(_, content)| content.0.0)
     }
 
-    /// Whether some text may have a placeholder or a condition; `false` is certain.
+    /// Whether any text may have a placeholder or a condition. False positives are possible.
     #[inline]
     pub fn may_have_placeholders(&self) -> bool {
         has_braces(&self.0)
     }
 
-    /// Goes through all texts that may have placeholders or conditions.
-    pub fn each_template(&self, mut each: impl FnMut(&str)) {
-        for (_, content) in self.parts().filter(|(_, content)| content.may_have_placeholders()) {
-            let _ = content.filled(&mut |_, text| {
-                each(text);
+    /// Visits all texts that may have placeholders or conditions.
+    pub fn for_each_template(&self, mut visit: impl FnMut(&str)) {
+        for (_, content) in self.entries().filter(|(_, content)| content.may_have_placeholders()) {
+            let _ = content.map_strings(&mut |_, text| {
+                visit(text);
                 String::new()
             });
         }
@@ -79,38 +78,40 @@ impl Contents {
 
     /// The large contents, each with its key.
     pub fn large(&self) -> impl Iterator<Item = (u64, Value)> {
-        self.parts().filter_map(|(_, content)| Some((content.large_key()?, content.value())))
+        self.entries().filter_map(|(_, content)| Some((content.large_key()?, content.value())))
     }
 
-    fn parts(&self) -> impl Iterator<Item = (&str, Content<'_>)> {
-        let mut rest = Packed(&self.0);
-        std::iter::from_fn(move || (!rest.0.is_empty()).then(|| (rest.text(), Content(Packed(rest.bytes())))))
+    fn entries(&self) -> impl Iterator<Item = (&str, Content<'_>)> {
+        let mut rest = PackedCursor(&self.0);
+        std::iter::from_fn(move || {
+            (!rest.0.is_empty()).then(|| (rest.text(), Content(PackedCursor(rest.bytes()))))
+        })
     }
 }
 
 impl fmt::Debug for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.parts().map(|(channel, content)| (channel, content.value()))).finish()
+        f.debug_map().entries(self.entries().map(|(channel, content)| (channel, content.value()))).finish()
     }
 }
 
-/// What is shown in one channel, still packed.
+/// One channel's content, still encoded.
 #[derive(Clone, Copy, Debug)]
-pub struct Content<'a>(Packed<'a>);
+pub struct Content<'a>(PackedCursor<'a>);
 
 impl<'a> Content<'a> {
-    /// The content as it was written.
+    /// Decodes the content.
     pub fn value(self) -> Value {
-        self.filled(&mut |_, text| text.to_owned())
+        self.map_strings(&mut |_, text| text.to_owned())
     }
 
-    /// The content with every text replaced by what is made of its field's name and the text.
-    pub fn filled(self, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
+    /// Decodes the content, mapping each string through `transform`, which takes the field name and the string.
+    pub fn map_strings(self, transform: &mut impl FnMut(&str, &str) -> String) -> Value {
         let Content(mut packed) = self;
-        packed.value("", made_of)
+        packed.value("", transform)
     }
 
-    /// Whether some text may have a placeholder or a condition; `false` is certain.
+    /// Whether any text may have a placeholder or a condition. False positives are possible.
     #[inline]
     pub fn may_have_placeholders(self) -> bool {
         has_braces(self.0.0)
@@ -125,7 +126,7 @@ impl<'a> Content<'a> {
         is_large.then(|| xxhash_rust::xxh3::xxh3_64(&msgpack::to_vec(&self.value())))
     }
 
-    /// The text of a field, where the content has fields.
+    /// The text of a top-level field, if the content is a map.
     pub fn text_at(self, field: &str) -> Option<&'a str> {
         let Content(mut packed) = self;
         if packed.byte() != kind::MAP {
@@ -143,11 +144,11 @@ impl<'a> Content<'a> {
     }
 }
 
-/// Bytes that were packed here, read from the front.
+/// A cursor over bytes that this module encoded, and that are therefore well-formed.
 #[derive(Clone, Copy, Debug)]
-struct Packed<'a>(&'a [u8]);
+struct PackedCursor<'a>(&'a [u8]);
 
-impl<'a> Packed<'a> {
+impl<'a> PackedCursor<'a> {
     #[inline]
     fn byte(&mut self) -> u8 {
         let (byte, rest) = self.0.split_first().expect("it was packed here");
@@ -172,25 +173,25 @@ impl<'a> Packed<'a> {
         std::str::from_utf8(self.bytes()).expect("it was text")
     }
 
-    fn word(&mut self) -> [u8; 8] {
-        let (word, rest) = self.0.split_first_chunk().expect("it was packed here");
+    fn fixed64(&mut self) -> [u8; 8] {
+        let (bytes, rest) = self.0.split_first_chunk().expect("it was packed here");
         self.0 = rest;
-        *word
+        *bytes
     }
 
-    fn value(&mut self, field: &str, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
+    fn value(&mut self, field: &str, transform: &mut impl FnMut(&str, &str) -> String) -> Value {
         match self.byte() {
             kind::FALSE => Value::Bool(false),
             kind::TRUE => Value::Bool(true),
-            kind::INT => Value::Int(i64::from_le_bytes(self.word())),
-            kind::NUMBER => Value::Number(f64::from_le_bytes(self.word())),
-            kind::TEXT => Value::Text(made_of(field, self.text())),
-            kind::LIST => Value::List((0..self.length()).map(|_| self.value(field, made_of)).collect()),
+            kind::INT => Value::Int(i64::from_le_bytes(self.fixed64())),
+            kind::NUMBER => Value::Number(f64::from_le_bytes(self.fixed64())),
+            kind::TEXT => Value::Text(transform(field, self.text())),
+            kind::LIST => Value::List((0..self.length()).map(|_| self.value(field, transform)).collect()),
             kind::MAP => {
                 let count = self.length();
                 let entry = |_| {
                     let name = self.text();
-                    (name.to_owned(), self.value(name, made_of))
+                    (name.to_owned(), self.value(name, transform))
                 };
                 Value::Map((0..count).map(entry).collect())
             }
@@ -201,7 +202,7 @@ impl<'a> Packed<'a> {
     fn skip(&mut self) {
         match self.byte() {
             kind::INT | kind::NUMBER => {
-                self.word();
+                self.fixed64();
             }
             kind::TEXT => {
                 self.bytes();
@@ -271,19 +272,20 @@ mod tests {
     }
 
     #[test]
-    fn a_content_is_what_was_packed_for_its_channel() {
+    fn content_round_trips_per_channel() {
         let (app, desk) = (map("title", "App"), map("title", ""));
-        let contents = Contents::of([("app", &app), ("desk", &desk), ("", &Value::Null)]);
+        let contents = Contents::new([("app", &app), ("desk", &desk), ("", &Value::Null)]);
         let found = |channel| contents.get(channel).map(Content::value);
         assert_eq!(found("app"), Some(app));
         assert_eq!(found("desk"), Some(desk));
         assert_eq!((found(""), found("ap"), found("sms")), (Some(Value::Null), None, None));
         assert_eq!(contents.keys().collect::<Vec<_>>(), ["app", "desk", ""]);
         assert!(Contents::default().get("app").is_none());
-        let (plain, filled) = (map("title", "App"), map("title", "{{ t.a }}"));
-        let contents = Contents::of([("app", &plain), ("desk", &filled)]);
-        let seen = ["app", "desk"].map(|channel| contents.get(channel).map(Content::may_have_placeholders));
-        assert_eq!((seen, contents.may_have_placeholders()), ([Some(false), Some(true)], true));
+        let (plain, templated) = (map("title", "App"), map("title", "{{ t.a }}"));
+        let contents = Contents::new([("app", &plain), ("desk", &templated)]);
+        let has_placeholders =
+            ["app", "desk"].map(|channel| contents.get(channel).map(Content::may_have_placeholders));
+        assert_eq!((has_placeholders, contents.may_have_placeholders()), ([Some(false), Some(true)], true));
     }
 
     fn value() -> impl Strategy<Value = Value> {
@@ -292,7 +294,7 @@ mod tests {
             any::<bool>().prop_map(Value::Bool),
             any::<i64>().prop_map(Value::Int),
             (-1e9..1e9f64).prop_map(Value::Number),
-            // Long ones too: their length takes two bytes.
+            // Include long strings, whose length takes two bytes.
             "[a-cä]{0,3}|x{127,130}".prop_map(Value::Text),
         ];
         leaf.prop_recursive(3, 24, 4, |inner| {
@@ -306,7 +308,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_value_reads_back_and_each_of_its_texts_is_found(value in value()) {
-            let contents = Contents::of([("app", &value), ("desk", &Value::Int(7))]);
+            let contents = Contents::new([("app", &value), ("desk", &Value::Int(7))]);
             let content = contents.get("app").expect("packed");
             prop_assert_eq!(&content.value(), &value);
             prop_assert_eq!(contents.get("desk").map(Content::value), Some(Value::Int(7)));

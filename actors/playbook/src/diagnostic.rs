@@ -10,30 +10,31 @@ pub struct Diagnostic {
     pub file: String,
     /// The line, counted from 1.
     pub line: usize,
-    /// What is wrong, naming the thing.
-    pub what: String,
-    /// What to do about it.
+    /// Describes the problem and names the affected item.
+    #[serde(rename = "what")]
+    pub message: String,
+    /// The suggested fix.
     pub fix: String,
 }
 
-/// Whether a finding stops the playbook.
+/// Whether a diagnostic blocks activation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// The playbook can't become active.
     #[default]
     Error,
-    /// The playbook works, perhaps not as meant.
+    /// The playbook works, but perhaps not as intended.
     Warning,
 }
 
 /// `offers.yaml:12: offer data-xl: unknown tag t.agee; did you mean t.age?`
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mark = match self.severity {
+        let prefix = match self.severity {
             Severity::Error => "",
             Severity::Warning => "warning: ",
         };
-        write!(f, "{}:{}: {mark}{}; {}", self.file, self.line, self.what, self.fix)
+        write!(f, "{}:{}: {prefix}{}; {}", self.file, self.line, self.message, self.fix)
     }
 }

@@ -4,7 +4,7 @@
 //! old values.
 
 use crate::Tag;
-use crate::base::case_folding::word_key;
+use crate::base::case_folding::fold_name;
 use crate::base::msgpack;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
@@ -45,9 +45,9 @@ pub enum TagValue {
     Time(Timestamp),
 }
 
-/// Tags of all playbooks together: far above any one playbook, far below what a bad file could claim.
+/// The limit on tags across all playbooks: far more than one playbook needs, but a bound on what a bad file can claim.
 const TAG_COUNT_MAX: usize = 4_000_000;
-/// Values of one enum tag: they are remembered in 16 bits.
+/// The limit on values per enum tag, which are stored in 16 bits.
 pub const ENUM_VALUE_COUNT_MAX: usize = 65_535;
 
 /// All tags ever declared.
@@ -56,8 +56,8 @@ pub struct Dictionary {
     entries: Vec<DictionaryEntry>,
     by_id: HashMap<Name, Vec<TagNumber>>,
     enums: HashMap<TagNumber, HashMap<Name, u16>>,
-    /// Values that have capitals or blanks, by the form that all their spellings share.
-    spelt: HashMap<TagNumber, HashMap<Box<str>, u16>>,
+    /// Enum values that contain capitals or whitespace, keyed by their case-folded form.
+    folded_enums: HashMap<TagNumber, HashMap<Box<str>, u16>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ pub enum DictionaryError {
     /// More tags than a dictionary holds, those of earlier playbooks included.
     #[error("more than {TAG_COUNT_MAX} tags over all playbooks")]
     TooManyTags,
-    /// The bytes are no dictionary. Read them again from the store.
+    /// The bytes are not a valid dictionary. Reload them from the store.
     #[error("not a tag dictionary: {0}")]
     Unreadable(String),
 }
@@ -110,11 +110,11 @@ impl Dictionary {
         self.enums.get(&tag)?.get(text).copied()
     }
 
-    /// The number of the value that a rule or a caller means: `'Prepaid'` is `prepaid`, unless both are values.
-    pub fn enum_value_meant(&self, tag: TagNumber, text: &str) -> Option<u16> {
+    /// Looks up an enum value, preferring an exact match and otherwise ignoring case and whitespace.
+    pub fn enum_value_ignoring_case(&self, tag: TagNumber, text: &str) -> Option<u16> {
         self.enum_value(tag, text).or_else(|| {
-            let key = word_key(text);
-            self.enum_value(tag, &key).or_else(|| self.spelt.get(&tag)?.get(&*key).copied())
+            let key = fold_name(text);
+            self.enum_value(tag, &key).or_else(|| self.folded_enums.get(&tag)?.get(&*key).copied())
         })
     }
 
@@ -128,19 +128,18 @@ impl Dictionary {
         self.entry(tag).map_or(&[], |entry| &entry.values)
     }
 
-    /// How many tags there ever were.
+    /// The number of tags ever declared.
     #[inline]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there never was a tag.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// This dictionary and the declared tags; numbers given before stay.
+    /// Returns a copy with the declared tags added. Existing numbers do not change.
     ///
     /// # Errors
     /// When there are more tags or enum values than can be numbered.
@@ -150,7 +149,7 @@ impl Dictionary {
     ) -> Result<Dictionary, DictionaryError> {
         let mut extended = self.clone();
         for tag in tags {
-            extended.extend_by_one(tag)?;
+            extended.insert(tag)?;
         }
         Ok(extended)
     }
@@ -166,11 +165,8 @@ impl Dictionary {
             msgpack::from_slice(bytes).map_err(|error| DictionaryError::Unreadable(error.to_string()))?;
         let mut dictionary = Dictionary::default();
         for (ix, entry) in entries.iter().enumerate() {
-            let tag = dictionary.extend_by_one(Declaration {
-                id: &entry.id,
-                kind: entry.kind,
-                values: &entry.values,
-            })?;
+            let tag =
+                dictionary.insert(Declaration { id: &entry.id, kind: entry.kind, values: &entry.values })?;
             if tag.0 as usize != ix || dictionary.enum_values(tag).len() != entry.values.len() {
                 return Err(DictionaryError::Unreadable(format!("tag {} is there twice", entry.id)));
             }
@@ -178,7 +174,7 @@ impl Dictionary {
         Ok(dictionary)
     }
 
-    fn extend_by_one(&mut self, declared: Declaration<'_>) -> Result<TagNumber, DictionaryError> {
+    fn insert(&mut self, declared: Declaration<'_>) -> Result<TagNumber, DictionaryError> {
         let tag = match self.number(declared.id, declared.kind) {
             Some(tag) => tag,
             None => self.append(declared)?,
@@ -197,9 +193,9 @@ impl Dictionary {
                 .filter(|_| entry.values.len() < ENUM_VALUE_COUNT_MAX)
                 .ok_or_else(|| DictionaryError::TooManyValues { id: entry.id.clone() })?;
             numbers.insert(value.clone(), number);
-            let key = word_key(value);
+            let key = fold_name(value);
             if *key != **value {
-                self.spelt.entry(tag).or_default().entry(key.into()).or_insert(number);
+                self.folded_enums.entry(tag).or_default().entry(key.into()).or_insert(number);
             }
             entry.values.push(value.clone());
         }
@@ -223,26 +219,26 @@ impl Dictionary {
     }
 }
 
-/// Equal when they give the same numbers.
+/// Dictionaries are equal if they assign the same numbers.
 impl PartialEq for Dictionary {
     fn eq(&self, other: &Self) -> bool {
         self.entries == other.entries
     }
 }
 
-/// Text kept in a tag at most, bytes.
+/// The maximum length of a text tag.
 pub(crate) const TEXT_BYTES_MAX: usize = 256;
 
-/// The value as the tag's type, or what the tag takes.
+/// Converts a value to the tag's type. The error describes the expected type.
 pub fn tag_value(dictionary: &Dictionary, tag: &Tag, value: &Value) -> Result<TagValue, String> {
-    let taken = match (tag.kind, value) {
+    let converted = match (tag.kind, value) {
         (TagKind::Int, Value::Int(int)) => Some(TagValue::Int(*int)),
-        (TagKind::Int, Value::Number(number)) => whole(*number).map(TagValue::Int),
+        (TagKind::Int, Value::Number(number)) => to_exact_int(*number).map(TagValue::Int),
         (TagKind::Number, Value::Int(int)) => Some(TagValue::Number(*int as f64)),
         (TagKind::Number, Value::Number(number)) if number.is_finite() => Some(TagValue::Number(*number)),
         (TagKind::Bool, Value::Bool(bool)) => Some(TagValue::Bool(*bool)),
         (TagKind::Enum, Value::Text(text)) => {
-            dictionary.enum_value_meant(tag.number, text).map(TagValue::Enum)
+            dictionary.enum_value_ignoring_case(tag.number, text).map(TagValue::Enum)
         }
         (TagKind::Text, Value::Text(text)) if text.len() <= TEXT_BYTES_MAX => {
             Some(TagValue::Text(text.as_str().into()))
@@ -250,16 +246,16 @@ pub fn tag_value(dictionary: &Dictionary, tag: &Tag, value: &Value) -> Result<Ta
         (TagKind::Time, Value::Text(text)) => Timestamp::parse(text).map(TagValue::Time),
         _ => None,
     };
-    taken.ok_or_else(|| expected(dictionary, tag))
+    converted.ok_or_else(|| describe_expected(dictionary, tag))
 }
 
-/// A float that is a whole number an `i64` holds exactly.
+/// Converts a float to an integer if that is exact.
 #[inline]
-pub fn whole(number: f64) -> Option<i64> {
+pub fn to_exact_int(number: f64) -> Option<i64> {
     (number.fract() == 0.0 && number.abs() < 9_007_199_254_740_992.0).then_some(number as i64)
 }
 
-pub(crate) fn expected(dictionary: &Dictionary, tag: &Tag) -> String {
+pub(crate) fn describe_expected(dictionary: &Dictionary, tag: &Tag) -> String {
     match tag.kind {
         TagKind::Int => "a whole number".to_owned(),
         TagKind::Number => "a number".to_owned(),
@@ -305,7 +301,7 @@ mod tests {
             assert_eq!(new.enum_value(contract, value), Some(number), "{value}");
             assert_eq!(new.enum_text(contract, number).map(|name| &**name), Some(value));
         }
-        assert_eq!(new.enum_value_meant(contract, " PrePaid"), Some(0));
+        assert_eq!(new.enum_value_ignoring_case(contract, " PrePaid"), Some(0));
         assert_eq!(new.enum_value(contract, "PrePaid"), None, "values are told as they are declared");
         assert_eq!(new.number("age", TagKind::Int), Some(TagNumber(0)));
         assert_eq!(new.number("age", TagKind::Number), Some(TagNumber(2)), "a new type is a new tag");

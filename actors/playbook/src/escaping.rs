@@ -16,7 +16,7 @@ const MARKUP: [&str; 6] = ["</", "<a ", "<br>", "<br/", "<br ", "<img "];
 /// Schemes that run code when a link is followed.
 const SCRIPT_SCHEMES: [&str; 2] = ["javascript", "vbscript"];
 
-/// What a text of a content is written in.
+/// The format of a content field's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TextFormat {
     /// Plain text, which may contain URLs.
@@ -27,11 +27,11 @@ pub enum TextFormat {
 
 impl TextFormat {
     /// The format of a text in a field of this name.
-    pub fn of(field: &str, text: &str) -> TextFormat {
+    pub fn detect(field: &str, text: &str) -> TextFormat {
         let is_markup = |(at, _): (usize, &str)| {
-            MARKUP
-                .iter()
-                .any(|tag| text.get(at..at + tag.len()).is_some_and(|it| it.eq_ignore_ascii_case(tag)))
+            MARKUP.iter().any(|tag| {
+                text.get(at..at + tag.len()).is_some_and(|candidate| candidate.eq_ignore_ascii_case(tag))
+            })
         };
         match field.rsplit('_').next() {
             Some("html") => TextFormat::Html,
@@ -50,19 +50,19 @@ pub struct Escaper {
 }
 
 impl Escaper {
-    /// For a text that is still empty.
+    /// Creates an escaper for an empty text.
     pub fn new(format: TextFormat) -> Self {
         Escaper { format, context: Context::default() }
     }
 
-    /// Reads what was appended since the last call. What it has read must not change.
-    pub fn catch_up(&mut self, text: &str) {
+    /// Scans the text appended since the last call. Text that was already scanned must not change.
+    pub fn scan_appended(&mut self, text: &str) {
         self.context.read(text, self.format);
     }
 
     /// Appends a placeholder's value to the text before it.
     pub fn push_value(&mut self, text: &mut String, value: &str) {
-        self.catch_up(text);
+        self.scan_appended(text);
         let encoding = match self.context.url(text, self.format) {
             None => None,
             Some(UrlPart::Empty) => is_script(value).then_some(COMPONENT),
@@ -90,21 +90,20 @@ pub fn escape_html(text: &str) -> String {
 
 /// Browsers skip blanks and control characters in a scheme.
 fn is_script(url: &str) -> bool {
-    let scheme =
-        url.split_once(':').map_or("", |(scheme, _)| scheme).replace(|letter: char| letter <= ' ', "");
-    SCRIPT_SCHEMES.iter().any(|known| known.eq_ignore_ascii_case(&scheme))
+    let scheme = url.split_once(':').map_or("", |(scheme, _)| scheme).replace(|ch: char| ch <= ' ', "");
+    SCRIPT_SCHEMES.iter().any(|script_scheme| script_scheme.eq_ignore_ascii_case(&scheme))
 }
 
 fn push_html(html: &mut String, value: &str, is_unquoted: bool) {
-    for letter in value.chars() {
-        match letter {
+    for ch in value.chars() {
+        match ch {
             '&' => html.push_str("&amp;"),
             '<' => html.push_str("&lt;"),
             '>' => html.push_str("&gt;"),
             '"' => html.push_str("&quot;"),
             '\'' => html.push_str("&#39;"),
-            _ if is_unquoted && letter.is_ascii_whitespace() => html.push_str("&#32;"),
-            _ => html.push(letter),
+            _ if is_unquoted && ch.is_ascii_whitespace() => html.push_str("&#32;"),
+            _ => html.push(ch),
         }
     }
 }

@@ -14,13 +14,13 @@ use std::sync::OnceLock;
 #[derive(Debug)]
 pub struct Holdout {
     pub id: Name,
-    /// Its size in buckets of 10,000.
+    /// The group's size, out of 10,000 buckets.
     pub buckets: u32,
     /// Salts the membership hash.
     pub salt: Name,
-    /// The offers it is held out of, by what they are; `None`: of everything but service.
+    /// Selects the offers to withhold; `None` withholds everything but service messages.
     pub matches: Option<Rule>,
-    /// The use case that it is held out of: `matches` names its offers, and this covers its journeys.
+    /// The use case to withhold. `matches` covers its offers, and this field covers its journeys.
     pub use_case: Option<Name>,
 }
 
@@ -30,29 +30,27 @@ pub struct Experiment {
     pub id: Name,
     /// Salts the assignment hash.
     pub salt: Name,
-    /// How many of 10,000 buckets take part. Growing, it only lets more in.
+    /// The enrolled share, out of 10,000 buckets. Raising it only adds customers.
     pub ramp_buckets: u64,
-    /// Off: nobody takes part, from the next turn on.
+    /// If false, no customer is enrolled, from their next turn on.
     pub enabled: bool,
-    /// Its arms; their shares make a whole.
+    /// The arms, whose shares sum to 1.
     pub arms: Vec<ExperimentArm>,
-    /// Only customers for whom this holds take part.
+    /// Restricts the experiment to matching customers.
     pub segment: Option<Rule>,
-    /// From then on nobody takes part.
+    /// The time at which the experiment ends.
     pub until: Option<Timestamp>,
-    /// After so many contacts nobody takes part any more.
+    /// The number of contacts after which the experiment ends.
     pub contacts_max: Option<u32>,
-    /// After contacts of so much money nobody takes part any more.
+    /// The contact spend after which the experiment ends.
     pub budget: Option<ContactBudget>,
-    /// What it is to show, in its author's words.
+    /// Free text from the author.
     pub hypothesis: Option<Name>,
-    /// What decides it: an outcome, or `accepted` or `clicked`.
+    /// The primary metric: an outcome, `accepted` or `clicked`.
     pub kpi: Option<Name>,
-    /// When it stops by itself.
     pub stop: StopRule,
-    /// Which figure of the KPI decides it.
     pub measure: Measure,
-    /// The smallest difference that matters, relative to the first arm. Without one, equal arms never end it.
+    /// The smallest relevant difference, relative to the first arm. Without it, equivalent arms never stop the experiment.
     pub margin: Option<f64>,
     /// Outcomes that must not get worse.
     pub guardrails: Vec<Name>,
@@ -61,10 +59,10 @@ pub struct Experiment {
 }
 
 crate::word_enum! {
-    /// Which figure of a KPI is compared.
+    /// The statistic of a KPI that is compared.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub enum Measure {
-        /// The share of customers with at least one.
+        /// The share of customers with at least one outcome.
         #[default]
         Rate = "rate",
         /// The amount per customer.
@@ -72,20 +70,20 @@ crate::word_enum! {
     }
 }
 
-/// When an experiment stops by itself, by what decides it.
+/// The condition on which an experiment stops automatically.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StopRule {
-    /// Only when somebody stops it, or at its end.
+    /// The experiment runs until it ends or is stopped manually.
     #[default]
     Never,
     /// When an arm does worse than the first one, in the KPI or in a guardrail.
     Harmful,
-    /// Then, and as soon as all differences are clear, or within the margin.
+    /// As `Harmful`, and also once every difference is significant or within the margin.
     Decided,
 }
 
 impl Experiment {
-    /// Whether its arms differ in texts alone. Then only customers who are presented one of those texts count.
+    /// Whether the arms differ only in content. If so, only customers who were presented that content are counted.
     pub fn is_content_test(&self) -> bool {
         let ranks_as_usual =
             |arm: &ExperimentArm| arm.explore.is_none() && arm.list.is_empty() && arm.levers.is_empty();
@@ -95,23 +93,23 @@ impl Experiment {
     /// The share of participants assigned to an arm.
     #[inline]
     pub fn share_of(&self, arm: &str) -> Option<f64> {
-        let place = self.arms.iter().position(|one| *one.id == *arm)?;
-        let from = if place == 0 { 0 } else { self.arms[place - 1].upto_bucket };
-        Some((self.arms[place].upto_bucket - from) as f64 / BUCKETS as f64)
+        let position = self.arms.iter().position(|candidate| *candidate.id == *arm)?;
+        let from = if position == 0 { 0 } else { self.arms[position - 1].upto_bucket };
+        Some((self.arms[position].upto_bucket - from) as f64 / BUCKETS as f64)
     }
 }
 
-/// A contact budget in integer units. The most expensive contact costs [`BUDGET_PARTS`] units.
+/// A contact budget in integer units. The most expensive contact costs [`UNITS_PER_CONTACT_MAX`] units.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContactBudget {
-    /// How many parts there are.
-    pub parts: u32,
-    /// How many a contact takes, by channel.
-    pub of_contact: Vec<(Name, u32)>,
+    /// The total budget.
+    pub units: u32,
+    /// The cost of a contact, by channel.
+    pub units_per_contact: Vec<(Name, u32)>,
 }
 
-/// Parts of a budget that the dearest contact takes: others are rounded up to a twentieth of it.
-pub const BUDGET_PARTS: f64 = 20.0;
+/// The cost of the most expensive contact. Other costs are rounded up to a twentieth of it.
+pub const UNITS_PER_CONTACT_MAX: f64 = 20.0;
 
 /// One variant of an experiment.
 #[derive(Debug)]
@@ -119,27 +117,27 @@ pub struct ExperimentArm {
     pub id: Name,
     /// The exclusive end of its bucket range, which starts where the previous arm's ends.
     pub upto_bucket: u64,
-    /// The share of exploring decisions here; `None`: the playbook's.
+    /// This arm's exploration rate; `None` uses the playbook's.
     pub explore: Option<f64>,
-    /// A marketer's own list: the first of these that may be shown is the top recommendation. Empty: the best is.
+    /// A fixed offer list, whose first eligible offer becomes the top recommendation. If empty, offers are ranked normally.
     pub list: Vec<Name>,
-    /// Added to the levers of some offers here, in percent.
+    /// This arm's lever adjustments, in percent.
     pub levers: Vec<ArmLever>,
     /// Replaces the content of some offers and message steps, by offer or [`step_key`]. Has every key of `variants`.
     pub content: BTreeMap<Name, Contents>,
-    /// The same for their translations.
+    /// Translations of `content`, under the same keys.
     pub variants: BTreeMap<Name, Vec<Variant>>,
 }
 
 impl ExperimentArm {
-    /// What it has for an offer or a step, in all languages.
+    /// The arm's content for an offer or step, in all languages.
     pub fn contents_of<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a Contents> + use<'a> {
         let translated = self.variants.get(key).into_iter().flatten().map(|variant| &variant.content);
         self.content.get(key).into_iter().chain(translated)
     }
 }
 
-/// How experiments and previews name a journey's message step.
+/// The key of a journey's message step in experiments and previews.
 pub fn step_key(journey: &str, step: &str) -> String {
     format!("{journey}/{step}")
 }
@@ -151,7 +149,7 @@ pub struct ArmLever {
     pub percent: f64,
 }
 
-/// How large the share of exploring decisions is.
+/// The schedule of the exploration rate.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Explore {
     /// Share on the first day.

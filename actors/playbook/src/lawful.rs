@@ -3,7 +3,7 @@
 //! A tag without a basis is covered by consent to profiling. For consents, see `engine::customer::consent`. For deletion when one
 //! ends, see `engine::customer::lawful`.
 
-use crate::base::case_folding::is_same_word;
+use crate::base::case_folding::is_same_name;
 use crate::base::value::Name;
 use std::fmt;
 
@@ -47,7 +47,7 @@ impl LawfulBasis {
 /// `contract`, or `consent to enrichment`.
 impl fmt::Display for LawfulBasis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.ground.word())?;
+        f.write_str(self.ground.as_str())?;
         self.consent.iter().try_for_each(|purpose| write!(f, " to {purpose}"))
     }
 }
@@ -59,7 +59,7 @@ pub struct DefaultBases(pub Vec<(Name, Ground)>);
 impl DefaultBases {
     /// The basis of a purpose; `None`: it needs consent.
     pub fn of(&self, purpose: &str) -> Option<Ground> {
-        self.0.iter().find(|(known, _)| is_same_word(known, purpose)).map(|(_, ground)| *ground)
+        self.0.iter().find(|(known, _)| is_same_name(known, purpose)).map(|(_, ground)| *ground)
     }
 }
 

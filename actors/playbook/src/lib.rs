@@ -78,7 +78,7 @@ pub use use_cases::UseCase;
 pub use vocabulary::Vocabulary;
 pub use vouchers::VoucherPool;
 
-use crate::contact_rules::{CalendarEntry, Cap, OffLimits, QuietHours, Suppress};
+use crate::contact_rules::{CalendarEntry, Cap, OffLimits, QuietHours, SuppressionRule};
 use crate::experiments::{Experiment, Explore, Holdout};
 use crate::index::OfferIndex;
 use crate::offer::{BestHour, ContextWeight, Offer};
@@ -112,7 +112,7 @@ pub struct Playbook {
     pub context_weights: Vec<ContextWeight>,
     pub caps: Vec<Cap>,
     /// What a response suppresses.
-    pub suppress: Vec<Suppress>,
+    pub suppress: Vec<SuppressionRule>,
     /// When not to contact.
     pub quiet_hours: Vec<QuietHours>,
     pub calendar: Vec<CalendarEntry>,

@@ -6,7 +6,7 @@
 use crate::affinity::tag_as_f64;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
-use crate::dictionary::whole;
+use crate::dictionary::to_exact_int;
 use crate::{Dictionary, Tag, TagKind, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::fmt;
@@ -83,11 +83,11 @@ impl ModelInput {
                 Some(TagValue::Bool(value.unwrap_or("true").to_lowercase().parse().ok()?))
             }
             (TagKind::Enum, Some(value)) => {
-                Some(TagValue::Enum(dictionary.enum_value_meant(tag.number, value)?))
+                Some(TagValue::Enum(dictionary.enum_value_ignoring_case(tag.number, value)?))
             }
             (TagKind::Text, Some(value)) => Some(TagValue::Text(value.into())),
             (TagKind::Int, Some(value)) => {
-                Some(TagValue::Int(value.parse().ok().or_else(|| whole(value.parse().ok()?))?))
+                Some(TagValue::Int(value.parse().ok().or_else(|| to_exact_int(value.parse().ok()?))?))
             }
             (TagKind::Number, Some(value)) => Some(TagValue::Number(value.parse().ok()?)),
             _ => return None,

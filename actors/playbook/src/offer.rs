@@ -42,7 +42,7 @@ impl OfferKind {
     /// The same word as a name that is made once.
     #[inline]
     pub fn name(self) -> Name {
-        static NAMES: LazyLock<[Name; 6]> = LazyLock::new(|| OfferKind::ALL.map(|kind| kind.word().into()));
+        static NAMES: LazyLock<[Name; 6]> = LazyLock::new(|| OfferKind::ALL.map(|kind| kind.as_str().into()));
         Name::clone(&NAMES[self as usize])
     }
 }

@@ -66,7 +66,7 @@ pub fn skipped(before: &Playbook, next: &Playbook) -> Vec<String> {
         format!(
             "use case {} {from} and can't be at stage {}: let it be a pilot first",
             one.id,
-            one.wave.word()
+            one.wave.as_str()
         )
     };
     next.use_cases.iter().filter(skips).map(told).collect()

@@ -3,7 +3,7 @@
 //! Decision requests, consents, contacts and replies are all normalised here. An unknown name is rejected in a request or a
 //! grant. Opt-outs and past contacts are never dropped: they apply to everything that the name could mean.
 
-use crate::base::case_folding::{is_same_word, word_key};
+use crate::base::case_folding::{fold_name, is_same_name};
 use crate::base::command_error::CommandError;
 use crate::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use crate::base::decision_request::DecisionRequest;
@@ -51,7 +51,7 @@ impl WordList {
     pub fn of<'a>(words: impl IntoIterator<Item = &'a str>) -> Self {
         let mut list = WordList { words: BTreeMap::new(), is_closed: true };
         for word in words {
-            list.words.entry(word_key(word).into()).or_insert_with(|| vec![word.into()]);
+            list.words.entry(fold_name(word).into()).or_insert_with(|| vec![word.into()]);
         }
         list
     }
@@ -60,7 +60,7 @@ impl WordList {
     pub fn of_declared<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut list = WordList { words: BTreeMap::new(), is_closed: true };
         for name in names {
-            list.words.entry(word_key(name).into()).or_default().push(name.into());
+            list.words.entry(fold_name(name).into()).or_default().push(name.into());
         }
         list
     }
@@ -72,7 +72,7 @@ impl WordList {
     /// The word as the playbook writes it.
     #[inline]
     pub fn find(&self, written: &str) -> Option<&Name> {
-        let spellings = self.words.get(&*word_key(written))?;
+        let spellings = self.words.get(&*fold_name(written))?;
         spellings.iter().find(|known| ***known == *written).or_else(|| spellings.first())
     }
 
@@ -115,7 +115,7 @@ impl Vocabulary {
 
     /// A channel in which something can be shown, as the playbook writes it; the preferred one has no name of its own.
     pub fn channel(&self, written: &Name) -> Result<Name, CommandError> {
-        if is_same_word(written, PREFERRED) {
+        if is_same_name(written, PREFERRED) {
             return Ok(PREFERRED.into());
         }
         let is_known = self.channels.find(written).is_some();
@@ -127,7 +127,7 @@ impl Vocabulary {
 
     /// Normalises the known names in a consent record.
     pub fn consent(&self, said: &ConsentRecord) -> ConsentRecord {
-        let channel = match is_same_word(&said.channel, ANY_CHANNEL) {
+        let channel = match is_same_name(&said.channel, ANY_CHANNEL) {
             true => ANY_CHANNEL.into(),
             false => self.channels.spelt(&said.channel),
         };
@@ -148,7 +148,7 @@ impl Vocabulary {
     /// Expands an opt-out with an unknown purpose or channel to all that it could mean, except purposes that records in `beside`
     /// name explicitly.
     pub fn meanings(&self, said: &ConsentRecord, beside: &[ConsentRecord]) -> Vec<ConsentRecord> {
-        let means_every = EVERY_CHANNEL.contains(&&*word_key(&said.channel));
+        let means_every = EVERY_CHANNEL.contains(&&*fold_name(&said.channel));
         let lacks_purpose = self.purposes.lacks(&said.purpose);
         let lacks_channel =
             self.lacks_channel(&said.channel) || means_every && self.channels.find(&said.channel).is_none();
@@ -176,13 +176,13 @@ impl Vocabulary {
         if let Some(slip) = typo_of(written, PURPOSES) {
             return vec![slip.into()];
         }
-        let is_named = |one: &&Name| beside.iter().any(|other| is_same_word(&other.purpose, one));
+        let is_named = |one: &&Name| beside.iter().any(|other| is_same_name(&other.purpose, one));
         self.of_messages.iter().filter(|one| !is_named(one)).cloned().collect()
     }
 
     #[inline]
     fn lacks_channel(&self, channel: &str) -> bool {
-        !is_same_word(channel, ANY_CHANNEL) && self.channels.lacks(channel)
+        !is_same_name(channel, ANY_CHANNEL) && self.channels.lacks(channel)
     }
 
     fn unknown_channel(&self, written: &str) -> CommandError {

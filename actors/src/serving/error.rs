@@ -1,6 +1,6 @@
 //! Turn errors, classified by how the caller can recover.
 
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 
 /// A turn that failed, or whose outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
@@ -9,8 +9,8 @@ pub enum TurnError {
     #[error("overloaded: {queue}; try again in {retry_after_ms} ms")]
     Overloaded {
         /// The queue that is full.
-        #[serde(rename = "what", deserialize_with = "playbook::base::word::known")]
-        queue: Word,
+        #[serde(rename = "what", deserialize_with = "playbook::base::word::deserialize_interned")]
+        queue: InternedStr,
         retry_after_ms: u64,
     },
     /// Not applied: the deadline passed before the turn started. Retry with a later deadline.

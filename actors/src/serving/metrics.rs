@@ -202,7 +202,7 @@ pub(crate) fn record_decision(decision: &Decision) {
 /// Counts order state transitions.
 pub(crate) fn record_order_transitions(orders: &[Order]) {
     for order in orders {
-        metrics::counter!(ORDERS, "state" => order.state.word()).increment(1);
+        metrics::counter!(ORDERS, "state" => order.state.as_str()).increment(1);
     }
 }
 

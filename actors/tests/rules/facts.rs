@@ -32,7 +32,7 @@ fn describe(facts: &[Fact]) -> Vec<String> {
             "remove",
         ];
         let word = known.into_iter().find(|word| body.contains(&format!("\"{word}\"")));
-        format!("{} {}", fact.kind.word(), word.unwrap_or_default()).trim_end().to_owned()
+        format!("{} {}", fact.kind.as_str(), word.unwrap_or_default()).trim_end().to_owned()
     };
     facts.iter().map(words).collect()
 }

@@ -408,8 +408,8 @@ fn an_order_for_a_code_names_a_pool_and_nothing_else() {
             "tags: [{{id: age, type: int}}]\noffers: [{{id: o, title: O, kind: info, value: {{clv: 1}}}}]\nchannels: {{crm: {{kind: file, path: c}}}}\nvouchers: [{{id: cinema}}]\norders: [{orders}]\n"
         );
         let told: Vec<String> = match compile(&[("p.yaml".into(), text)], &Dictionary::default()) {
-            Ok(compiled) => compiled.warnings.iter().map(|one| one.what.clone()).collect(),
-            Err(mistakes) => mistakes.iter().map(|one| one.what.clone()).collect(),
+            Ok(compiled) => compiled.warnings.iter().map(|one| one.message.clone()).collect(),
+            Err(mistakes) => mistakes.iter().map(|one| one.message.clone()).collect(),
         };
         assert_eq!(told, expected, "{orders}");
     };

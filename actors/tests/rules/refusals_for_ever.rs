@@ -30,7 +30,7 @@ fn covers(scope: SuppressScope, refused: usize, other: usize) -> bool {
 
 /// Under a rule by which one rejection suppresses; `then` says how long, and in which channels.
 fn refusing(scope: SuppressScope, then: &str) -> Subject {
-    let rule = format!("suppress:\n  - {{on: rejected, count: 1, scope: {}, {then}}}", scope.word());
+    let rule = format!("suppress:\n  - {{on: rejected, count: 1, scope: {}, {then}}}", scope.as_str());
     let mut ann = Subject::consenting(playbook_with(&[
         ("\n  - {on: rejected, count: 1, scope: offer, then: forever}", ""),
         ("\n  - {on: rejected, count: 2, within: 90d, scope: family, then: 60d}", ""),

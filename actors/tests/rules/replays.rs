@@ -15,7 +15,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
-use playbook::base::zones::zones_in_use;
+use playbook::base::zones::active_tzdb_version;
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -205,7 +205,7 @@ fn a_row_names_its_time_zones_where_programs_that_do_not_know_of_them_never_look
     let mut ann = Subject::consenting(crate::fixture::playbook());
     ann.decide("app", Direction::Inbound);
     let logged = &ann.logged[0];
-    assert_eq!(logged.time_zones.as_deref(), Some(zones_in_use()));
+    assert_eq!(logged.time_zones.as_deref(), Some(active_tzdb_version()));
     let row = logged.encode();
     assert_eq!(LoggedDecision::decode(&row).expect("readable"), *logged);
     let without = LoggedDecision { time_zones: None, revision: 0, ..logged.clone() };

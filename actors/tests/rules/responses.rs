@@ -52,7 +52,7 @@ fn two_rejections_in_a_family_rest_the_family_for_its_time() {
         other => panic!("{other:?}"),
     };
     let mut refusals: Vec<_> =
-        view.refusals.iter().map(|one| (one.scope.word(), &*one.id, one.until.is_none())).collect();
+        view.refusals.iter().map(|one| (one.scope.as_str(), &*one.id, one.until.is_none())).collect();
     refusals.sort_unstable();
     assert_eq!(refusals, [("family", "data", false), ("offer", "data-s", true), ("offer", "data-xl", true)]);
     ann.wait(61 * DAY_MS);
@@ -315,7 +315,7 @@ fn a_refusal_is_in_what_is_exported_of_a_customer() {
     reject(&mut ann, "data-xl");
     let Reply::Export(export) = ann.apply(&Command::Export).reply else { panic!("no export") };
     let told: Vec<_> =
-        export.view.refusals.iter().map(|one| (one.scope.word(), &*one.id, one.until)).collect();
+        export.view.refusals.iter().map(|one| (one.scope.as_str(), &*one.id, one.until)).collect();
     assert_eq!(told, [("offer", "data-xl", None)]);
 }
 

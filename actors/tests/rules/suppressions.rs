@@ -7,7 +7,7 @@ use playbook::Timestamp;
 use playbook::base::limits::RESPONSES_MAX;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
-use playbook::contact_rules::{Suppress, SuppressScope};
+use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -30,18 +30,26 @@ enum Flaw {
 /// Offers and their families.
 const OFFERS: [(&str, &str); 3] = [("data-s", "data"), ("data-xl", "data"), ("phone", "devices")];
 
-fn rule(on: ResponseKind, count: u32, within_days: Option<i64>, scope: SuppressScope) -> Suppress {
+fn rule(on: ResponseKind, count: u32, within_days: Option<i64>, scope: SuppressScope) -> SuppressionRule {
     let within_ms = within_days.map(|days| days * DAY_MS);
-    Suppress { on, by: None, count, within_ms, scope, channels: Vec::new(), for_ms: Some(7 * DAY_MS) }
+    SuppressionRule {
+        on,
+        by: None,
+        count,
+        within_ms,
+        scope,
+        channels: Vec::new(),
+        duration_ms: Some(7 * DAY_MS),
+    }
 }
 
-fn rules() -> [Suppress; 4] {
+fn rules() -> [SuppressionRule; 4] {
     use ResponseKind::{Ignored, Rejected};
     [
         rule(Rejected, 3, Some(14), SuppressScope::Offer),
         rule(Rejected, 2, None, SuppressScope::Family),
-        Suppress { by: Some(ResponseBy::Agent), ..rule(Ignored, 2, Some(5), SuppressScope::Family) },
-        Suppress { for_ms: None, ..rule(Ignored, 4, Some(30), SuppressScope::All) },
+        SuppressionRule { by: Some(ResponseBy::Agent), ..rule(Ignored, 2, Some(5), SuppressScope::Family) },
+        SuppressionRule { duration_ms: None, ..rule(Ignored, 4, Some(30), SuppressScope::All) },
     ]
 }
 
@@ -59,14 +67,14 @@ fn subject(offer: usize) -> ResponseSubject {
     }
 }
 
-fn record(refusals: &mut Refusals, (at, kind, by, offer): Word, rule: &Suppress) -> Vec<String> {
+fn record(refusals: &mut Refusals, (at, kind, by, offer): Word, rule: &SuppressionRule) -> Vec<String> {
     refusals.record(SuppressionInput { kind, by, at: day(at) }, &subject(offer), std::slice::from_ref(rule))
 }
 
 /// Since when and until when each id is suppressed.
 type Suppressed = BTreeMap<String, (Timestamp, Option<Timestamp>)>;
 
-fn after_responses(words: &[Word], rule: &Suppress) -> Suppressed {
+fn after_responses(words: &[Word], rule: &SuppressionRule) -> Suppressed {
     let mut refusals = Refusals::default();
     for word in words {
         record(&mut refusals, *word, rule);
@@ -74,7 +82,7 @@ fn after_responses(words: &[Word], rule: &Suppress) -> Suppressed {
     refusals.iter().map(|one| (one.id.to_string(), (one.at, one.until))).collect()
 }
 
-fn counted(words: &[Word], rule: &Suppress, flaw: Flaw) -> Suppressed {
+fn counted(words: &[Word], rule: &SuppressionRule, flaw: Flaw) -> Suppressed {
     let id = |offer: usize| match rule.scope {
         SuppressScope::Family if flaw != Flaw::CountsEachOfferApart => OFFERS[offer].1,
         SuppressScope::All => "*",
@@ -99,7 +107,7 @@ fn counted(words: &[Word], rule: &Suppress, flaw: Flaw) -> Suppressed {
         if there.count() < needed {
             continue;
         }
-        let until = rule.for_ms.map(|for_ms| day(*at).plus_ms(for_ms));
+        let until = rule.duration_ms.map(|for_ms| day(*at).plus_ms(for_ms));
         let span = suppressed.entry(id(*offer).to_owned()).or_insert((day(*at), until));
         if flaw != Flaw::EndsAfterTheFirst {
             span.1 = until;
@@ -177,7 +185,8 @@ fn receipts_and_clicks_push_out_no_rejection() {
 
 #[test]
 fn a_refusal_counts_however_many_newer_ones_there_are() {
-    let rule = Suppress { for_ms: None, ..rule(ResponseKind::Rejected, 1, None, SuppressScope::Offer) };
+    let rule =
+        SuppressionRule { duration_ms: None, ..rule(ResponseKind::Rejected, 1, None, SuppressScope::Offer) };
     let mut refusals = Refusals::default();
     for _ in 0..=RESPONSES_MAX {
         record(&mut refusals, (9, ResponseKind::Rejected, ResponseBy::Customer, 0), &rule);

@@ -209,7 +209,7 @@ fn offer(
         applicable: None,
         suitable: None,
         channels: Arc::default(),
-        content: Contents::of([("app", &map(&app)), ("desk", &map(&desk))]),
+        content: Contents::new([("app", &map(&app)), ("desk", &map(&desk))]),
         extras: None,
     };
     (offer, affinity)

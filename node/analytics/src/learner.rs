@@ -107,7 +107,7 @@ impl Learner {
         metrics::set_learning_tiers(&active.priors);
         let fallback = active.priors.fallback();
         if logged.replace(fallback) != fallback {
-            match fallback.map(|one| (one.tier.word(), one.fault.word())) {
+            match fallback.map(|one| (one.tier.as_str(), one.fault.word())) {
                 Some((tier, fault)) => warn!(tier, fault, "a model tier is unhealthy: a lower one decides"),
                 None => info!("all model tiers are healthy again"),
             }

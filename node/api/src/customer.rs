@@ -292,7 +292,7 @@ impl TagAnswer {
 impl ContactAnswer {
     /// Whether it was shown to a customer who came to us, rather than sent.
     pub fn is_inbound(&self) -> bool {
-        self.direction.as_deref() == Some(Direction::Inbound.word())
+        self.direction.as_deref() == Some(Direction::Inbound.as_str())
     }
 
     /// The response to this contact, or else the last later response to the same offer.
@@ -316,7 +316,7 @@ impl ContactAnswer {
             journey: contact.journey.clone(),
             text: contact.text.clone(),
             sent_at: contact.sent_at.map(Time),
-            direction: contact.direction.map(Direction::word).map(Into::into),
+            direction: contact.direction.map(Direction::as_str).map(Into::into),
         }
     }
 }
@@ -338,7 +338,7 @@ impl FeedbackAnswer {
     fn of(feedback: &AgentFeedback) -> Self {
         FeedbackAnswer {
             offer: feedback.offer.clone(),
-            response: feedback.kind.word().into(),
+            response: feedback.kind.as_str().into(),
             reason: feedback.reason.clone(),
             by: "agent".into(),
             at: Time(feedback.at),
@@ -349,13 +349,13 @@ impl FeedbackAnswer {
 impl RefusalAnswer {
     fn of(refusal: &RefusalView) -> Self {
         RefusalAnswer {
-            scope: refusal.scope.word().into(),
+            scope: refusal.scope.as_str().into(),
             id: refusal.id.clone(),
             channels: refusal.channels.clone(),
             at: Time(refusal.at),
             until: refusal.until.map(Time),
             title: refusal.title.clone(),
-            after: refusal.cause.map(ResponseKind::word).map(Into::into),
+            after: refusal.cause.map(ResponseKind::as_str).map(Into::into),
         }
     }
 }

@@ -207,7 +207,7 @@ impl CandidateAnswer {
         CandidateAnswer {
             offer: fate.offer.clone(),
             title: fate.title.clone(),
-            stage: fate.stage.word().into(),
+            stage: fate.stage.as_str().into(),
             code: fate.code.into(),
             needed: fate.needed.clone(),
             actual: fate.actual.clone(),

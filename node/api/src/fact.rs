@@ -84,7 +84,7 @@ impl FactsQuery {
         let kind = |name: &str| {
             let name = name.trim();
             let name = name.strip_prefix(TYPE_PREFIX).unwrap_or(name);
-            let known = FactKind::ALL.iter().map(|kind| kind.word());
+            let known = FactKind::ALL.iter().map(|kind| kind.as_str());
             known.clone().find(|word| *word == name).ok_or_else(|| {
                 let known: Vec<_> = known.collect();
                 FieldError::new(
@@ -114,7 +114,7 @@ impl FactsQuery {
 impl WantedFacts {
     /// These kinds, by their words; all when none is named. A word that names none is passed over.
     pub fn of(kinds: &[Name]) -> Self {
-        let known = FactKind::ALL.iter().map(|kind| kind.word());
+        let known = FactKind::ALL.iter().map(|kind| kind.as_str());
         let chosen = known.filter(|word| kinds.iter().any(|kind| **kind == **word)).collect();
         WantedFacts((!kinds.is_empty()).then_some(chosen))
     }

@@ -81,7 +81,7 @@ impl HoldBody {
                 let what = match (of_marketing, of_experiment) {
                     (true, _) => "import",
                     (_, true) => "experiment",
-                    _ => scope.word(),
+                    _ => scope.as_str(),
                 };
                 let detail = format!("id is required: specify which {what} to hold");
                 return Err(FieldError::new("bad_hold", detail));

@@ -62,7 +62,7 @@ impl LinkAnswer {
             alias: link.alias.as_str().to_owned(),
             line: link.pointer.line.clone(),
             since: Time(link.since),
-            state: link.state.word().into(),
+            state: link.state.as_str().into(),
             merged: link.merged,
         }
     }

@@ -161,7 +161,7 @@ pub struct OrderReceiptAnswer {
 impl From<OrderReceipt> for OrderReceiptAnswer {
     fn from(order: OrderReceipt) -> Self {
         let OrderReceipt { order_id, order, state, reason, code } = order;
-        OrderReceiptAnswer { order_id, order, state: state.word().into(), reason, code }
+        OrderReceiptAnswer { order_id, order, state: state.as_str().into(), reason, code }
     }
 }
 
@@ -204,7 +204,7 @@ impl OrderAnswer {
             order_id: order.key.clone(),
             order: order.order.clone(),
             to: order.channel.clone(),
-            state: order.state.word().into(),
+            state: order.state.as_str().into(),
             reason: order.reason.clone(),
             code: order.code.clone(),
             offer: order.offer.clone(),

@@ -96,7 +96,7 @@ impl OverrideAnswer {
     pub fn of(one: &Override) -> Self {
         OverrideAnswer {
             offer: one.offer.clone(),
-            action: one.action.word().into(),
+            action: one.action.as_str().into(),
             reason: one.reason.clone(),
             by: one.by.clone(),
             at: Time(one.at),

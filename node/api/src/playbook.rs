@@ -204,7 +204,7 @@ impl MistakeAnswer {
             .into(),
             file: mistake.file.clone(),
             line: mistake.line,
-            what: mistake.what.clone(),
+            what: mistake.message.clone(),
             fix: mistake.fix.clone(),
             path: None,
         }
@@ -358,7 +358,7 @@ impl OfferSummary {
         OfferSummary {
             id: offer.id.to_string(),
             title: offer.title.to_string(),
-            kind: offer.kind.word().into(),
+            kind: offer.kind.as_str().into(),
             family: offer.family.to_string(),
             purpose: offer.purpose.to_string(),
         }

@@ -247,7 +247,7 @@ impl FindingAnswer {
     /// As JSON.
     pub fn of(finding: &Finding) -> Self {
         FindingAnswer {
-            severity: finding.severity.word().into(),
+            severity: finding.severity.as_str().into(),
             code: finding.code.into(),
             offer: finding.offer.clone(),
             text: finding.text.clone(),

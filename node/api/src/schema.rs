@@ -23,7 +23,7 @@ mod tests {
     fn known_to_the_reader(text: &str) -> BTreeSet<String> {
         let files = [("p.yaml".to_owned(), text.to_owned())];
         let mistakes = compile(&files, &Dictionary::default()).expect_err("a key nobody knows");
-        let told = mistakes.iter().find(|mistake| mistake.what.contains("zzzzzzzzzzzz"));
+        let told = mistakes.iter().find(|mistake| mistake.message.contains("zzzzzzzzzzzz"));
         let told = told.unwrap_or_else(|| panic!("{text}: {mistakes:?}"));
         let (_, keys) = told.fix.split_once(" are ").unwrap_or_else(|| panic!("{told}"));
         keys.split(", ").map(str::to_owned).collect()

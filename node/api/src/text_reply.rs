@@ -121,7 +121,7 @@ impl From<TextOutcome> for ReplyAnswer {
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
         let given_back = restored.into_iter().flatten().map(consent).collect();
-        let (means, code) = (meaning.word().into(), code.map(Into::into));
+        let (means, code) = (meaning.as_str().into(), code.map(Into::into));
         ReplyAnswer {
             means,
             applied,

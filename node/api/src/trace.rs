@@ -119,7 +119,7 @@ impl TraceStepAnswer {
                 && !noted.iter().any(|step| step.event == TraceEvent::Response(kind))
             {
                 let at = contact.sent_at.filter(|_| kind == ResponseKind::Sent).map(Time);
-                steps.push(TraceStepAnswer { event: kind.word().into(), at, times: 1, detail: None });
+                steps.push(TraceStepAnswer { event: kind.as_str().into(), at, times: 1, detail: None });
             }
         }
         steps

@@ -80,7 +80,7 @@ impl WaitingDispatch {
             journey: pending.journey,
             origin: pending.origin.as_ref().map(OriginAnswer::from),
             since: Time(pending.since),
-            reason: pending.reason.word().into(),
+            reason: pending.reason.as_str().into(),
             attempts: pending.attempts,
             next_at: Time(pending.next_at),
             give_up_at: pending.give_up_at.map(Time),

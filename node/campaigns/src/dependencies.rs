@@ -167,7 +167,7 @@ fn exceeds(rounds: &[Timestamp], cap: &Cap, playbook: &Playbook) -> bool {
         CapWindow::Calendar(unit) => {
             rounds[limit] < calendar_window(unit, rounds[0], &playbook.tenant.zone).1
         }
-        CapWindow::Life => false,
+        CapWindow::Lifetime => false,
     };
     cap.subject != CapSubject::OfferTotal
         && cap.counts != CountedContacts::Accepted

@@ -411,7 +411,7 @@ async fn answer(
         archived: run.is_archived,
         node,
         state: state.into(),
-        ended_by: run.ended_by.filter(|_| state == "ended").map(RunEnd::word).map(Into::into),
+        ended_by: run.ended_by.filter(|_| state == "ended").map(RunEnd::as_str).map(Into::into),
         trouble: run.trouble.map(|one| CampaignTrouble { why: one.why, since: Time(one.since) }),
         segment: run.question.segment,
         audience: run.question.audience,

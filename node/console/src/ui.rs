@@ -94,16 +94,16 @@ pub fn figure(label: &str, value: impl Render, note: impl Render) -> Markup {
 
 /// How a figure compares with an earlier one.
 pub fn change(text: &str, tone: Tone) -> Markup {
-    html! { span.change.(tone.word()) { (text) } }
+    html! { span.change.(tone.as_str()) { (text) } }
 }
 
 /// A status.
 pub fn badge(text: &str, tone: Tone) -> Markup {
-    html! { span.badge.(tone.word()) { (text) } }
+    html! { span.badge.(tone.as_str()) { (text) } }
 }
 
 pub fn notice(tone: Tone, body: impl Render) -> Markup {
-    html! { div.notice.(tone.word()) role=(if tone == Tone::Bad { "alert" } else { "status" }) { (body) } }
+    html! { div.notice.(tone.as_str()) role=(if tone == Tone::Bad { "alert" } else { "status" }) { (body) } }
 }
 
 /// What stands in the place of a list without items.

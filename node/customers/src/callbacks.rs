@@ -197,7 +197,8 @@ impl Callback {
         require_channel(caller, &channel)?;
         let body = request::read_body(request, core, payload, BODY_BYTES_MAX).await?;
         let payload = Payload::parse(request.query_string(), &body)?;
-        let Some(Destination::Http(http)) = playbook.adapter(&channel).and_then(|it| it.reach.clone()) else {
+        let Some(Destination::Http(http)) = playbook.adapter(&channel).and_then(|it| it.destination.clone())
+        else {
             return Err(no_mapping(&channel, "callbacks"));
         };
         Ok(Callback { channel, http, payload, received_at: Instant::now() })

@@ -29,7 +29,7 @@ use node_web::own_channels::check_report;
 use node_web::reply::{self, ApiResult, JsonResponse, Origin};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::vouchers::pool_of;
@@ -121,7 +121,7 @@ pub async fn take_decision(
     customer: &CustomerId,
     question: DecisionRequest,
 ) -> Result<DecisionReply, Problem> {
-    let is_care = is_same_word(&question.channel, CARE_CHANNEL);
+    let is_care = is_same_name(&question.channel, CARE_CHANNEL);
     let priority = if is_care { Priority::Care } else { Priority::Decision };
     let understood = understood_words(core, &question);
     let is_sent_by_caller = question.direction == Direction::Outbound && !question.delivery.uses_outbox();

@@ -37,7 +37,7 @@ pub async fn post_for_customer(
 ) -> ApiResult<ResponseAnswer> {
     let report = read_report(&request, body, &core).await?;
     let response = report.clone().into_response()?;
-    note_change(&request, None, Some(response.kind.word().to_owned()));
+    note_change(&request, None, Some(response.kind.as_str().to_owned()));
     if report.address.is_some() || cause_of(&report).is_some() {
         return Ok(reply::json(&receipt(&core, &caller, Some(customer), report).await?));
     }
@@ -57,7 +57,7 @@ pub async fn post_by_address(
 ) -> ApiResult<ResponseAnswer> {
     let report = read_report(&request, body, &core).await?;
     required_address(report.address.as_deref(), &core.node.require_playbook()?.playbook)?;
-    note_change(&request, None, Some(report.clone().into_response()?.kind.word().to_owned()));
+    note_change(&request, None, Some(report.clone().into_response()?.kind.as_str().to_owned()));
     Ok(reply::json(&receipt(&core, &caller, None, report).await?))
 }
 

@@ -27,7 +27,7 @@ pub async fn export_customers(
     let mask = TagMask::of_request(&request, &core);
     let (hidden, shown): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));
     let hidden_tags = hidden.iter().map(|tag| tag.id.clone()).collect();
-    let tags: BTreeMap<_, _> = shown.iter().map(|tag| (tag.id.clone(), tag.kind.word().into())).collect();
+    let tags: BTreeMap<_, _> = shown.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
     let (key, now, shown) = (SubjectKey::read(&*core.store).await?, (core.clock)(), tags.clone());
     let found = scan_page(&core, page, move |mut customer: Customer| {
         customer.refresh(&playbook, now);

@@ -238,7 +238,7 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
 /// Erases a customer's messages from the files into which channels write on this node.
 pub(crate) async fn erase_from_files(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     let Some(active) = core.node.playbook() else { return Ok(()) };
-    let destinations = active.playbook.adapters().filter_map(|(_, adapter)| adapter.reach.as_ref());
+    let destinations = active.playbook.adapters().filter_map(|(_, adapter)| adapter.destination.as_ref());
     customer::erase_from_files(core, destinations.collect(), ids).await
 }
 

@@ -51,6 +51,6 @@ mod tests {
 
     #[test]
     fn a_feed_may_choose_every_kind_of_fact() {
-        assert_eq!(FactKind::ALL.map(FactKind::word), FACT_KINDS);
+        assert_eq!(FactKind::ALL.map(FactKind::as_str), FACT_KINDS);
     }
 }

@@ -125,7 +125,8 @@ fn https_channels(playbook: &Playbook) -> Vec<Name> {
         _ => false,
     };
     let feeds = playbook.feeds.iter().map(|feed| (&*feed.id, &feed.reach));
-    let channels = playbook.adapters().filter_map(|(name, adapter)| Some((name, adapter.reach.as_ref()?)));
+    let channels =
+        playbook.adapters().filter_map(|(name, adapter)| Some((name, adapter.destination.as_ref()?)));
     let all = channels.chain(feeds);
     all.filter(|(_, reach)| is_https(reach)).map(|(name, _)| name.into()).collect()
 }

@@ -62,7 +62,7 @@ impl DestinationPolicy {
                 severity,
                 file,
                 line,
-                what: format!("{user}: {place} {what}{note}"),
+                message: format!("{user}: {place} {what}{note}"),
                 fix: fix.to_owned(),
             }
         };
@@ -87,7 +87,7 @@ impl Playbooks {
             severity: Severity::Warning,
             file,
             line,
-            what,
+            message: what,
             fix: "set the node option links_url".to_owned(),
         })
     }
@@ -127,9 +127,9 @@ pub(crate) fn destinations(playbook: &Playbook) -> impl Iterator<Item = (String,
     let channel = |(name, adapter): (&str, _)| Some((format!("channel {name}"), adapter?));
     let folders =
         playbook.folders.iter().map(|folder| (format!("source {}", folder.id), &folder.destination));
-    folders
-        .chain(feeds)
-        .chain(playbook.adapters().map(|(name, adapter)| (name, adapter.reach.as_ref())).filter_map(channel))
+    folders.chain(feeds).chain(
+        playbook.adapters().map(|(name, adapter)| (name, adapter.destination.as_ref())).filter_map(channel),
+    )
 }
 
 /// The first line that names a destination.

@@ -32,7 +32,7 @@ impl Overrides {
         };
         let adapters = playbook.channels.iter_mut().map(|(id, one)| (channels.get(&**id), &mut one.adapter));
         for (endpoint, adapter) in adapters.chain([(billing.as_ref(), &mut playbook.billing)]) {
-            if let Some(destination) = adapter.as_mut().and_then(|adapter| adapter.reach.as_mut()) {
+            if let Some(destination) = adapter.as_mut().and_then(|adapter| adapter.destination.as_mut()) {
                 of(endpoint).redirect(destination);
             }
         }

@@ -48,7 +48,7 @@ impl LongText {
         let fix = format!(
             "shorten it to {TEXT_BYTES_MAX} bytes, for example by linking images instead of embedding them"
         );
-        Diagnostic { severity: Severity::Error, file, line, what, fix }
+        Diagnostic { severity: Severity::Error, file, line, message: what, fix }
     }
 }
 
@@ -74,7 +74,7 @@ fn long_texts(playbook: &Playbook) -> BTreeSet<LongText> {
     for journey in playbook.journeys.iter() {
         for step in &journey.steps {
             if let Action::Message(message) = &step.action {
-                let own = Contents::of([("", &message.content)]);
+                let own = Contents::new([("", &message.content)]);
                 let contents = message.variants.iter().map(|variant| &variant.content).chain([&own]);
                 contents.flat_map(Contents::packed).for_each(|bytes| check("journey", &journey.id, bytes));
             }
@@ -110,7 +110,7 @@ mod tests {
         let Err(PlaybookError::Invalid(errors)) = playbooks.check(files("A", TEXT_BYTES_MAX)).await else {
             panic!("accepted")
         };
-        assert!(errors[0].line == 2 && errors[0].what.starts_with("offer a has a text"), "{errors:?}");
+        assert!(errors[0].line == 2 && errors[0].message.starts_with("offer a has a text"), "{errors:?}");
 
         // As an earlier release has stored it.
         let old =

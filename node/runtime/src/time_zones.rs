@@ -3,7 +3,7 @@
 //! Read once, when the process starts: a node that runs never changes its mind about a local day. Leaves out what zones are
 //! for.
 
-use playbook::base::zones::{built_in_zones, use_zones, zones_in_use};
+use playbook::base::zones::{active_tzdb_version, built_in_tzdb_version, install_zones};
 use std::fs;
 use std::path::Path;
 use tracing::{info, warn};
@@ -20,14 +20,14 @@ const PARTS_MAX: usize = 3;
 /// Chooses the database for the whole process. Only the first call has an effect.
 pub fn choose_newest() {
     let dir = Path::new(DIRECTORY);
-    if let Some(version) = version_in(dir).filter(|version| version.as_str() > built_in_zones()) {
+    if let Some(version) = version_in(dir).filter(|version| version.as_str() > built_in_tzdb_version()) {
         let mut zones = Vec::new();
         read_zones(dir, "", PARTS_MAX, &mut zones);
-        if use_zones(version.clone(), &zones) == 0 {
+        if install_zones(version.clone(), &zones) == 0 {
             warn!(version, "the machine's time zones can't be read: those built in are used");
         }
     }
-    info!(version = zones_in_use(), "time zones");
+    info!(version = active_tzdb_version(), "time zones");
 }
 
 /// Systems write it into the head of the database's source, or into a file of its own.

@@ -1,7 +1,7 @@
 //! What rows are about, and which fields they can have.
 
 use playbook::TagKind;
-use playbook::base::case_folding::word_key;
+use playbook::base::case_folding::fold_name;
 use std::collections::{BTreeMap, HashMap};
 
 /// What a file is about.
@@ -139,7 +139,7 @@ impl RowKind {
 
 /// The form that all spellings of a column's name share: `First Name`, `first_name`.
 pub fn name_key(name: &str) -> String {
-    word_key(name).chars().filter(|letter| !matches!(letter, '_' | '-')).collect()
+    fold_name(name).chars().filter(|letter| !matches!(letter, '_' | '-')).collect()
 }
 
 /// Fields by their names, in whatever spelling.

@@ -44,7 +44,7 @@ pub fn check_mappings(playbook: &Playbook, files: &[(String, String)]) -> Vec<Di
             severity: Severity::Error,
             file,
             line,
-            what,
+            message: what,
             fix: "correct the mapping".to_owned(),
         })
     };

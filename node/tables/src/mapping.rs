@@ -105,8 +105,8 @@ const KEYS: &str = "customer, source, columns, constants, encoding, separator, d
 impl Mapping {
     /// Reads a mapping file.
     pub fn parse(text: &str) -> Result<Self, String> {
-        if let Some(Damage { line, what, fix }) = find_damage(text) {
-            return Err(format!("line {line}: {what}; {fix}"));
+        if let Some(Damage { line, message, fix }) = find_damage(text) {
+            return Err(format!("line {line}: {message}; {fix}"));
         }
         let documents =
             Yaml::load_from_str(text.trim_start_matches(BOM)).map_err(|error| error.to_string())?;

@@ -1,6 +1,6 @@
 //! Words that stand for something else in tables: for nothing, for yes and no, for an id that was taken for a number.
 
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::typed_text::is_invisible;
 
 /// What databases and spreadsheets write into a cell that has no value.
@@ -145,9 +145,9 @@ impl TruthWords {
                 return Some(is_yes);
             }
         }
-        let among = |words: &[String]| words.iter().any(|word| is_same_word(word, cell));
+        let among = |words: &[String]| words.iter().any(|word| is_same_name(word, cell));
         let usual = |named: &[String], usual: &[&str]| {
-            named.is_empty() && usual.iter().any(|word| *word == cell || is_same_word(word, cell))
+            named.is_empty() && usual.iter().any(|word| *word == cell || is_same_name(word, cell))
         };
         match (among(&self.yes), among(&self.no)) {
             (true, _) => Some(true),
@@ -161,9 +161,9 @@ impl TruthWords {
 
 /// What a cell says of a consent, in the word of the API: a yes, a no, or as it stands.
 pub fn consent_state<'a>(cell: &'a str, words: &TruthWords) -> &'a str {
-    let is_one_of = |known: &[&str]| known.iter().any(|word| is_same_word(word, cell));
+    let is_one_of = |known: &[&str]| known.iter().any(|word| is_same_name(word, cell));
     if let Some(state) =
-        ["granted", "denied", "withdrawn", "unknown"].iter().find(|state| is_same_word(state, cell))
+        ["granted", "denied", "withdrawn", "unknown"].iter().find(|state| is_same_name(state, cell))
     {
         state
     } else if is_one_of(&["opt-out", "opt_out", "optout", "opted-out", "out", "unsubscribed", "revoked"]) {

@@ -59,9 +59,9 @@ fn every_route_lets_in_the_roles_that_have_its_right_and_no_others() {
         let (_, secret) = token(&client, &json!({"name": role, "role": role}));
         let known = Role::read(role).unwrap();
         for route in ROUTES.iter().filter(|route| route.operation != "closeAccess") {
-            let reply = ask(&client, &secret, route.method.word(), &filled(route), &Json::Null);
+            let reply = ask(&client, &secret, route.method.as_str(), &filled(route), &Json::Null);
             let is_refused = reply.status == 403 && code(&reply) == "forbidden";
-            let at = format!("{role}: {} {}: {}", route.method.word(), route.path, reply.status);
+            let at = format!("{role}: {} {}: {}", route.method.as_str(), route.path, reply.status);
             assert_ne!(reply.status, 401, "{at}");
             assert_eq!(is_refused, !known.may(route.right), "{at}");
             if is_refused {

@@ -194,7 +194,7 @@ fn every_body_that_a_route_takes_is_written_down_with_all_its_fields() {
     }) {
         let body = bodies.iter().find(|body| body.operation == route.operation);
         let body = body.unwrap_or_else(|| panic!("write down a body for {}", route.operation));
-        let method = route.method.word().to_lowercase();
+        let method = route.method.as_str().to_lowercase();
         let content = &document["paths"][route.path][&method]["requestBody"]["content"];
         for kind in content.as_object().unwrap().values() {
             let schema = kind["schema"].get("x-line").unwrap_or(&kind["schema"]);
@@ -245,7 +245,7 @@ fn what_is_wrong_in_a_path_or_a_query_is_named_and_nothing_happens() {
             let path = path.replace("{instance}", id);
             (route.path != path).then(|| path.replace("{id}", "ann"))
         };
-        let method = route.method.word();
+        let method = route.method.as_str();
         for wrong in [&*long, "%00", "a%0Ab", "%FF", "%4"] {
             if route.path.contains("/customers/{id}") {
                 // What a query needs is there: it is read before the path.

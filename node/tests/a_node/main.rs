@@ -381,7 +381,7 @@ fn every_route_of_the_table_answers_and_everything_else_is_a_problem() {
     let document = client.get("/openapi.json").json();
     for route in ROUTES.described() {
         let path = route.path.replace("{id}", "c").replace("{decision_id}", "none");
-        let reply = client.send(route.method.word(), &path, &[("content-type", "application/json")], b"");
+        let reply = client.send(route.method.as_str(), &path, &[("content-type", "application/json")], b"");
         let is_problem =
             reply.headers.get("content-type").is_some_and(|kind| kind == "application/problem+json");
         let code = is_problem.then(|| reply.json()["code"].clone());

@@ -69,7 +69,7 @@ fn a_web_token_reaches_the_segment_routes_only() {
     for route in ROUTES.iter().filter(|route| !is_open(route.path)) {
         let parts = route.path.split('/').map(|part| if part.starts_with('{') { "ann" } else { part });
         let reply =
-            site.ask(&page.key, route.method.word(), &parts.collect::<Vec<_>>().join("/"), &Json::Null);
+            site.ask(&page.key, route.method.as_str(), &parts.collect::<Vec<_>>().join("/"), &Json::Null);
         assert_eq!(reply.status, 403, "{}", route.path);
     }
     assert_eq!(site.ask(&page.key, "GET", "/%63onsole/events", &Json::Null).status, 303);

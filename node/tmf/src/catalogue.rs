@@ -48,7 +48,7 @@ pub async fn show(
 ) -> ApiResult<Json> {
     let (kind, id) = (kind_of(&kind)?, id?.0);
     let view = CatalogueView::load(&request, &core, kind).await?;
-    answers::found(view.find(&id).as_ref(), &query, (kind.word(), &id))
+    answers::found(view.find(&id).as_ref(), &query, (kind.as_str(), &id))
 }
 
 /// `POST /tmf-api/productCatalogManagement/v4/{kind}`. With an id it takes the place of the resource that has it, so it can be repeated.
@@ -107,9 +107,9 @@ pub async fn listen(
         return Err(answers::missing("listener", &name));
     };
     let received = body.read(&core).await?;
-    let (event_id, at, said) = answers::event_about(&received, kind.word(), (core.clock)())?;
+    let (event_id, at, said) = answers::event_about(&received, kind.as_str(), (core.clock)())?;
     let Some(id) = id_in(&said)? else {
-        return Err(Problem::bad("bad_request", format!("event.{}.id is missing", kind.word())));
+        return Err(Problem::bad("bad_request", format!("event.{}.id is missing", kind.as_str())));
     };
     let edit = match what {
         "Create" => ResourceEdit::Replace(said),
@@ -152,10 +152,10 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
 }
 
 fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
-    let detail = format!("{} {id}: {refusal}", kind.word());
+    let detail = format!("{} {id}: {refusal}", kind.as_str());
     match refusal {
         ChangeRefusal::Unsound(_) => Problem::bad("bad_request", detail),
-        ChangeRefusal::Unknown => answers::missing(kind.word(), id),
+        ChangeRefusal::Unknown => answers::missing(kind.as_str(), id),
         ChangeRefusal::OfPlaybook => Problem::conflict("read_only", detail),
         ChangeRefusal::NeedsApproval => Problem::conflict("not_approved", detail),
     }
@@ -163,7 +163,7 @@ fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
 
 fn kind_of(word: &str) -> Result<ResourceKind, Problem> {
     ResourceKind::read(word).ok_or_else(|| {
-        let known = ResourceKind::ALL.map(ResourceKind::word).join(", ");
+        let known = ResourceKind::ALL.map(ResourceKind::as_str).join(", ");
         Problem::missing("not_found", format!("the catalogue has no {word}; it has {known} and importJob"))
     })
 }

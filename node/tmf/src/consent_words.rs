@@ -7,7 +7,7 @@ use node_api::time::Time;
 use node_playbooks::catalogue::resource::is_among;
 use node_web::Core;
 use node_web::error::Problem;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
 use playbook::{Name, Timestamp, Vocabulary};
 use serde_json::{Map, Value as Json, json};
@@ -92,7 +92,7 @@ pub fn meaning(words: &Vocabulary, characteristic: &Json) -> Option<(Name, Name)
     }
     let purpose = characteristic["privacyUsagePurpose"].as_str().unwrap_or(MARKETING);
     let purpose = words.purposes.find(purpose)?.clone();
-    match is_same_word(name, ANY_CHANNEL) {
+    match is_same_name(name, ANY_CHANNEL) {
         true => Some((purpose, ANY_CHANNEL.into())),
         false => Some((purpose, words.channels.find(name)?.clone())),
     }
@@ -145,5 +145,5 @@ pub fn as_of(now: Timestamp, mut records: Vec<ConsentRecord>) -> Vec<ConsentReco
 
 /// Whether two characteristics are one, in whatever spelling.
 pub fn same_name(one: &Json, other: &Json) -> bool {
-    one["name"].as_str().zip(other["name"].as_str()).is_some_and(|(one, other)| is_same_word(one, other))
+    one["name"].as_str().zip(other["name"].as_str()).is_some_and(|(one, other)| is_same_name(one, other))
 }

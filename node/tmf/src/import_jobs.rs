@@ -160,7 +160,7 @@ async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<
     let mut file = web::block(read).await??;
     progress.errors = std::mem::take(&mut file.errors);
     while let Some(part) = file.next_part() {
-        let named: Vec<_> = part.iter().map(|change| (change.kind.word(), change.id.clone())).collect();
+        let named: Vec<_> = part.iter().map(|change| (change.kind.as_str(), change.id.clone())).collect();
         let outcomes =
             core.state::<Playbooks>().catalogue().change(part, catalogue::terms(core).await?).await?;
         for ((kind, id), outcome) in named.into_iter().zip(outcomes) {

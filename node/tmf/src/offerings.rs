@@ -132,7 +132,7 @@ impl CatalogueView {
         resource["id"] = json!(id);
         resource["lastUpdate"] = json!(Time(self.since));
         resource["version"] = json!(written_id(&self.playbook.id));
-        resource["@type"] = json!(type_name(self.kind.word()));
+        resource["@type"] = json!(type_name(self.kind.as_str()));
         resource
     }
 
@@ -163,7 +163,7 @@ impl CatalogueView {
 
 /// Where the resources of a kind are.
 pub fn collection(kind: ResourceKind) -> String {
-    format!("{}/v4/{}", ids::CATALOGUE, kind.word())
+    format!("{}/v4/{}", ids::CATALOGUE, kind.as_str())
 }
 
 pub fn product_price(price: f64, currency: &str) -> Json {

@@ -12,7 +12,7 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
 use playbook::Timestamp;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
 use serde_json::Value as Json;
@@ -50,7 +50,7 @@ pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>,
     };
     let is_mail = message["messageType"]
         .as_str()
-        .is_some_and(|kind| ["email", "mail"].iter().any(|mail| is_same_word(kind, mail)));
+        .is_some_and(|kind| ["email", "mail"].iter().any(|mail| is_same_name(kind, mail)));
     let fields = if is_mail { ["email", "phoneNumber"] } else { ["phoneNumber", "email"] };
     let address_of = |receiver: &Json| fields.iter().find_map(|field| text(&receiver[*field]));
     let (mut named, mut unnamed) = (Vec::<(Receiver, Vec<Json>)>::new(), Vec::new());

@@ -66,7 +66,7 @@ fn keyed_hash(key: &[u8], id: &str) -> Name {
 
 /// Whether facts of this kind are recorded.
 pub fn is_kept(router: &Router, kind: FactKind) -> bool {
-    router.node().playbook().is_some_and(|active| is_listed(&active.playbook.feeds, kind.word()))
+    router.node().playbook().is_some_and(|active| is_listed(&active.playbook.feeds, kind.as_str()))
 }
 
 /// Writes a record's fact, if a feed lists its kind.

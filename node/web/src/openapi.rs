@@ -118,7 +118,7 @@ pub(crate) fn write(routes: &RouteTable) -> Json {
     for route in routes.described() {
         let described = operation(route, &mut writers);
         let path = paths.entry(route.path).or_insert_with(|| json!({}));
-        path[route.method.word().to_ascii_lowercase()] = described;
+        path[route.method.as_str().to_ascii_lowercase()] = described;
     }
     let webhooks = webhooks(&mut writers);
     let mut schemas = writers.definitions();

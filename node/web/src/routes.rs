@@ -285,7 +285,7 @@ impl RouteTable {
             let routes = || self.iter().filter(move |route| route.path == path);
             let resource = web::resource(pattern(path)).name(path);
             let resource = routes().fold(resource, |resource, route| {
-                let method = route.method.word().parse().expect("an HTTP method");
+                let method = route.method.as_str().parse().expect("an HTTP method");
                 let handler = web::method(method);
                 let handler = match route.query {
                     None => handler.guard(guard::fn_guard(no_query)),
@@ -296,7 +296,7 @@ impl RouteTable {
             let methods = routes().flat_map(|route| match route.method {
                 // HEAD is read as GET (see `observe_request`).
                 Method::Get => vec!["GET", "HEAD"],
-                other => vec![other.word()],
+                other => vec![other.as_str()],
             });
             let allowed = methods.collect::<Vec<_>>().join(", ");
             app.service(

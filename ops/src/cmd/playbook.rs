@@ -219,12 +219,12 @@ fn print_edition_changes(Edition(number): Edition, changes: &[Diagnostic]) {
     if changes.is_empty() {
         print(&format_args!("edition {number} would change nothing"));
     }
-    for Diagnostic { severity, file, line, what, fix } in changes {
+    for Diagnostic { severity, file, line, message, fix } in changes {
         let effect = match severity {
             Severity::Error => "an error",
             Severity::Warning => "a new default",
         };
-        print(&format_args!("{file}:{line}: {effect} in edition {number}: {what}; {fix}"));
+        print(&format_args!("{file}:{line}: {effect} in edition {number}: {message}; {fix}"));
     }
 }
 
@@ -370,7 +370,7 @@ pub fn print_diagnostics(error: CallError) -> Failure {
         CallError::Refused(problem) if !problem.mistakes.is_empty() => {
             for MistakeAnswer { severity, file, line, what, fix, .. } in problem.mistakes.iter().cloned() {
                 let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
-                print(&Diagnostic { severity, file, line, what, fix });
+                print(&Diagnostic { severity, file, line, message: what, fix });
             }
             say(&format_args!("{problem}; nothing was activated"));
             Failure::AlreadyPrinted

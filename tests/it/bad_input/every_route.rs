@@ -103,7 +103,7 @@ fn every_route_refuses_large_deep_and_compressed_bodies_in_little_memory() {
         });
         parts.collect::<Vec<_>>().join("/")
     };
-    let routes = ROUTES.iter().map(|route| (route.method.word(), fill(route.path)));
+    let routes = ROUTES.iter().map(|route| (route.method.as_str(), fill(route.path)));
     let (imports, others): (Vec<_>, Vec<_>) = routes
         .chain(FORMS.map(|path| ("POST", path.to_owned())))
         .partition(|(_, path)| path.starts_with("/v1/imports/"));

@@ -56,7 +56,7 @@ pub fn compile_with_added(
         sieve.note(&diagnostics);
         // For example a cycle of relations, which may be reported at one of the playbook's own offers.
         for diagnostic in errors(&diagnostics) {
-            let named: HashSet<&str> = diagnostic.what.split([' ', ':', ',']).collect();
+            let named: HashSet<&str> = diagnostic.message.split([' ', ':', ',']).collect();
             sieve.leave_out(|id| named.contains(id) || round + 1 == ROUNDS_MAX, &reason(diagnostic));
         }
     }
@@ -124,5 +124,5 @@ fn errors(diagnostics: &[Diagnostic]) -> impl Iterator<Item = &Diagnostic> {
 }
 
 fn reason(diagnostic: &Diagnostic) -> String {
-    format!("{}; {}", diagnostic.what, diagnostic.fix)
+    format!("{}; {}", diagnostic.message, diagnostic.fix)
 }

@@ -4,7 +4,7 @@ use super::look_up::LookUp;
 use crate::source::{Blocklist as Written, Channel, Source, Text};
 use playbook::addresses::{AddressKind, AddressSource, Blocklist, SUPPRESSION};
 use playbook::alias_kinds::is_country;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::value::Name;
 use playbook::lawful::{DefaultBases, needs_consent};
 use playbook::{Ground, TagKind};
@@ -44,7 +44,7 @@ pub fn blocklists(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Blocklist> {
 
 fn blocklist(written: &Written, source: &Source, look_up: &mut LookUp<'_>) -> Option<Blocklist> {
     let about = format!("blocklist {}", written.id.value);
-    if is_same_word(&written.id.value, SUPPRESSION) {
+    if is_same_name(&written.id.value, SUPPRESSION) {
         look_up.error(
             written.id.at,
             format!("{about} has the name of the built-in list"),
@@ -96,7 +96,7 @@ pub fn default_bases(source: &Source, look_up: &mut LookUp<'_>) -> DefaultBases 
         if !needs_consent(&purpose) {
             look_up.error(ground.at, format!("{about} needs no consent"), "remove it from purposes");
         }
-        let without_consent = &Ground::WORDS[1..];
+        let without_consent = &Ground::NAMES[1..];
         Some((purpose, look_up.word(ground, &about, without_consent)?))
     };
     DefaultBases(source.default_bases.iter().filter_map(basis).collect())

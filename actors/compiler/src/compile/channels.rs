@@ -6,11 +6,13 @@ use super::rule_words::ContactOrigin;
 use crate::source::{Channel as Written, Feed as WrittenFeed, Source, Text};
 use crate::text::FilePosition;
 use playbook::TagKind;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Name;
-use playbook::channels::{Adapter, BILLING, Channel, Destination, Guarantee, PREFERRED, PreferredChannel};
+use playbook::channels::{
+    Adapter, BILLING, Channel, DeliveryGuarantee, Destination, PREFERRED, PreferredChannel,
+};
 use playbook::contact_rules::OffLimits;
 use playbook::feeds::{FACT_KINDS, Feed};
 use playbook::fields::REMEMBERED;
@@ -65,8 +67,8 @@ playbook::word_enum! {
     }
 }
 
-const GUARANTEES: [(&str, Guarantee); 2] =
-    [("at_least_once", Guarantee::AtLeastOnce), ("at_most_once", Guarantee::AtMostOnce)];
+const GUARANTEES: [(&str, DeliveryGuarantee); 2] =
+    [("at_least_once", DeliveryGuarantee::AtLeastOnce), ("at_most_once", DeliveryGuarantee::AtMostOnce)];
 /// A Parquet feed has a path, as a file has.
 const FEED_KINDS: [(&str, Kind); 4] =
     [("webhook", Kind::Webhook), ("file", Kind::File), ("kafka", Kind::Kafka), ("parquet", Kind::File)];
@@ -86,7 +88,7 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
             let fix = "give it another name: this one is reserved for billing";
             look_up.error(written.kind.at, format!("{about} has a reserved name"), fix);
         }
-        let Some(kind) = look_up.word(&written.kind, &about, &Kind::WORDS) else { continue };
+        let Some(kind) = look_up.word(&written.kind, &about, &Kind::NAMES) else { continue };
         if written.http.is_some() && kind != Kind::Http {
             let what = format!("{about} has keys that belong to kind http");
             look_up.error(written.kind.at, what, "write kind: http, or remove them");
@@ -105,7 +107,7 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
         let adapter = reach.map(|reach| adapter(kind, reach, written, &about, look_up));
         let provider = written.provider.as_ref().map(|text| Name::from(text.value.as_str()));
         let inbound_only = kind == Kind::Inbound;
-        let orders_only = for_orders.iter().any(|one| is_same_word(one, name));
+        let orders_only = for_orders.iter().any(|one| is_same_name(one, name));
         let to = super::addresses::address_source(written, &about, look_up);
         if inbound_only && to.is_some() {
             look_up.error(
@@ -143,7 +145,7 @@ fn sms_alphabet(
 /// The adapter that sends billing events.
 pub fn billing(source: &Source, look_up: &mut LookUp<'_>) -> Option<Adapter> {
     let written = source.billing.as_ref()?;
-    let kind = look_up.word(&written.kind, BILLING, &Kind::WORDS[1..4])?;
+    let kind = look_up.word(&written.kind, BILLING, &Kind::NAMES[1..4])?;
     // Billing events never expire, and no provider limit applies to them.
     for (key, text) in [("give_up_after", &written.give_up_after), ("provider", &written.provider)] {
         if let Some(text) = text {
@@ -305,11 +307,13 @@ pub fn topic(
     Some(name.into())
 }
 
-fn default_guarantee(kind: Kind) -> Guarantee {
+fn default_guarantee(kind: Kind) -> DeliveryGuarantee {
     match kind {
-        Kind::Inbound | Kind::Webhook | Kind::File | Kind::Kafka | Kind::Http => Guarantee::AtLeastOnce,
+        Kind::Inbound | Kind::Webhook | Kind::File | Kind::Kafka | Kind::Http => {
+            DeliveryGuarantee::AtLeastOnce
+        }
         // Neither an SMSC nor a relay deduplicates.
-        Kind::Smpp | Kind::Smtp => Guarantee::AtMostOnce,
+        Kind::Smpp | Kind::Smtp => DeliveryGuarantee::AtMostOnce,
     }
 }
 
@@ -325,7 +329,7 @@ fn adapter(
         other => other,
     };
     let delivery = written.delivery.as_ref().and_then(|word| look_up.word(word, about, &GUARANTEES));
-    if kind == Kind::Kafka && delivery == Some(Guarantee::AtMostOnce) {
+    if kind == Kind::Kafka && delivery == Some(DeliveryGuarantee::AtMostOnce) {
         let fix = "remove delivery: consumers deduplicate by the header idempotency-key";
         look_up.error(written.kind.at, format!("{about}: Kafka may store a record twice"), fix);
     }
@@ -381,14 +385,14 @@ fn adapter(
     }
     let bounces_max = written.bounces_max.as_ref().map_or(BOUNCES_MAX, |share| share.value);
     Adapter {
-        reach: Some(reach),
+        destination: Some(reach),
         timeout_ms,
         in_flight_max,
         connections_max: written.connections.as_ref().map(|it| it.value.clamp(1, CONNECTIONS_MAX) as u32),
         bounces_per_mille_max: (bounces_max * 1_000.0).round() as u32,
         rate,
         retry_first_ms,
-        retry_most_ms,
+        retry_max_ms: retry_most_ms,
         give_up_after_ms,
         delivery: delivery.unwrap_or(default_guarantee(kind)),
     }
@@ -418,7 +422,7 @@ pub fn off_limits(source: &Source, look_up: &mut LookUp<'_>) -> Option<OffLimits
         Some(text) => look_up.duration(text, about),
         None => for_ms,
     };
-    Some(OffLimits { matches: matches?, for_ms: for_ms?, engaged_for_ms: engaged_for_ms? })
+    Some(OffLimits { matches: matches?, duration_ms: for_ms?, engaged_for_ms: engaged_for_ms? })
 }
 
 /// Which channel is tried first, and which next.

@@ -91,7 +91,7 @@ fn data(event: &Event, look_up: &mut LookUp<'_>) -> BTreeMap<Name, DataField> {
     let mut fields = BTreeMap::new();
     for (name, word) in &event.data {
         let optional = word.value.ends_with('?');
-        match TagKind::from_word(word.value.trim_end_matches('?')) {
+        match TagKind::from_name(word.value.trim_end_matches('?')) {
             Some(kind) if kind != TagKind::Enum => {
                 fields.insert(name.as_str().into(), DataField { kind, optional });
             }
@@ -194,7 +194,8 @@ impl<'a> UpdateSource<'a> {
             return look_up.fail(at, what, "declare it as string, time, number, int or bool");
         }
         if how.is_some() && !dwells && !matches!(tag.kind, TagKind::Int | TagKind::Number) {
-            let what = format!("{}: tag {} is {}, and sums are numbers", self.about, tag.id, tag.kind.word());
+            let what =
+                format!("{}: tag {} is {}, and sums are numbers", self.about, tag.id, tag.kind.as_str());
             return look_up.fail(at, what, "declare it as number");
         }
         if ways.derived.entry(tag.number).or_insert_with(|| how.cloned()).as_ref() != how {
@@ -241,7 +242,8 @@ impl<'a> UpdateSource<'a> {
                     .map(|formula| EventChange::Thing(number, formula));
             }
             _ if !matches!(tag.kind, TagKind::Int | TagKind::Number) => {
-                let what = format!("{}: {verb} of tag {}, which is {}", self.about, tag.id, tag.kind.word());
+                let what =
+                    format!("{}: {verb} of tag {}, which is {}", self.about, tag.id, tag.kind.as_str());
                 return look_up.fail(text.at, what, "use set, or declare the tag as number");
             }
             _ => {}

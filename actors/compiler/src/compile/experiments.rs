@@ -15,7 +15,7 @@ use playbook::arms::BUCKETS;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::experiments::{
-    ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, Measure, StopRule, step_key,
+    ArmLever, ContactBudget, Experiment, ExperimentArm, Measure, StopRule, UNITS_PER_CONTACT_MAX, step_key,
 };
 use playbook::extras::Variant;
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,7 +142,7 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
 /// `None`: the word is unknown.
 fn measure(written: &Written, source: &Source, about: &str, look_up: &mut LookUp<'_>) -> Option<Measure> {
     let Some(text) = &written.measure else { return Some(Measure::Rate) };
-    let measure = look_up.word(text, about, &Measure::WORDS)?;
+    let measure = look_up.word(text, about, &Measure::NAMES)?;
     // The amount of `accepted` is the value of the accepted offers.
     let has_amount = written.kpi.as_ref().is_some_and(|kpi| {
         let mut outcomes = source.outcomes.iter();
@@ -189,7 +189,7 @@ fn budget(
 ) -> Option<Option<ContactBudget>> {
     let Some(budget) = &written.budget else { return Some(None) };
     let money = look_up.within(budget, 0.0, 1e12, format_args!("{about}: budget"))?;
-    let part = costs.values().copied().fold(0.0, f64::max) / BUDGET_PARTS;
+    let part = costs.values().copied().fold(0.0, f64::max) / UNITS_PER_CONTACT_MAX;
     if part <= 0.0 {
         let what = format!("{about} has a budget, and no contact costs anything");
         return look_up.fail(budget.at, what, "give channels a cost, or write contacts_max");
@@ -200,7 +200,7 @@ fn budget(
     let of_contact = costs
         .iter()
         .map(|(name, cost)| (Name::clone(name), (cost / part - ROUNDING_TOLERANCE).ceil() as u32));
-    Some(Some(ContactBudget { parts, of_contact: of_contact.collect() }))
+    Some(Some(ContactBudget { units: parts, units_per_contact: of_contact.collect() }))
 }
 
 fn arm(

@@ -230,7 +230,7 @@ fn trigger(written: &written::Trigger, about: &str, look_up: &mut LookUp<'_>) ->
             let id = Text { value: id.to_owned(), at: written.at.at };
             let tag = look_up.tag(&id, &about)?;
             if tag.kind != TagKind::Time {
-                let what = format!("{about}: tag {} is {}, not a time", tag.id, tag.kind.word());
+                let what = format!("{about}: tag {} is {}, not a time", tag.id, tag.kind.as_str());
                 look_up.error(written.at.at, what, "name a tag of type time");
             }
             TriggerTime::Tag(tag.number)

@@ -202,13 +202,13 @@ fn saved_event_fields(journey: &str, steps: &[JourneyStep], known: &JourneyDepen
     for step in steps {
         match &step.action {
             Action::Message(message) => {
-                let (key, own) = (step_key(journey, &step.id), Contents::of([("", &message.content)]));
+                let (key, own) = (step_key(journey, &step.id), Contents::new([("", &message.content)]));
                 let tested =
                     known.experiments.iter().flat_map(|one| &one.arms).flat_map(|arm| arm.contents_of(&key));
                 for contents in
                     message.variants.iter().map(|variant| &variant.content).chain(tested).chain([&own])
                 {
-                    contents.each_template(|text| {
+                    contents.for_each_template(|text| {
                         named.extend(
                             placeholders(text)
                                 .filter_map(|one| one.name.strip_prefix("event."))
@@ -494,7 +494,7 @@ impl JourneySource<'_, '_> {
                 known.texts.put_into_message(written, channel.as_deref(), about, look_up).into_owned();
             lay_out(&mut content, Readers { purpose: &purpose, language }, about, look_up);
             check_texts(&content.value, content.at, about, names, look_up);
-            let packed = Contents::of([(ANY_CHANNEL, &content.value)]);
+            let packed = Contents::new([(ANY_CHANNEL, &content.value)]);
             look_up.large_contents.extend(packed.large());
             (content.value, packed)
         };
@@ -585,7 +585,7 @@ impl JourneySource<'_, '_> {
         match tag_value(look_up.dictionary(), tag, &value.value) {
             Ok(value) => Some((tag.number, Some(value))),
             Err(taken) => {
-                let what = format!("{about}: tag {id} is {}", tag.kind.word());
+                let what = format!("{about}: tag {id} is {}", tag.kind.as_str());
                 look_up.fail(value.at, what, format!("give {taken}"))
             }
         }
@@ -638,7 +638,7 @@ impl JourneySource<'_, '_> {
 
 /// `per day`, `per week`, `per month` or `per quarter`.
 fn unit(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<CalendarUnit> {
-    let unit = CalendarUnit::from_word(text.value.strip_prefix("per ")?);
+    let unit = CalendarUnit::from_name(text.value.strip_prefix("per ")?);
     if unit.is_none() {
         let fix =
             "write never, 90d, per day, per week, per month, per quarter, or per key with key: data.FIELD";

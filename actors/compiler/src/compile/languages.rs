@@ -72,7 +72,7 @@ fn chooser(id: Option<&Text>, key: &str, look_up: &mut LookUp<'_>) -> Option<Tag
     let id = id?;
     let tag = look_up.tag(id, "languages")?;
     if !matches!(tag.kind, TagKind::Text | TagKind::Enum) {
-        let what = format!("languages: {key} {} is {}", tag.id, tag.kind.word());
+        let what = format!("languages: {key} {} is {}", tag.id, tag.kind.as_str());
         look_up.error(id.at, what, "name a tag of type string or enum");
     }
     Some(tag.number)

@@ -81,7 +81,7 @@ fn what_is_kept_for_one_purpose_is_read_for_no_other() {
 
 #[test]
 fn grounds_are_those_of_the_law_and_each_has_a_word_of_its_own() {
-    let mut words: Vec<&str> = Ground::WORDS.iter().map(|(word, _)| *word).collect();
+    let mut words: Vec<&str> = Ground::NAMES.iter().map(|(word, _)| *word).collect();
     words.sort_unstable();
     words.dedup();
     assert_eq!(words.len(), 6);

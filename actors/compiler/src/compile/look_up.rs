@@ -6,7 +6,7 @@ use crate::edition::Edition;
 use crate::parallel::in_halves;
 use crate::source::{Located, Offer, Source, Text};
 use crate::text::{FilePosition, Findings, nearest, typo_of};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::conditions::Conditions;
@@ -198,7 +198,7 @@ impl<'a> LookUp<'a> {
 
     /// A purpose as the playbook writes it. A misspelt one would slip past consent and caps.
     pub fn purpose(&mut self, text: &Text, about: impl Display) -> Name {
-        let is_known = PURPOSES.iter().any(|known| is_same_word(known, &text.value));
+        let is_known = PURPOSES.iter().any(|known| is_same_name(known, &text.value));
         if let Some(near) = typo_of(&text.value, PURPOSES).filter(|_| !is_known) {
             let what = format!("{about}: {} is not a known purpose", text.value);
             self.unknown_word(text.at, what, format!("did you mean {near}?"));

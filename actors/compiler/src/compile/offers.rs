@@ -13,7 +13,7 @@ use super::{partners, relations};
 use crate::source::{Affinity as WrittenAffinity, Located, Offer as WrittenOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
@@ -207,13 +207,13 @@ fn owner(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
 }
 
 fn kind(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> OfferKind {
-    text.and_then(|text| look_up.word(text, about, &OfferKind::WORDS)).unwrap_or(OfferKind::Offer)
+    text.and_then(|text| look_up.word(text, about, &OfferKind::NAMES)).unwrap_or(OfferKind::Offer)
 }
 
 /// A misspelt purpose would bypass consent and caps, so a near match of a known one is an error.
 fn purpose(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
     let Some(text) = text else { return look_up.name("marketing") };
-    if !PURPOSES.iter().any(|known| is_same_word(known, &text.value)) {
+    if !PURPOSES.iter().any(|known| is_same_name(known, &text.value)) {
         let what = format!("{about}: {} is not a known purpose", text.value);
         match nearest(&text.value, PURPOSES) {
             Some(near) => look_up.unknown_word(text.at, what, format!("did you mean {near}?")),
@@ -296,7 +296,7 @@ fn curve(
     look_up: &mut LookUp<'_>,
 ) -> Option<Affinity> {
     if !matches!(tag.kind, TagKind::Int | TagKind::Number) {
-        let what = format!("{about}: the tag is {}, not a number", tag.kind.word());
+        let what = format!("{about}: the tag is {}, not a number", tag.kind.as_str());
         return look_up.fail(written.tag.at, what, "use equals");
     }
     let (Some(center), Some(scale)) = (&written.center, &written.scale) else {
@@ -346,7 +346,7 @@ fn equal_value(
         }
         (TagKind::Enum, Value::Text(text)) => enum_value(text, at, tag.number, about, look_up),
         (kind, value) => {
-            let what = format!("{about}: equals is {}, and the tag is {}", value.kind(), kind.word());
+            let what = format!("{about}: equals is {}, and the tag is {}", value.kind(), kind.as_str());
             look_up.fail(at, what, "give a value of the tag's type")
         }
     }
@@ -360,7 +360,7 @@ fn enum_value(
     look_up: &mut LookUp<'_>,
 ) -> Option<TagValue> {
     let dictionary = look_up.dictionary();
-    if let Some(value) = dictionary.enum_value_meant(tag, text) {
+    if let Some(value) = dictionary.enum_value_ignoring_case(tag, text) {
         return Some(TagValue::Enum(value));
     }
     let values = dictionary.enum_values(tag);
@@ -372,7 +372,8 @@ fn enum_value(
 pub fn contents(written: &BTreeMap<String, Located<Value>>, look_up: &mut LookUp<'_>) -> Contents {
     let spelt = |key: &String| content_key(key, look_up).unwrap_or_else(|| key.as_str().into());
     let keys: Vec<Name> = written.keys().map(spelt).collect();
-    let contents = Contents::of(keys.iter().zip(written.values()).map(|(key, value)| (&**key, &value.value)));
+    let contents =
+        Contents::new(keys.iter().zip(written.values()).map(|(key, value)| (&**key, &value.value)));
     look_up.large_contents.extend(contents.large());
     contents
 }

@@ -4,7 +4,7 @@ use super::look_up::LookUp;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
 use crate::source::{Order as Written, Source, Text};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -163,7 +163,7 @@ pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
     if channels.is_empty() {
         return channels;
     }
-    let mut speaks = |named: &str| channels.retain(|channel| !is_same_word(channel, named));
+    let mut speaks = |named: &str| channels.retain(|channel| !is_same_name(channel, named));
     for offer in &source.offers {
         offer.channels.iter().for_each(|channel| speaks(&channel.value));
         offer.content.keys().for_each(|key| speaks(key.split(':').next().unwrap_or(key)));

@@ -20,7 +20,7 @@ use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::{
-    CalendarEntry, CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, Suppress, SuppressScope,
+    CalendarEntry, CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope, SuppressionRule,
 };
 use playbook::experiments::{Explore, Holdout};
 use playbook::extras::OfferPlace;
@@ -66,7 +66,7 @@ pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
         && let Some(id) = &written.zone_tag
     {
         if tag.kind != TagKind::Text {
-            let what = format!("zone_tag {} is {}", tag.id, tag.kind.word());
+            let what = format!("zone_tag {} is {}", tag.id, tag.kind.as_str());
             look_up.error(id.at, what, "name a string tag that holds an IANA name");
         }
         tenant.zone_tag = Some(tag.number);
@@ -75,7 +75,7 @@ pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
         && let Some(tag) = look_up.tag(id, "tenant")
     {
         if tag.kind != TagKind::Int {
-            let what = format!("bill_day_tag {} is {}", tag.id, tag.kind.word());
+            let what = format!("bill_day_tag {} is {}", tag.id, tag.kind.as_str());
             look_up.error(id.at, what, "name an int tag that holds a day of the month");
         }
         tenant.bill_day_tag = Some(tag.number);
@@ -197,7 +197,7 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
         .map_or(Some(CountedContacts::Reserved), |text| look_up.word(text, &about, &words));
     let is_shared = matches!(subject, Some(CapSubject::Shared(_)));
     let window = match (&written.calendar, &written.rolling) {
-        (None, None) if total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Life),
+        (None, None) if total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
         (_, Some(rolling)) if total => {
             let fix =
                 "write window: {calendar: month}, or leave the window out for a total for its whole life";
@@ -249,7 +249,7 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
 }
 
 fn window(written: &WrittenCap, about: &str, look_up: &mut LookUp<'_>) -> Option<CapWindow> {
-    let units = CalendarUnit::WORDS;
+    let units = CalendarUnit::NAMES;
     match (&written.calendar, &written.rolling) {
         (Some(unit), None) => look_up.word(unit, about, &units).map(CapWindow::Calendar),
         (None, Some(text)) => look_up.duration(text, about).map(|length_ms| CapWindow::Rolling { length_ms }),
@@ -260,15 +260,15 @@ fn window(written: &WrittenCap, about: &str, look_up: &mut LookUp<'_>) -> Option
     }
 }
 
-pub fn suppress(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Suppress> {
+pub fn suppress(source: &Source, look_up: &mut LookUp<'_>) -> Vec<SuppressionRule> {
     source.suppress.iter().filter_map(|written| suppression(written, look_up)).collect()
 }
 
-fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Suppress> {
+fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<SuppressionRule> {
     let about = "suppression";
-    let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.word(), kind));
+    let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.as_str(), kind));
     let on = look_up.word(&written.on, about, &responses);
-    let scope = look_up.word(&written.scope, about, &SuppressScope::WORDS);
+    let scope = look_up.word(&written.scope, about, &SuppressScope::NAMES);
     let count = written.count.clone().unwrap_or(Located { value: 1, at: written.on.at });
     if !(1..=1000).contains(&count.value) {
         let fix = format!("give a number from 1 to {RESPONSES_MAX}");
@@ -296,15 +296,15 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
     let channels: Vec<Name> =
         written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
     let count = u32::try_from(count.value).ok();
-    let by = optional(&written.by, |text| look_up.word(text, about, &ResponseBy::WORDS));
-    Some(Suppress {
+    let by = optional(&written.by, |text| look_up.word(text, about, &ResponseBy::NAMES));
+    Some(SuppressionRule {
         on: on?,
         by: by?,
         count: count?,
         within_ms: within_ms?,
         scope: scope?,
         channels,
-        for_ms: for_ms?,
+        duration_ms: for_ms?,
     })
 }
 
@@ -390,13 +390,13 @@ pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
     let mut use_cases = Vec::with_capacity(source.use_cases.len());
     for written in &source.use_cases {
         let about = format!("use case {}", written.id.value);
-        let Some(wave) = look_up.word(&written.stage, &about, &RolloutStage::WORDS) else { continue };
+        let Some(wave) = look_up.word(&written.stage, &about, &RolloutStage::NAMES) else { continue };
         let (usual, most) = match wave {
             RolloutStage::Draft => (0.0, 0.0),
             RolloutStage::Pilot => (PILOT_SHARE, PILOT_SHARE_MAX),
             RolloutStage::Scale => (1.0, 1.0),
         };
-        let about = format!("{about}: share at stage {}", wave.word());
+        let about = format!("{about}: share at stage {}", wave.as_str());
         let share = written.share.as_ref().map_or(Some(usual), |it| look_up.within(it, 0.0, most, &about));
         let Some(share) = share else { continue };
         let upto_bucket = (share * BUCKETS as f64).round() as u64;
@@ -443,7 +443,7 @@ pub fn learning(source: &Source, look_up: &mut LookUp<'_>) -> Learning {
         .learning_model
         .as_ref()
         .filter(|text| !(text.value == "test_release" && ClusterVersion::TEST.is_supported()))
-        .and_then(|text| look_up.word(text, "model of learning", &ModelChoice::WORDS));
+        .and_then(|text| look_up.word(text, "model of learning", &ModelChoice::NAMES));
     Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
 }
 

@@ -191,7 +191,7 @@ pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, look_up: &mut 
             look_up.error(written.kind.at, what, "send the order to a channel of another kind");
         }
         let Some(adapter) = &channel.adapter else { continue };
-        let Some(Destination::Smpp(smpp)) = &adapter.reach else { continue };
+        let Some(Destination::Smpp(smpp)) = &adapter.destination else { continue };
         let shared = (&smpp.account, adapter.in_flight_max, adapter.rate, adapter.timeout_ms);
         let (first, of_first) = *accounts.entry(smpp.account.id()).or_insert((name, shared));
         if of_first != shared {

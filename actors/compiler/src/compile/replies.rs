@@ -21,7 +21,7 @@ pub fn replies(source: &Source, look_up: &mut LookUp<'_>) -> Replies {
         ];
         for (words, meaning) in lists {
             for word in words.iter().skip(WORDS_MAX).take(1) {
-                let what = format!("replies, {language}: {} has {} words", meaning.word(), words.len());
+                let what = format!("replies, {language}: {} has {} words", meaning.as_str(), words.len());
                 look_up.error(word.at, what, format!("keep {WORDS_MAX}"));
             }
             for word in words.iter().take(WORDS_MAX) {
@@ -29,7 +29,7 @@ pub fn replies(source: &Source, look_up: &mut LookUp<'_>) -> Replies {
                 if folded(&word.value).is_empty() {
                     look_up.error(word.at, format!("{about} contains no letter or digit"), "write a word");
                 } else if let Some(other) = replies.add(&name, &word.value, meaning) {
-                    let what = format!("{about} already means {}", other.word());
+                    let what = format!("{about} already means {}", other.as_str());
                     look_up.error(
                         word.at,
                         what,

@@ -5,7 +5,7 @@
 
 use crate::source::{Source, Text};
 use crate::text::typo_of;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
 use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
 use playbook::offer::OfferKind;
@@ -41,11 +41,11 @@ impl<'a> RuleWords<'a> {
         let channels = source.channels.iter();
         let carriers =
             channels.map(|(name, channel)| channel.provider.as_ref().map_or(name.as_str(), |it| &it.value));
-        let kinds = OfferKind::ALL.map(OfferKind::word).into_iter().chain([MESSAGE, EXTERNAL]);
+        let kinds = OfferKind::ALL.map(OfferKind::as_str).into_iter().chain([MESSAGE, EXTERNAL]);
         RuleWords {
             source,
             vocabulary,
-            directions: WordList::of([Direction::Inbound.word(), Direction::Outbound.word()]),
+            directions: WordList::of([Direction::Inbound.as_str(), Direction::Outbound.as_str()]),
             kinds: WordList::of(kinds),
             providers: WordList::of(carriers),
             offers: OnceCell::new(),
@@ -149,7 +149,7 @@ fn text_of(literal: &Literal) -> Option<&str> {
 fn speaks_of_other_tools(expr: &Expr) -> bool {
     let mut speaks = false;
     expr.visit(&mut |part| {
-        speaks |= compared(part).iter().any(|(field, text)| *field == "kind" && is_same_word(text, EXTERNAL));
+        speaks |= compared(part).iter().any(|(field, text)| *field == "kind" && is_same_name(text, EXTERNAL));
     });
     speaks
 }
@@ -189,7 +189,7 @@ mod tests {
             let diagnostics = compiled(rule).expect_err(rule);
             let found: Vec<String> = diagnostics
                 .iter()
-                .filter(|one| one.what.starts_with("cap month4: "))
+                .filter(|one| one.message.starts_with("cap month4: "))
                 .map(ToString::to_string)
                 .collect();
             assert!(
@@ -254,7 +254,7 @@ mod tests {
         assert_eq!(opened.id, stored.playbook.id);
         for playbook in [&stored.playbook, &opened] {
             let [found] = &playbook.misspelt[..] else { panic!("{:?}", playbook.misspelt) };
-            assert_eq!(found.what, "cap month4: there is no c.purpos");
+            assert_eq!(found.message, "cap month4: there is no c.purpos");
         }
         assert!(compiled("c.purpose == 'marketing'").expect("sound").playbook.misspelt.is_empty());
     }

@@ -7,7 +7,7 @@ use super::look_up::LookUp;
 use super::texts::content_key;
 use crate::source::{Located, Offer, SharedText, Source};
 use crate::text::nearest;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::value::Value;
 use playbook::contents::ANY_CHANNEL;
 use std::borrow::Cow;
@@ -69,7 +69,7 @@ impl<'a> SharedTexts<'a> {
             match self.named_by(content, &about, look_up) {
                 Some(text) if key == ANY_CHANNEL => {
                     let own = |key: &&String| {
-                        written.keys().any(|own| own != ANY_CHANNEL && is_same_word(own, key))
+                        written.keys().any(|own| own != ANY_CHANNEL && is_same_name(own, key))
                     };
                     let others = text.content.keys().filter(|key| !own(key));
                     contents.extend(others.filter_map(|key| Some((key.clone(), words(text, key, content)?))));
@@ -143,7 +143,7 @@ fn words_or_finding(
 /// What a text says in a channel, or at a placement, with the fields that stand beside its name.
 fn words(text: &SharedText, key: &str, named: &Located<Value>) -> Option<Located<Value>> {
     let under =
-        |key: &str| text.content.iter().find(|(own, _)| is_same_word(own, key)).map(|(_, words)| words);
+        |key: &str| text.content.iter().find(|(own, _)| is_same_name(own, key)).map(|(_, words)| words);
     let channel = key.split_once(':').map_or(key, |(channel, _)| channel);
     let words = under(key).or_else(|| under(channel)).or_else(|| under(ANY_CHANNEL))?;
     let mut fields = match &words.value {

@@ -104,7 +104,7 @@ pub fn user(
     look_up: &mut LookUp<'_>,
 ) -> Option<BrokerUser> {
     let mechanism = match written_mechanism {
-        Some(text) => look_up.word(text, about, &Mechanism::WORDS),
+        Some(text) => look_up.word(text, about, &Mechanism::NAMES),
         None => Some(Mechanism::Plain),
     };
     match (name, written_mechanism) {
@@ -201,7 +201,7 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
     fn read(sources: &str) -> Result<(Playbook, Vec<String>), Vec<String>> {
         let files = [("all.yaml".to_owned(), format!("{REST}sources:\n{sources}"))];
         let told = |found: Vec<playbook::Diagnostic>| {
-            found.into_iter().map(|one| format!("{}: {}; {}", one.line, one.what, one.fix)).collect()
+            found.into_iter().map(|one| format!("{}: {}; {}", one.line, one.message, one.fix)).collect()
         };
         let compiled = compile(&files, &Dictionary::default()).map_err(told)?;
         let again = from_canonical(&compiled.canonical, &Dictionary::default()).expect("its own form");

@@ -3,7 +3,7 @@
 use super::accepted_by::event_type;
 use super::look_up::{LookUp, optional};
 use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
-use playbook::base::case_folding::word_key;
+use playbook::base::case_folding::fold_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
@@ -54,7 +54,7 @@ pub fn life_cycle(
 
 fn stages(written: &WrittenLifeCycle, tag: &Tag, look_up: &mut LookUp<'_>) -> Option<Vec<LifeStage>> {
     if tag.kind != TagKind::Enum {
-        let what = format!("{ABOUT}: tag {} is {}", tag.id, tag.kind.word());
+        let what = format!("{ABOUT}: tag {} is {}", tag.id, tag.kind.as_str());
         return look_up.fail(written.tag.at, what, "declare it as an enum whose values are the stages");
     }
     let mut stages: Vec<LifeStage> = Vec::new();
@@ -119,7 +119,7 @@ pub fn pauses(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Pause> {
     let mut pauses = Vec::new();
     for written in &source.pauses {
         let when = look_up.rule(&written.when, format_args!("pause {}", written.id.value));
-        if let Some(service) = written.purposes.iter().find(|one| !needs_consent(&word_key(&one.value))) {
+        if let Some(service) = written.purposes.iter().find(|one| !needs_consent(&fold_name(&one.value))) {
             let what = format!("pause {} holds back {}", written.id.value, service.value);
             look_up.warning(service.at, what, "customers usually need these most while something is wrong");
         }

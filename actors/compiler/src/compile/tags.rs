@@ -4,7 +4,7 @@ use super::times::duration;
 use crate::source::{Source, Tag as WrittenTag, Text};
 use crate::text::{FilePosition, Findings};
 use playbook::audiences::TAG_PREFIX;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
@@ -61,7 +61,7 @@ pub fn declared(
 ) -> HashMap<TagNumber, Tag> {
     let mut tags = HashMap::with_capacity(source.tags.len());
     for written in &source.tags {
-        let Some(kind) = TagKind::from_word(&written.kind.value) else { continue };
+        let Some(kind) = TagKind::from_name(&written.kind.value) else { continue };
         let Some(number) = dictionary.number(&written.id.value, kind) else { continue };
         let about = format!("tag {}", written.id.value);
         let age_max_ms = written.max_age.as_ref().and_then(|text| duration(text, &about, findings));
@@ -73,7 +73,7 @@ pub fn declared(
         let private = written.private;
         let money = written.money.as_ref().filter(|money| money.value);
         if let Some(money) = money.filter(|_| !matches!(kind, TagKind::Int | TagKind::Number)) {
-            let what = format!("{about} is money, and of type {}", kind.word());
+            let what = format!("{about} is money, and of type {}", kind.as_str());
             findings.error(money.at, what, "write type: number, or leave money out");
         }
         let basis = lawful_basis(written, findings).map(Box::new);
@@ -112,7 +112,7 @@ fn governance(written: &WrittenTag, kind: TagKind, findings: &mut Findings) -> O
     if let Some(range) = &written.range
         && !matches!(kind, TagKind::Int | TagKind::Number)
     {
-        let what = format!("tag {} has a range, and is of type {}", written.id.value, kind.word());
+        let what = format!("tag {} has a range, and is of type {}", written.id.value, kind.as_str());
         findings.error(range.at, what, "write type: int or number, or leave the range out");
     }
     let name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
@@ -134,8 +134,8 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
         }
         return None;
     };
-    let words = Ground::WORDS.map(|(word, _)| word);
-    let Some(ground) = Ground::from_word(&word.value) else {
+    let words = Ground::NAMES.map(|(word, _)| word);
+    let Some(ground) = Ground::from_name(&word.value) else {
         let fix = suggest(&word.value, words, &format!("use {}", words.join(", ")));
         findings.error(word.at, format!("{about}: {} is not a lawful basis", word.value), fix);
         return None;
@@ -158,7 +158,7 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
             "leave the consent out, or write basis: consent",
         ),
     }
-    let known = |text: &Text| PURPOSES.into_iter().find(|known| is_same_word(known, &text.value));
+    let known = |text: &Text| PURPOSES.into_iter().find(|known| is_same_name(known, &text.value));
     for purpose in &written.purposes {
         if known(purpose).is_none() {
             let fix = suggest(&purpose.value, PURPOSES, &format!("use {}", PURPOSES.join(", ")));
@@ -185,12 +185,12 @@ fn reason_template(text: Option<&Text>, id: &str, findings: &mut Findings) -> Op
 
 /// The type named by a word, or a finding.
 pub fn kind(word: &Text, about: &str, findings: &mut Findings) -> Option<TagKind> {
-    let kind = TagKind::from_word(&word.value);
+    let kind = TagKind::from_name(&word.value);
     if kind.is_none() {
         let fix = suggest(
             &word.value,
-            TagKind::ALL.map(TagKind::word),
-            &format!("use {}", TagKind::ALL.map(TagKind::word).join(", ")),
+            TagKind::ALL.map(TagKind::as_str),
+            &format!("use {}", TagKind::ALL.map(TagKind::as_str).join(", ")),
         );
         findings.error(word.at, format!("{about}: unknown type {}", word.value), fix);
     }

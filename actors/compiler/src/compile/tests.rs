@@ -114,8 +114,8 @@ fn a_sound_playbook_is_compiled_as_written() {
     );
     assert_eq!((playbook.caps[0].limit, playbook.caps[0].counts), (4, CountedContacts::Reserved));
     assert!(matches!(playbook.caps[0].window, CapWindow::Calendar(_)));
-    assert_eq!((playbook.suppress[0].scope, playbook.suppress[0].for_ms), (SuppressScope::Family, None));
-    assert_eq!((playbook.suppress[1].count, playbook.suppress[1].for_ms), (1, Some(30 * DAY_MS)));
+    assert_eq!((playbook.suppress[0].scope, playbook.suppress[0].duration_ms), (SuppressScope::Family, None));
+    assert_eq!((playbook.suppress[1].count, playbook.suppress[1].duration_ms), (1, Some(30 * DAY_MS)));
     assert_eq!(
         (&playbook.quiet_hours[0].local[..], &playbook.quiet_hours[0].days[..]),
         (&[(1260, 480)][..], &[5, 6][..])
@@ -469,7 +469,7 @@ fn a_thousand_warnings_hide_no_error_and_no_rule() {
     };
     assert_eq!(playbook("t.age > 18").expect("sound").playbook.caps.len(), 1);
     let found = playbook("t.agee > 18").expect_err("an unknown tag");
-    assert!(found.iter().any(|mistake| mistake.what.contains("agee")));
+    assert!(found.iter().any(|mistake| mistake.message.contains("agee")));
 }
 
 #[test]

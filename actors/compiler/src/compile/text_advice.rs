@@ -261,7 +261,7 @@ mod tests {
         let compiled = compile(&[("p.yaml".into(), text)], &Dictionary::default());
         let found = compiled.unwrap_or_else(|mistakes| panic!("{offer}: {mistakes:#?}")).warnings;
         assert!(found.iter().all(|one| one.line == 4), "{found:?}");
-        found.into_iter().map(|one| one.what).collect()
+        found.into_iter().map(|one| one.message).collect()
     }
 
     #[test]

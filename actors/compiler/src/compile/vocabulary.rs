@@ -1,7 +1,7 @@
 //! Collects the channels, purposes and owners that a playbook names.
 
 use crate::source::{Source, Text};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::{OWN, PURPOSES, Vocabulary, WordList};
@@ -34,7 +34,7 @@ pub(super) fn vocabulary<'a>(source: &'a Source) -> Vocabulary {
     let owners: BTreeSet<&str> = offers.iter().filter_map(|offer| offer.owner.as_ref()).map(value).collect();
     // `Partner: cafe` is `partner:cafe`.
     let of_offers = owners.into_iter().map(|owner| match owner.split_once(':') {
-        Some((kind, name)) if is_same_word(kind, PARTNER) => format!("{PARTNER}:{}", name.trim()),
+        Some((kind, name)) if is_same_name(kind, PARTNER) => format!("{PARTNER}:{}", name.trim()),
         _ => owner.to_owned(),
     });
     let partners = source.partners.iter().map(|partner| format!("{PARTNER}:{}", partner.id.value));

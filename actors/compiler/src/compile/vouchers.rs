@@ -15,16 +15,16 @@ const POOLS_MAX: usize = 1_000;
 const WARN_BELOW: i64 = 100;
 /// Codes are requested one at a time, in order.
 const POOL_ADAPTER: Adapter = Adapter {
-    reach: None,
+    destination: None,
     timeout_ms: 5_000,
     in_flight_max: 1,
     connections_max: None,
     bounces_per_mille_max: 1_000,
     rate: None,
     retry_first_ms: 10_000,
-    retry_most_ms: 5 * MINUTE_MS,
+    retry_max_ms: 5 * MINUTE_MS,
     give_up_after_ms: CONTACT_TTL_MS,
-    delivery: playbook::channels::Guarantee::AtLeastOnce,
+    delivery: playbook::channels::DeliveryGuarantee::AtLeastOnce,
 };
 
 /// Pools by id.

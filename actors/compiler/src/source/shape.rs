@@ -6,7 +6,7 @@
 )]
 
 use crate::text::{Findings, Node, NodeKind};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::version::{ClusterVersion, VersionedNames};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -196,7 +196,7 @@ impl Key {
 
 fn contains_value(node: &Node, value: &str) -> bool {
     match &node.kind {
-        NodeKind::Text(text) => is_same_word(text, value),
+        NodeKind::Text(text) => is_same_name(text, value),
         NodeKind::List(items) => items.iter().any(|item| contains_value(item, value)),
         NodeKind::Map(entries) => entries.iter().any(|(_, item)| contains_value(item, value)),
         _ => false,

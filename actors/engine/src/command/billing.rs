@@ -60,7 +60,7 @@ impl Customer {
             self.send_due_billing(turn, &mut outcome);
         } else if self.billing.waiting[ix].attempts == report.attempt {
             let retry_max_ms =
-                turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_most_ms);
+                turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_max_ms);
             self.billing.waiting[ix].record_failure(&report.result, turn.now.plus_ms(retry_max_ms));
         } else {
             return Some(outcome);

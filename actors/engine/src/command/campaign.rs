@@ -19,15 +19,15 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::contact_rules::OnQuiet;
 
 /// The run's budget can't pay for the message.
-pub const OVER_BUDGET: Word = "budget";
+pub const OVER_BUDGET: InternedStr = "budget";
 /// The channel's queue is full, so the turn was discarded. The run retries it.
-pub const CHANNEL_BUSY: Word = "channel_busy";
+pub const CHANNEL_BUSY: InternedStr = "channel_busy";
 /// A message was cancelled because its run has ended.
-pub const RUN_ENDED: Word = "run_ended";
+pub const RUN_ENDED: InternedStr = "run_ended";
 /// The human-readable detail for [`RUN_ENDED`].
 pub(super) const RUN_ENDED_DETAIL: &str = "cancelled: its campaign run ends before it can be sent";
 

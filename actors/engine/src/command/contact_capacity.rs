@@ -56,7 +56,7 @@ impl ContactRetention<'_> {
         age_ms <= contact.subject.response_window_ms.unwrap_or(0).max(CONTACT_RESPONSE_PERIOD_MS)
             || contact.progress.is_accepted()
             || off_limits
-                .is_some_and(|rule| age_ms <= window_retention_ms(rule.for_ms.max(rule.engaged_for_ms)))
+                .is_some_and(|rule| age_ms <= window_retention_ms(rule.duration_ms.max(rule.engaged_for_ms)))
             || self.recommendations.iter().any(|recommendation| recommendation.offer == *offer)
             || self.journeys.offers(offer)
             || self.playbook.caps.iter().any(|cap| {
@@ -76,7 +76,7 @@ fn max_window_ms(window: CapWindow) -> i64 {
         CapWindow::Calendar(CalendarUnit::Month) => 31,
         CapWindow::Calendar(CalendarUnit::Quarter) => 92,
         // Totals are not counted here.
-        CapWindow::Life => 0,
+        CapWindow::Lifetime => 0,
     };
     days * DAY_MS
 }

@@ -19,7 +19,7 @@ use crate::decision::{
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
-use playbook::base::zones::zones_in_use;
+use playbook::base::zones::active_tzdb_version;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
 use std::sync::Arc;
@@ -195,7 +195,7 @@ impl Customer {
             learning_since: turn.active.learning_since,
             evidence: env.priors.evidence().cloned(),
             units_left: env.units_left,
-            time_zones: Some(zones_in_use().into()),
+            time_zones: Some(active_tzdb_version().into()),
             interactions: env.priors.learned_name().cloned(),
             fallback: env.priors.fallback_text(),
             address: env.address,

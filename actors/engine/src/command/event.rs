@@ -15,7 +15,7 @@ use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::base::value_map::ShortText;
-use playbook::dictionary::{tag_value, whole};
+use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
     Derived, EventChange, EventType, Facts, Folding, Formula, Playbook, Scalar, Tag, TagKind, TagNumber,
@@ -329,7 +329,7 @@ fn checked_type<'a>(
             let found = event.data.at(field).map_or("nothing", Value::kind);
             return Err(CommandError::new(
                 "bad_event_data",
-                format!("data.{field} of {} must be {}, found {found}", event.kind, declared.kind.word()),
+                format!("data.{field} of {} must be {}, found {found}", event.kind, declared.kind.as_str()),
             ));
         }
     }
@@ -340,7 +340,7 @@ fn matches_type(kind: TagKind, value: &Value) -> bool {
     match (kind, value) {
         (TagKind::Int | TagKind::Number, Value::Int(_)) | (TagKind::Bool, Value::Bool(_)) => true,
         (TagKind::Number, Value::Number(number)) => number.is_finite(),
-        (TagKind::Int, Value::Number(number)) => whole(*number).is_some(),
+        (TagKind::Int, Value::Number(number)) => to_exact_int(*number).is_some(),
         (TagKind::Text | TagKind::Enum, Value::Text(_)) => true,
         (TagKind::Time, Value::Text(text)) => Timestamp::parse(text).is_some(),
         _ => false,

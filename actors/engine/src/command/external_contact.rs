@@ -9,7 +9,7 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::{Customer, contact_retention_ms};
 use crate::decision::clearance::caps_matched;
 use playbook::Playbook;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
 use playbook::base::origin::Origin;
@@ -95,8 +95,8 @@ fn engages(playbook: &Playbook, offer: &str) -> bool {
 /// Whether the report repeats this contact, ignoring its time.
 fn is_same_contact(existing: &Contact, report: &ExternalContact) -> bool {
     existing.offer == report.campaign
-        && is_same_word(&existing.channel, &report.channel)
-        && is_same_word(&existing.purpose, &report.purpose)
+        && is_same_name(&existing.channel, &report.channel)
+        && is_same_name(&existing.purpose, &report.purpose)
         && existing.line == report.line
 }
 

@@ -18,7 +18,7 @@ use playbook::base::origin::Origin;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::outcomes::CountedEvent;
 
 impl Outcome {
@@ -51,12 +51,12 @@ pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> F
     let experiment = decision.experiment.as_ref();
     let body = FactFields::new()
         .with("channel", &decision.channel)
-        .with("direction", decision.direction.word())
+        .with("direction", decision.direction.as_str())
         .with_some("placement", request.placement.as_ref())
         .with_some("purpose", request.purpose.as_ref())
         .with("playbook", &decision.playbook)
-        .with("arm", decision.arm.word())
-        .with("basis", decision.basis.word())
+        .with("arm", decision.arm.as_str())
+        .with("basis", decision.basis.as_str())
         .with_some("experiment", experiment.map(|treatment| &treatment.experiment))
         .with_some("experiment_arm", experiment.map(|treatment| &treatment.arm))
         .with_some("withheld_offer", decision.counterfactual.as_ref())
@@ -75,14 +75,14 @@ pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> F
 }
 
 /// A contact's state change: `reserved`, or the status of a receipt.
-pub(crate) fn from_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact {
+pub(crate) fn from_contact(contact: &Contact, state: InternedStr, at: Timestamp) -> Fact {
     let body = FactFields::new()
         .with("state", state)
         .with("offer", &contact.offer)
         .with("kind", &contact.kind)
         .with("channel", &contact.channel)
         .with("purpose", &contact.purpose)
-        .with("direction", contact.direction.word());
+        .with("direction", contact.direction.as_str());
     let body = with_origin(body, contact.origin.as_ref());
     let personal = FactFields::new()
         .with("contact_id", &contact.id)
@@ -97,18 +97,18 @@ pub(crate) fn from_response(
     offer: &Name,
     contact: Option<&Contact>,
     at: Timestamp,
-    code: Option<Word>,
+    code: Option<InternedStr>,
 ) -> Fact {
     let is_offer_response =
         matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
     if let Some(contact) = contact.filter(|_| !is_offer_response) {
-        return from_contact(contact, response.kind.word(), at);
+        return from_contact(contact, response.kind.as_str(), at);
     }
     let body = FactFields::new()
-        .with("response", response.kind.word())
+        .with("response", response.kind.as_str())
         .with("offer", offer)
         .with_some("channel", contact.map(|contact| &contact.channel))
-        .with("by", response.by.word())
+        .with("by", response.by.as_str())
         .with("applied", code.is_none())
         .with_some("code", code)
         .with_some(
@@ -136,7 +136,7 @@ pub(crate) fn from_consent(record: &ConsentRecord) -> Fact {
     let body = FactFields::new()
         .with("purpose", &record.purpose)
         .with("channel", &record.channel)
-        .with("state", record.state.word())
+        .with("state", record.state.as_str())
         .with_some("expires_at", record.expires_at)
         .with_some("zone_shift_ms", (record.zone_shift_ms != 0).then(|| f64::from(record.zone_shift_ms)));
     let personal = FactFields::new()
@@ -178,7 +178,7 @@ pub(crate) fn from_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, 
 pub(crate) fn from_override(offer_override: &Override) -> Fact {
     let body = FactFields::new()
         .with("offer", &offer_override.offer)
-        .with("action", offer_override.action.word())
+        .with("action", offer_override.action.as_str())
         .with("expires_at", offer_override.expires_at);
     let personal = FactFields::new().with("reason", &offer_override.reason).with("by", &offer_override.by);
     Fact { kind: FactKind::Override, at: offer_override.at, body, personal }
@@ -236,7 +236,7 @@ pub(crate) fn from_outcome(
 /// An order's state after a change.
 pub(crate) fn from_order(order: &Order) -> Fact {
     let body = FactFields::new()
-        .with("state", order.state.word())
+        .with("state", order.state.as_str())
         .with("order", &order.order)
         .with("channel", &order.channel)
         .with_some("offer", order.offer.as_ref())

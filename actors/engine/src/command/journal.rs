@@ -151,12 +151,12 @@ impl Customer {
         for consent in outcome.facts.iter_mut().filter(|fact| fact.kind == FactKind::Consent) {
             let merged = self.identity.links(&self.id).filter(|link| link.merged);
             let ids: Vec<Name> = merged.map(|link| link.alias.as_str().into()).collect();
-            if !ids.is_empty() && is_listed(feeds, FactKind::Erasure.word()) {
+            if !ids.is_empty() && is_listed(feeds, FactKind::Erasure.as_str()) {
                 consent.personal = std::mem::take(&mut consent.personal).with("merged", ids);
             }
         }
         // A separate fact, because the order's fact loses its code when the customer is erased.
-        for order in outcome.orders.iter().filter(|_| is_listed(feeds, FactKind::Voucher.word())) {
+        for order in outcome.orders.iter().filter(|_| is_listed(feeds, FactKind::Voucher.as_str())) {
             if let (Some(pool), Some(code)) = (pool_of(&order.channel), &order.code) {
                 let body = FactFields::new().with("pool", pool).with("code", code);
                 outcome.facts.push(fact(FactKind::Voucher, turn.now, body));

@@ -378,7 +378,7 @@ impl Facts for OrderInputs<'_> {
                     "group" => Some(Scalar::Word(&offer.group)),
                     "owner" => Some(Scalar::Word(&offer.owner)),
                     "purpose" => Some(Scalar::Word(&offer.purpose)),
-                    "kind" => Some(Scalar::Word(offer.kind.word())),
+                    "kind" => Some(Scalar::Word(offer.kind.as_str())),
                     _ => None,
                 }
             }

@@ -7,7 +7,7 @@ use crate::command::outcome::Outcome;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::command::text_reply::TextReply;
 use crate::customer::dedupe::CallFingerprint;
-use playbook::base::case_folding::word_key;
+use playbook::base::case_folding::fold_name;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
 use playbook::base::response::ResponseBy;
 use playbook::base::timestamp::Timestamp;
@@ -28,12 +28,12 @@ pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallFingerprint 
     let mut context = String::new();
     write_value(&request.context, &mut context);
     let (channel, purpose) =
-        (word_key(&request.channel), word_key(request.purpose.as_deref().unwrap_or_default()));
+        (fold_name(&request.channel), fold_name(request.purpose.as_deref().unwrap_or_default()));
     let limit = request.limit.to_string();
     let mut parts = vec![
         &*channel,
         request.placement.as_deref().unwrap_or_default(),
-        request.direction.word(),
+        request.direction.as_str(),
         &*purpose,
         &*context,
         &*limit,
@@ -54,7 +54,7 @@ pub(super) fn response_fingerprint(response: &Response, target: &ResponseTarget)
     CallFingerprint::from_parts(&[
         target.contact.as_deref().unwrap_or(decision),
         &target.subject.offer,
-        response.kind.word(),
+        response.kind.as_str(),
         if response.by == ResponseBy::Agent { "agent" } else { "customer" },
         response.reason.as_deref().unwrap_or_default(),
     ])
@@ -62,7 +62,7 @@ pub(super) fn response_fingerprint(response: &Response, target: &ResponseTarget)
 
 pub(super) fn text_fingerprint(reply: &TextReply) -> CallFingerprint {
     CallFingerprint::from_parts(&[
-        &word_key(&reply.channel),
+        &fold_name(&reply.channel),
         reply.text.trim(),
         reply.contact_id.as_deref().unwrap_or_default(),
         reply.language.as_deref().unwrap_or_default(),

@@ -29,7 +29,7 @@ use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 
 impl Customer {
     pub(super) fn on_response(&mut self, response: &Response, turn: Turn<'_>) -> Outcome {
@@ -210,7 +210,7 @@ impl Customer {
         response: &Response,
         target: &ResponseTarget,
         at: Timestamp,
-        void_reason: Word,
+        void_reason: InternedStr,
         turn: Turn<'_>,
     ) -> Outcome {
         let contact = target.contact.as_ref();
@@ -457,8 +457,8 @@ fn dedupe_keys(response: &Response, target: &ResponseTarget) -> (Option<IdHash>,
     let decision = response.decision_id.as_deref().filter(|_| target.contact.is_none());
     let by_content = decision.filter(|_| by_id.is_none() || is_verdict(response.kind)).map(|decision| {
         let kind_label = match response.by {
-            ResponseBy::Customer => response.kind.word().to_owned(),
-            ResponseBy::Agent => format!("{} by agent", response.kind.word()),
+            ResponseBy::Customer => response.kind.as_str().to_owned(),
+            ResponseBy::Agent => format!("{} by agent", response.kind.as_str()),
         };
         IdHash::response_without_id(decision, &target.subject.offer, &kind_label)
     });
@@ -466,7 +466,7 @@ fn dedupe_keys(response: &Response, target: &ResponseTarget) -> (Option<IdHash>,
 }
 
 /// A human-readable explanation of why a response was not applied.
-fn not_applied_detail(code: Word) -> String {
+fn not_applied_detail(code: InternedStr) -> String {
     let detail = match code {
         EXPIRED => "the response window had closed",
         OUT_OF_STOCK => "the offer is out of stock, or a shared cap on its acceptances is used up",
@@ -528,15 +528,15 @@ pub struct ResponseOutcome {
     /// False for a duplicate or late response.
     pub applied: bool,
     /// The contact's state afterwards.
-    #[serde(deserialize_with = "playbook::base::word::known_if_any")]
-    pub contact_state: Option<Word>,
+    #[serde(deserialize_with = "playbook::base::word::deserialize_interned_option")]
+    pub contact_state: Option<InternedStr>,
     /// New suppressions, as `scope:id`.
     pub suppressed: Vec<String>,
     /// For an acceptance: the result for the plan presented with the offer.
     pub plan: Option<Acceptance>,
     /// Why it was not applied: `expired`, `repeated`, `out_of_stock` or `needs_event`.
-    #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
-    pub code: Option<Word>,
+    #[serde(default, deserialize_with = "playbook::base::word::deserialize_interned_option")]
+    pub code: Option<InternedStr>,
     /// A human-readable form of `code`.
     pub detail: Option<String>,
     /// For an acceptance: the order that it placed.

@@ -11,12 +11,12 @@ use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 
 /// The response arrived after its window closed.
-pub const EXPIRED: Word = "expired";
+pub const EXPIRED: InternedStr = "expired";
 /// The response is a duplicate.
-pub const REPEATED: Word = "repeated";
+pub const REPEATED: InternedStr = "repeated";
 
 impl Customer {
     /// The reason why a response does not count. `None` if it counts or is a delivery receipt.
@@ -26,7 +26,7 @@ impl Customer {
         target: &ResponseTarget,
         at: Timestamp,
         playbook: &Playbook,
-    ) -> Option<Word> {
+    ) -> Option<InternedStr> {
         if !matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected) {
             return None;
         }

@@ -23,7 +23,7 @@ use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::experiments::step_key;
 use playbook::offer::Offer;
 use playbook::phases::parse_report_id;
@@ -57,7 +57,7 @@ impl Customer {
         response: &Response,
         (id, impression_channel): (&Name, &Name),
         contact: Option<&Contact>,
-        code: Option<Word>,
+        code: Option<InternedStr>,
         turn: Turn<'_>,
     ) -> Fact {
         let (playbook, at) = (&*turn.active.playbook, response.at.unwrap_or(turn.now));
@@ -104,7 +104,7 @@ impl Customer {
                 .then(|| acceptance_cost(costed_offer(), contact))
                 .flatten();
             let worth = cost.map_or(0.0, |cost| -cost);
-            let metric = response.kind.word().into();
+            let metric = response.kind.as_str().into();
             counts.extend(self.credit_response(
                 context,
                 ReportOutcome { worth, ..ReportOutcome::new(&metric) },

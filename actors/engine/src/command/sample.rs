@@ -13,7 +13,7 @@ use crate::decision::reason::NO_TEXT;
 use crate::decision::{Basis, DecisionEnv, ListedOffer, decide, script};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::{Name, Value};
 
 /// A rendered message, regardless of whether the customer may receive it.
@@ -58,7 +58,7 @@ impl Customer {
         subject: &Name,
         request: &DecisionRequest,
         turn: Turn<'_>,
-    ) -> Option<(Word, String)> {
+    ) -> Option<(InternedStr, String)> {
         let playbook = &*turn.active.playbook;
         if playbook.offer(subject).is_none() {
             return self.step_withholding_reason(subject, request, turn);
@@ -85,7 +85,7 @@ impl Customer {
     }
 }
 
-pub(super) fn no_profiling() -> (Word, String) {
+pub(super) fn no_profiling() -> (InternedStr, String) {
     (
         PROFILING,
         "it needs the customer's attributes, which may not be used without consent to profiling".into(),

@@ -500,7 +500,7 @@ impl Customer {
         let hold_attributes = contact_hold_attributes(&contact, self, playbook);
         let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };
         // An SMSC keeps a text until the phone is switched on, which may be at night.
-        let is_store_and_forward = matches!(adapter.reach, Some(Destination::Smpp(_)));
+        let is_store_and_forward = matches!(adapter.destination, Some(Destination::Smpp(_)));
         let expires_at = if is_store_and_forward {
             arrival_deadline(&contact, self, playbook, turn.now)
         } else {

@@ -13,13 +13,13 @@ use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::rules::PastResponse;
 use playbook::{Facts, Scalar, TagNumber, TagValue};
 
 /// The acceptance arrived after the stock was exhausted.
-pub const OUT_OF_STOCK: Word = "out_of_stock";
+pub const OUT_OF_STOCK: InternedStr = "out_of_stock";
 
 impl Customer {
     /// The units that a response takes: none, unless it is the first acceptance of its offer.

@@ -17,11 +17,11 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::offer::Offer;
 
 /// A response tried to accept an offer that can only be accepted through events.
-pub const NEEDS_EVENT: Word = "needs_event";
+pub const NEEDS_EVENT: InternedStr = "needs_event";
 /// Longer string fields of an event are not stored for the order.
 const TEXT_BYTES_MAX: usize = 256;
 

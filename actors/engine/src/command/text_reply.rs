@@ -13,13 +13,13 @@ use crate::command::{Reply, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::dedupe::{FingerprintMatch, IdHash};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::replies::Meaning;
 use playbook::{Playbook, TagValue};
 
@@ -185,7 +185,7 @@ impl Customer {
             self.presented_at(contact).filter(|presented_at| presented_at.since_ms(at) <= FUTURE_MAX_MS);
         let is_fresh = presented_at
             .is_some_and(|presented_at| needs_offer || at.since_ms(presented_at) <= STOP_LOOKBACK_MS);
-        is_same_word(&contact.channel, &text.channel)
+        is_same_name(&contact.channel, &text.channel)
             && contact.direction == Direction::Outbound
             && contact.holds_slot()
             && same_line
@@ -243,12 +243,16 @@ impl Customer {
         }
         let to_value = |text: &str| Value::Text(text.to_owned());
         let offer = contact.map_or("", |contact| &contact.offer);
-        let fields =
-            [("channel", &*text.channel), ("text", &text.text), ("means", meaning.word()), ("offer", offer)];
+        let fields = [
+            ("channel", &*text.channel),
+            ("text", &text.text),
+            ("means", meaning.as_str()),
+            ("offer", offer),
+        ];
         // A STOP that reuses an id must not be dropped as a duplicate.
         let is_used = self.recent.contains_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
         let id =
-            if is_used { format!("{} {}", text.reply_id, meaning.word()) } else { text.reply_id.clone() };
+            if is_used { format!("{} {}", text.reply_id, meaning.as_str()) } else { text.reply_id.clone() };
         let event = Event {
             id: id.into(),
             source: EVENT_SOURCE.into(),
@@ -310,8 +314,8 @@ pub struct TextOutcome {
     #[serde(rename = "kept")]
     pub is_event_applied: bool,
     /// Why nothing was applied: `repeated`, `expired` or `no_offer`.
-    #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
-    pub code: Option<Word>,
+    #[serde(default, deserialize_with = "playbook::base::word::deserialize_interned_option")]
+    pub code: Option<InternedStr>,
     /// A human-readable form of `code`.
     pub detail: Option<String>,
     /// The purposes and channels for which START restored consent. `None` for other replies.

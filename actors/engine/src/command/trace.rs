@@ -12,7 +12,7 @@ use crate::customer::contact_history::MESSAGE;
 use crate::customer::trace::{TraceEvent, summarize_content};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::replies::Meaning;
 
 /// A trace step to be recorded.
@@ -130,11 +130,11 @@ impl Customer {
 }
 
 /// A late response has no effect, but is traced too.
-fn should_trace(is_applied: bool, code: Option<Word>) -> bool {
+fn should_trace(is_applied: bool, code: Option<InternedStr>) -> bool {
     is_applied || code == Some(EXPIRED)
 }
 
-fn response_event(kind: ResponseKind, code: Option<Word>) -> TraceEvent {
+fn response_event(kind: ResponseKind, code: Option<InternedStr>) -> TraceEvent {
     match (kind, code) {
         (ResponseKind::Accepted, Some(EXPIRED)) => TraceEvent::AcceptedLate,
         _ => TraceEvent::Response(kind),

@@ -25,7 +25,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::contact_rules::SuppressScope;
 
 /// The 360-degree view.
@@ -89,8 +89,8 @@ pub struct OfferResponseView {
     /// The contact responded to, or `None` for an inbound impression.
     pub contact_id: Option<String>,
     /// accepted, accepted_late, rejected, ignored or stopped.
-    #[serde(rename = "answer", deserialize_with = "playbook::base::word::known")]
-    pub response: Word,
+    #[serde(rename = "answer", deserialize_with = "playbook::base::word::deserialize_interned")]
+    pub response: InternedStr,
     pub at: Timestamp,
 }
 

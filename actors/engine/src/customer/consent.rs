@@ -3,7 +3,7 @@
 //! Fails closed: without a grant nothing is allowed, except service and regulatory messages and purposes with a default basis.
 
 use playbook::Vocabulary;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -64,8 +64,8 @@ impl Consents {
         let mut current: Vec<ConsentRecord> = Vec::new();
         for record in &self.records {
             current.retain(|other| {
-                !is_same_word(&other.purpose, &record.purpose)
-                    || !is_same_word(&other.channel, &record.channel)
+                !is_same_name(&other.purpose, &record.purpose)
+                    || !is_same_name(&other.channel, &record.channel)
             });
             current.push(record.clone());
         }
@@ -93,7 +93,7 @@ impl Consents {
         let is_binding_opt_out = |record: &&ConsentRecord| {
             matches!(record.state, ConsentState::Denied | ConsentState::Withdrawn) && !may_undo(record)
         };
-        let is_channel_specific = !is_same_word(&undated.channel, ANY_CHANNEL);
+        let is_channel_specific = !is_same_name(&undated.channel, ANY_CHANNEL);
         let is_undone = |opt_out: &ConsentRecord| {
             let reaches = |channel: &str| {
                 covers(channel, &opt_out.channel) || is_channel_specific && covers(channel, &undated.channel)
@@ -101,12 +101,12 @@ impl Consents {
             self.records.iter().any(|record| {
                 record.state == ConsentState::Granted
                     && precedence(record) > precedence(opt_out)
-                    && is_same_word(&record.purpose, &opt_out.purpose)
+                    && is_same_name(&record.purpose, &opt_out.purpose)
                     && reaches(&record.channel)
             })
         };
         let overlaps = |opt_out: &&ConsentRecord| {
-            is_same_word(&opt_out.purpose, &undated.purpose)
+            is_same_name(&opt_out.purpose, &undated.purpose)
                 && (covers(&opt_out.channel, &undated.channel) || covers(&undated.channel, &opt_out.channel))
         };
         self.records.iter().filter(is_binding_opt_out).filter(overlaps).find(|opt_out| !is_undone(opt_out))
@@ -121,7 +121,7 @@ impl Consents {
         now: Timestamp,
     ) -> Vec<&ConsentRecord> {
         let stops =
-            self.records.iter().filter(|record| is_stop(record) && is_same_word(&record.channel, channel));
+            self.records.iter().filter(|record| is_stop(record) && is_same_name(&record.channel, channel));
         let mut revoked: Vec<&ConsentRecord> = Vec::new();
         for stop in stops {
             let applicable = || self.records_for(&stop.purpose, channel);
@@ -133,7 +133,7 @@ impl Consents {
             let had_default =
                 bases.of(&stop.purpose).is_some() && !others().any(|record| forbids(record, now));
             if let Some(grant) = was_granted.or(had_default.then_some(stop)).filter(|_| is_last)
-                && !revoked.iter().any(|record| is_same_word(&record.purpose, &grant.purpose))
+                && !revoked.iter().any(|record| is_same_name(&record.purpose, &grant.purpose))
             {
                 revoked.push(grant);
             }
@@ -157,7 +157,7 @@ impl Consents {
     /// new: an undated one never overrides the customer's own STOP.
     pub fn has_resubscribed(&self, channel: &str, since: Timestamp) -> bool {
         let mut stops =
-            self.records.iter().filter(|record| is_stop(record) && is_same_word(&record.channel, channel));
+            self.records.iter().filter(|record| is_stop(record) && is_same_name(&record.channel, channel));
         stops.any(|stop| {
             self.records_for(&stop.purpose, channel)
                 .any(|record| record.state == ConsentState::Granted && record.at > since.max(stop.at))
@@ -172,7 +172,7 @@ impl Consents {
             covers(&record.channel, &opt_out.channel) || covers(&opt_out.channel, &record.channel)
         };
         future_grants
-            .filter(|record| is_same_word(&record.purpose, &opt_out.purpose) && overlaps(record))
+            .filter(|record| is_same_name(&record.purpose, &opt_out.purpose) && overlaps(record))
             .map(|record| record.at)
             .max()
     }
@@ -224,7 +224,7 @@ impl Consents {
     fn records_for<'a>(&'a self, purpose: &str, channel: &str) -> impl Iterator<Item = &'a ConsentRecord> {
         self.records
             .iter()
-            .filter(move |record| is_same_word(&record.purpose, purpose) && covers(&record.channel, channel))
+            .filter(move |record| is_same_name(&record.purpose, purpose) && covers(&record.channel, channel))
     }
 }
 
@@ -236,7 +236,7 @@ fn forbids(record: &ConsentRecord, now: Timestamp) -> bool {
 
 /// Whether a record for `record_channel` applies to `channel`.
 fn covers(record_channel: &str, channel: &str) -> bool {
-    is_same_word(record_channel, channel) || is_same_word(record_channel, ANY_CHANNEL)
+    is_same_name(record_channel, channel) || is_same_name(record_channel, ANY_CHANNEL)
 }
 
 /// Source prefix of consents from a text reply. The text's id follows.

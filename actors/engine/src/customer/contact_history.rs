@@ -18,7 +18,7 @@ use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 pub use playbook::fields::{EXTERNAL, MESSAGE};
 use serde::{Deserialize, Serialize};
 pub use summary::{CapSummary, ContactPressure, ContactSummary};
@@ -210,7 +210,7 @@ impl From<&playbook::offer::Offer> for ContactSubject {
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
             owner: Name::clone(&offer.owner),
-            kind: offer.kind.word().into(),
+            kind: offer.kind.as_str().into(),
             purpose: Name::clone(&offer.purpose),
         }
     }
@@ -406,13 +406,17 @@ pub struct ContactView {
     /// The target line, or `None` for any line.
     pub line: Option<Name>,
     /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
-    #[serde(deserialize_with = "playbook::base::word::known")]
-    pub state: Word,
+    #[serde(deserialize_with = "playbook::base::word::deserialize_interned")]
+    pub state: InternedStr,
     /// When it was reserved.
     pub at: Timestamp,
     /// The customer's response, if any: accepted, accepted_late, rejected or ignored.
-    #[serde(rename = "answer", default, deserialize_with = "playbook::base::word::known_if_any")]
-    pub response: Option<Word>,
+    #[serde(
+        rename = "answer",
+        default,
+        deserialize_with = "playbook::base::word::deserialize_interned_option"
+    )]
+    pub response: Option<InternedStr>,
     /// The offer's title in the active playbook; `None`: no such offer, or not looked up.
     #[serde(default)]
     pub title: Option<Name>,

@@ -208,7 +208,7 @@ pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
         let wrap = |packed: Vec<u8>| msgpack::to_vec(Bytes::new(&packed));
         return (wrap(packed::pack_bodies(facts)), wrap(packed::pack_personal(facts)));
     }
-    let bodies: Vec<_> = facts.iter().map(|fact| (fact.kind.word(), fact.at, &fact.body)).collect();
+    let bodies: Vec<_> = facts.iter().map(|fact| (fact.kind.as_str(), fact.at, &fact.body)).collect();
     let personal: Vec<_> = facts.iter().map(|fact| &fact.personal).collect();
     (msgpack::to_vec(&bodies), msgpack::to_vec(&personal))
 }

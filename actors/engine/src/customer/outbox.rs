@@ -361,7 +361,7 @@ impl WaitingMessage {
 /// a key and attempt.
 pub fn retry_delay_ms(key: &str, attempt: u32, adapter: &Adapter) -> i64 {
     let doublings = attempt.saturating_sub(1).min(20);
-    let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_most_ms);
+    let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_max_ms);
     let jitter_hash = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), u64::from(attempt));
     base + (jitter_hash % (base as u64 / 4 + 1)) as i64
 }

@@ -100,8 +100,8 @@ pub struct Acceptance {
     /// Whether the plan is issued, now or before.
     pub issued: bool,
     /// The reason if it was not issued: `too_late`, `not_told`, `too_many_plans` or `billing_behind`.
-    #[serde(deserialize_with = "playbook::base::word::known_if_any")]
-    pub reason: Option<playbook::base::word::Word>,
+    #[serde(deserialize_with = "playbook::base::word::deserialize_interned_option")]
+    pub reason: Option<playbook::base::word::InternedStr>,
 }
 
 /// The plan that applies to one unit and line at a given time.

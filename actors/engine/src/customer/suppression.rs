@@ -4,13 +4,13 @@
 
 use crate::customer::contact_history::Contact;
 use playbook::Playbook;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
-use playbook::contact_rules::{Suppress, SuppressScope};
+use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use playbook::offer::Offer;
 use playbook::rules::expr::{ANY_OFFER, PastResponse};
 use serde::{Deserialize, Serialize};
@@ -127,14 +127,14 @@ impl OfferSuppression {
     }
 
     fn is_in_effect(&self, channel: &str, now: Timestamp) -> bool {
-        let covers_channel = || self.channels.iter().any(|other| is_same_word(other, channel));
+        let covers_channel = || self.channels.iter().any(|other| is_same_name(other, channel));
         self.is_active_at(now) && (self.channels.is_empty() || covers_channel())
     }
 }
 
 /// Owners match in any spelling; offers, families and groups must match exactly.
 fn is_same_id(scope: SuppressScope, id: &str, other: &str) -> bool {
-    id == other || scope == SuppressScope::Partner && is_same_word(id, other)
+    id == other || scope == SuppressScope::Partner && is_same_name(id, other)
 }
 
 impl Refusals {
@@ -188,7 +188,7 @@ impl Refusals {
         &mut self,
         input: SuppressionInput,
         subject: &ResponseSubject,
-        rules: &[Suppress],
+        rules: &[SuppressionRule],
     ) -> Vec<String> {
         let SuppressionInput { kind, by, at } = input;
         if !kind.may_suppress() {
@@ -200,10 +200,10 @@ impl Refusals {
         for rule in rules.iter().filter(|rule| rule.on == kind && rule.counts_responses_by(by)) {
             let Some((first, last)) = self.threshold_times(input, subject, rule) else { continue };
             let id = subject.id(rule.scope);
-            let until = rule.for_ms.map(|for_ms| last.plus_ms(for_ms));
+            let until = rule.duration_ms.map(|for_ms| last.plus_ms(for_ms));
             let added =
                 OfferSuppression { scope: rule.scope, id, channels: rule.channels.clone(), at: first, until };
-            newly_suppressed.push(format!("{}:{}", rule.scope.word(), added.id));
+            newly_suppressed.push(format!("{}:{}", rule.scope.as_str(), added.id));
             self.suppress(added);
         }
         self.evict_surplus();
@@ -275,7 +275,7 @@ impl Refusals {
         &self,
         input: SuppressionInput,
         subject: &ResponseSubject,
-        rule: &Suppress,
+        rule: &SuppressionRule,
     ) -> Option<(Timestamp, Timestamp)> {
         let id = subject.id(rule.scope);
         let counts = |response: &&CountedResponse| {

@@ -97,7 +97,7 @@ impl TraceEvent {
     /// The name in the API.
     pub fn as_str(self) -> &'static str {
         match self {
-            TraceEvent::Response(kind) => kind.word(),
+            TraceEvent::Response(kind) => kind.as_str(),
             TraceEvent::NotSent => "not_taken",
             TraceEvent::MaybeSent => "perhaps_taken",
             TraceEvent::Refused => "refused",

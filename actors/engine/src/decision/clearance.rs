@@ -18,7 +18,7 @@ use crate::decision::totals::{TakenUnit, is_total, units_of};
 use crate::decision::windows::{next_quiet_start, quiet_until, quiet_until_all};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::contact_rules::{Cap, CapSubject, CountedContacts, OnQuiet, QuietHours};
 use playbook::fields::REMEMBERED;
 use playbook::offer::Offer;
@@ -30,8 +30,8 @@ use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue};
 pub struct Objection {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel, not_eligible,
     /// not_applicable, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked, holdout, cap or quiet_hours.
-    #[serde(deserialize_with = "playbook::base::word::known")]
-    pub code: Word,
+    #[serde(deserialize_with = "playbook::base::word::deserialize_interned")]
+    pub code: InternedStr,
     pub detail: String,
     /// When the objection expires, if it does.
     pub until: Option<Timestamp>,
@@ -173,7 +173,7 @@ fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
 }
 
 /// Rechecks the offer's rollout, validity period, channels, eligibility and applicability, but not whether it still ranks first.
-fn check_offer(inputs: &SendingInputs<'_>, offer: &Offer) -> Option<(Word, String)> {
+fn check_offer(inputs: &SendingInputs<'_>, offer: &Offer) -> Option<(InternedStr, String)> {
     let (now, id) = (inputs.now, &offer.id);
     let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
     if use_case.is_some_and(|use_case| !use_case.lets_in(inputs.customer.id())) {
@@ -242,7 +242,7 @@ fn check_refusals(inputs: &SendingInputs<'_>) -> Option<Objection> {
     };
     let refusal = refusals.find_for_subject(&subject, channel, inputs.now).or_else(plan_refusal)?;
     let code = if refusal.until.is_some() { "suppressed" } else { "refused" };
-    let detail = format!("the customer refused {} {}", refusal.scope.word(), refusal.id);
+    let detail = format!("the customer refused {} {}", refusal.scope.as_str(), refusal.id);
     Some(Objection { code, detail, until: refusal.until, on_hit: None })
 }
 

@@ -180,7 +180,7 @@ fn usage_in_window(window: CapWindow, taken_slots: &[TakenSlot<'_>], slot: Reque
             let is_in_window = |taken: &&TakenSlot<'_>| taken.span.1.plus_ms(length_ms) > sending.from;
             taken_slots.iter().filter(is_in_window).count() as u32
         }
-        CapWindow::Life => taken_slots.len() as u32,
+        CapWindow::Lifetime => taken_slots.len() as u32,
         CapWindow::Calendar(unit) => {
             let last = sending.until.plus_ms(-1).max(sending.from);
             let (mut from, mut to) = calendar_window(unit, sending.from, slot.zone);
@@ -220,7 +220,7 @@ fn next_free(cap: &Cap, taken_slots: &[TakenSlot<'_>], slot: RequestedSlot<'_>) 
             let first = moments.partition_point(|at| !has_room(at));
             moments.get(first).copied()
         }
-        CapWindow::Life => None,
+        CapWindow::Lifetime => None,
         // Every full window contains a contact, so the number of contacts bounds the search.
         CapWindow::Calendar(unit) => {
             let windows_max = WINDOWS_PER_CONTACT_MAX * (taken_slots.len() + 1);

@@ -46,7 +46,7 @@ impl Facts for DecisionInputs<'_> {
         match path {
             "channel" => identifier(&self.request.channel),
             "placement" => self.request.placement.as_deref().and_then(text),
-            "direction" => identifier(self.request.direction.word()),
+            "direction" => identifier(self.request.direction.as_str()),
             "purpose" => self
                 .offer
                 .map(|offer| &offer.purpose)
@@ -60,7 +60,7 @@ impl Facts for DecisionInputs<'_> {
             "offer" => self.offer.and_then(|offer| identifier(&offer.id)),
             "family" => self.offer.and_then(|offer| identifier(&offer.family)),
             "group" => self.offer.and_then(|offer| identifier(&offer.group)),
-            "kind" => self.offer.and_then(|offer| identifier(offer.kind.word())),
+            "kind" => self.offer.and_then(|offer| identifier(offer.kind.as_str())),
             _ => self.request.context.at(path).and_then(Scalar::of),
         }
     }
@@ -114,7 +114,7 @@ impl<'a> ContactInputs<'a> {
             "channel" | "provider" if self.lacks_channel() => None,
             "purpose" if self.lacks_purpose() => None,
             "channel" => identifier(&contact.channel),
-            "direction" => identifier(contact.direction.word()),
+            "direction" => identifier(contact.direction.as_str()),
             "purpose" => identifier(&contact.purpose),
             "line" => contact.line.as_deref().and_then(text),
             "provider" => identifier(contact.provider()),

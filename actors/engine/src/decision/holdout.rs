@@ -139,7 +139,7 @@ impl Facts for MarketingAction<'_> {
             "owner" => self.offer.map_or(OWN, |offer| &offer.owner),
             "family" => self.offer.map_or("", |offer| &offer.family),
             "group" => self.offer.map_or("", |offer| &offer.group),
-            "kind" => self.offer.map_or(MESSAGE, |offer| offer.kind.word()),
+            "kind" => self.offer.map_or(MESSAGE, |offer| offer.kind.as_str()),
             _ => return None,
         }))
     }

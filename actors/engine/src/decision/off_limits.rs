@@ -22,5 +22,5 @@ pub fn off_limits_until(playbook: &Playbook, contacts: &ContactHistory, now: Tim
             .filter_map(sent_at)
             .max(),
     };
-    last.map(|at| at.plus_ms(rule.for_ms)).filter(|until| *until > now)
+    last.map(|at| at.plus_ms(rule.duration_ms)).filter(|until| *until > now)
 }

@@ -70,7 +70,7 @@ fn is_open(experiment: &Experiment, inputs: &DecisionInputs<'_>, units_left: &[U
 /// The units that a contact consumes of an experiment's contact limit and budget.
 pub fn taken_by_contact(experiment: &Experiment, phase: u32, channel: &Name) -> Vec<TakenUnit> {
     let to_taken = |(cap, limit): (Name, u32)| TakenUnit { unit: Unit { cap, from: None, to: None }, limit };
-    let costs = experiment.budget.iter().flat_map(|budget| &budget.of_contact);
+    let costs = experiment.budget.iter().flat_map(|budget| &budget.units_per_contact);
     let units = costs.filter(|(name, _)| name == channel).map(|(_, units)| *units).sum::<u32>();
     let budget_units =
         budget_counter(experiment, phase).into_iter().flat_map(|total| vec![to_taken(total); units as usize]);
@@ -90,6 +90,6 @@ fn contact_counter(experiment: &Experiment, phase: u32) -> Option<(Name, u32)> {
 
 /// The name of an experiment's budget counter, and the number of units that the budget is divided into.
 fn budget_counter(experiment: &Experiment, phase: u32) -> Option<(Name, u32)> {
-    let units = experiment.budget.as_ref()?.parts;
+    let units = experiment.budget.as_ref()?.units;
     Some((format!("{BUDGET_PREFIX}{}", report_id(&experiment.id, phase)).into(), units))
 }

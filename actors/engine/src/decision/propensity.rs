@@ -98,7 +98,7 @@ impl LearnedModel<'_> {
 
 impl PropensityModel for LearnedModel<'_> {
     fn id(&self) -> String {
-        format!("{}-1", self.model.scorer().tier().word())
+        format!("{}-1", self.model.scorer().tier().as_str())
     }
 
     fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {

@@ -79,7 +79,7 @@ pub fn fill_text(
         None if template.contains("{{") => pieces(template).collect(),
         None => return Ok(template.to_owned()),
     };
-    let mut escaper = Escaper::new(TextFormat::of(field, template));
+    let mut escaper = Escaper::new(TextFormat::detect(field, template));
     let mut before_sentence = escaper;
     let mut output = String::with_capacity(template.len());
     let mut unknown = None;
@@ -94,7 +94,7 @@ pub fn fill_text(
                     if is_incomplete {
                         output.truncate(sentence_start);
                         escaper = before_sentence;
-                        escaper.catch_up(&output);
+                        escaper.scan_appended(&output);
                     }
                     before_sentence = escaper;
                     (sentence_start, is_incomplete, literal) = (output.len(), false, after);
@@ -138,7 +138,7 @@ pub fn fill_content(
     resolve: Resolve<'_>,
 ) -> Result<Value, RenderError> {
     let mut first_error = None;
-    let content = template.filled(&mut |field, text| {
+    let content = template.map_strings(&mut |field, text| {
         fill_text(field, text, on_missing, resolve).unwrap_or_else(|error| {
             first_error.get_or_insert(error);
             String::new()

@@ -78,7 +78,7 @@ pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zon
     let Some(name) = counter_name(cap, customer) else { return Vec::new() };
     let last = sending.until.plus_ms(-1).max(sending.from);
     match cap.window {
-        CapWindow::Life => vec![Unit { cap: name, from: None, to: None }],
+        CapWindow::Lifetime => vec![Unit { cap: name, from: None, to: None }],
         CapWindow::Rolling { length_ms } => rolling_units(&name, length_ms, (sending.from, last)),
         CapWindow::Calendar(window) => {
             let mut units = Vec::new();
@@ -207,7 +207,7 @@ mod tests {
             names.dedup();
             assert_eq!(names.len(), expected);
         };
-        check(CapWindow::Life, "2026-11-30T22:00:00Z", DAY_MS, 1);
+        check(CapWindow::Lifetime, "2026-11-30T22:00:00Z", DAY_MS, 1);
         check(CapWindow::Calendar(CalendarUnit::Month), "2026-11-15T22:00:00Z", DAY_MS, 1);
         check(CapWindow::Calendar(CalendarUnit::Month), "2026-11-30T22:00:00Z", DAY_MS, 2);
         check(CapWindow::Calendar(CalendarUnit::Day), "2026-11-30T22:00:00Z", DAY_MS, 2);

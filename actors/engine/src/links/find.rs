@@ -47,7 +47,7 @@ pub fn visit_link_fields(value: &mut Value, field: &str, visit: &mut dyn FnMut(&
 
 /// The web links of a field's text, in order.
 pub fn links_in(field: &str, text: &str) -> Vec<FoundLink> {
-    let mut links = match TextFormat::of(field, text) {
+    let mut links = match TextFormat::detect(field, text) {
         TextFormat::Html => links_in_html(text),
         TextFormat::Url if !text.contains(char::is_whitespace) => {
             vec![FoundLink { span: 0..text.len(), url: text.to_owned() }]

@@ -5,24 +5,24 @@
 
 use std::borrow::Cow;
 
-/// Whether both are the same word.
+/// Whether two names are equal, ignoring case and whitespace.
 #[inline]
-pub fn is_same_word(one: &str, other: &str) -> bool {
-    one == other || letters(one).eq(letters(other))
+pub fn is_same_name(left: &str, right: &str) -> bool {
+    left == right || folded_chars(left).eq(folded_chars(right))
 }
 
-/// The form that all spellings of a word share.
-pub fn word_key(word: &str) -> Cow<'_, str> {
-    match word.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase()) {
-        true => Cow::Borrowed(word),
-        false => Cow::Owned(letters(word).collect()),
+/// The canonical form of a name: lower case, without whitespace.
+pub fn fold_name(name: &str) -> Cow<'_, str> {
+    match name.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase()) {
+        true => Cow::Borrowed(name),
+        false => Cow::Owned(folded_chars(name).collect()),
     }
 }
 
-/// Turkish systems write `MARKETİNG` and `marketıng`: with or without its dot, an i is an i.
-fn letters(word: &str) -> impl Iterator<Item = char> + '_ {
-    let small = word.chars().filter(|letter| !letter.is_whitespace()).flat_map(char::to_lowercase);
-    small.filter(|letter| *letter != '\u{307}').map(|letter| if letter == 'ı' { 'i' } else { letter })
+/// Also folds dotted and dotless i, since Turkish systems write `MARKETİNG` and `marketıng`.
+fn folded_chars(name: &str) -> impl Iterator<Item = char> + '_ {
+    let lowercase = name.chars().filter(|ch| !ch.is_whitespace()).flat_map(char::to_lowercase);
+    lowercase.filter(|ch| *ch != '\u{307}').map(|ch| if ch == 'ı' { 'i' } else { ch })
 }
 
 #[cfg(test)]
@@ -30,10 +30,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_and_blanks_make_no_other_word() {
-        let check = |one: &str, other: &str, expected: bool| {
-            assert_eq!(is_same_word(one, other), expected, "{one:?} and {other:?}");
-            assert_eq!(word_key(one) == word_key(other), expected, "{one:?} and {other:?} by their keys");
+    fn case_and_whitespace_are_ignored() {
+        let check = |left: &str, right: &str, expected: bool| {
+            assert_eq!(is_same_name(left, right), expected, "{left:?} and {right:?}");
+            assert_eq!(fold_name(left) == fold_name(right), expected, "{left:?} and {right:?} by their keys");
         };
         check("SMS", "sms", true);
         check(" marketing\u{a0}", "Marketing", true);

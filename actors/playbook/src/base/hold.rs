@@ -78,7 +78,7 @@ impl Hold {
         match (self.marketing_only, self.stops_experiment) {
             (true, _) => "marketing",
             (_, true) => "experiment",
-            _ => self.scope.word(),
+            _ => self.scope.as_str(),
         }
     }
 

@@ -31,7 +31,7 @@ impl Timestamp {
         self.0
     }
 
-    /// Reads an RFC 3339 time with its offset, cut to the millisecond. `None` when it is not one.
+    /// Parses an RFC 3339 time with its offset, truncated to milliseconds.
     pub fn parse(text: &str) -> Option<Self> {
         let at: jiff::Timestamp = text.parse().ok()?;
         Some(Timestamp::from_ms(at.as_millisecond()))
@@ -98,11 +98,11 @@ mod tests {
     }
 
     #[test]
-    fn a_time_without_an_offset_is_the_zones() {
+    fn time_without_an_offset_is_local_to_the_zone() {
         let zone = crate::base::zones::find_zone("Europe/Berlin").expect("a zone");
         let check = |input: &str, expected: Option<&str>| {
-            let read = Timestamp::parse_in(input, &zone).map(|at| at.to_string());
-            assert_eq!(read.as_deref(), expected, "{input}");
+            let parsed = Timestamp::parse_in(input, &zone).map(|at| at.to_string());
+            assert_eq!(parsed.as_deref(), expected, "{input}");
         };
         check("2027-01-01T00:00", Some("2026-12-31T23:00:00Z"));
         check("2027-07-01T00:00:00", Some("2027-06-30T22:00:00Z"));

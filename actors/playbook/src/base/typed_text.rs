@@ -14,16 +14,14 @@ const DASHES: [char; 6] = ['–', '—', '−', '‑', '•', '·'];
 pub struct Damage {
     /// The line, from 1.
     pub line: usize,
-    /// What is there.
-    pub what: String,
-    /// What to do.
+    pub message: String,
     pub fix: &'static str,
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte-order mark as Windows tools write it. The mark is kept.
 ///
 /// # Errors
-/// Why the bytes are neither, and the fix.
+/// A message with a suggested fix, if the bytes are in neither encoding.
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     let unit: fn([u8; 2]) -> u16 = match bytes[..] {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
@@ -48,49 +46,51 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
         .ok_or_else(|| "it is not text in UTF-8 or UTF-16; save it as UTF-8".to_owned())
 }
 
-/// Names a character that editing tools put in the place of an ASCII one, or insert unseen.
-pub fn describe(letter: char) -> Option<String> {
-    let name = match letter {
-        _ if TYPOGRAPHIC_QUOTES.contains(&letter) => return Some(format!("the typographic quote {letter}")),
-        _ if DASHES.contains(&letter) => return Some(format!("the typographic dash or bullet {letter}")),
-        _ if is_special_space(letter) => "a no-break or other special space",
-        _ if is_invisible(letter) => "an invisible character",
+/// Describes a character that editing tools substitute for an ASCII one, or insert invisibly.
+pub fn describe(ch: char) -> Option<String> {
+    let name = match ch {
+        _ if TYPOGRAPHIC_QUOTES.contains(&ch) => return Some(format!("the typographic quote {ch}")),
+        _ if DASHES.contains(&ch) => return Some(format!("the typographic dash or bullet {ch}")),
+        _ if is_special_space(ch) => "a no-break or other special space",
+        _ if is_invisible(ch) => "an invisible character",
         _ => return None,
     };
-    Some(format!("{name} (U+{:04X})", u32::from(letter)))
+    Some(format!("{name} (U+{:04X})", u32::from(ch)))
 }
 
 /// Whether a character has no width: byte-order and direction marks, zero-width spaces, the soft hyphen.
-pub fn is_invisible(letter: char) -> bool {
-    matches!(letter, BOM | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
+pub fn is_invisible(ch: char) -> bool {
+    matches!(ch, BOM | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
 }
 
-fn is_special_space(letter: char) -> bool {
-    letter.is_whitespace() && !letter.is_ascii()
+fn is_special_space(ch: char) -> bool {
+    ch.is_whitespace() && !ch.is_ascii()
 }
 
-/// The first damaged place of a YAML text. What follows it can't be judged.
+/// Finds the first damage in a YAML text. Anything after it cannot be scanned reliably.
 pub fn find_damage(text: &str) -> Option<Damage> {
     let text = text.trim_start_matches(BOM);
-    if text.is_ascii() && !["```", "\t", "&quot;", "&nbsp;", "* "].iter().any(|sign| text.contains(sign)) {
+    if text.is_ascii()
+        && !["```", "\t", "&quot;", "&nbsp;", "* "].iter().any(|pattern| text.contains(pattern))
+    {
         return None;
     }
-    let (at, what, fix) = Scanner { text, at: 0, flow_depth: 0 }.scan().err()?;
-    Some(Damage { line: 1 + text[..at].matches('\n').count(), what, fix })
+    let (at, message, fix) = Scanner { text, offset: 0, flow_depth: 0 }.scan().err()?;
+    Some(Damage { line: 1 + text[..at].matches('\n').count(), message, fix })
 }
 
-/// The offset of a damaged place, what is there, and the fix.
-type Found = (usize, String, &'static str);
+/// The byte offset, message and fix of some damage.
+type ScanError = (usize, String, &'static str);
 
 /// Finds the scalars of a YAML text, without checking its structure.
 struct Scanner<'a> {
     text: &'a str,
-    at: usize,
+    offset: usize,
     flow_depth: usize,
 }
 
 impl<'a> Scanner<'a> {
-    fn scan(mut self) -> Result<(), Found> {
+    fn scan(mut self) -> Result<(), ScanError> {
         // `column`: where the line's last key or list item begins. A block scalar is indented further.
         let (mut line_start, mut column, mut is_value) = (0, 0, false);
         while let Some(first) = self.rest().chars().next() {
@@ -98,20 +98,20 @@ impl<'a> Scanner<'a> {
             let stands_alone =
                 rest[first.len_utf8()..].chars().next().is_none_or(|c| c.is_ascii_whitespace());
             match first {
-                '\n' | '\r' => (line_start, is_value) = (self.at + 1, false),
-                '\t' if self.at == line_start && self.flow_depth == 0 && !self.line_is_blank() => {
+                '\n' | '\r' => (line_start, is_value) = (self.offset + 1, false),
+                '\t' if self.offset == line_start && self.flow_depth == 0 && !self.line_is_blank() => {
                     return Err((
-                        self.at,
+                        self.offset,
                         "the line is indented with a tab".to_owned(),
                         "indent with spaces",
                     ));
                 }
                 ' ' | '\t' => {}
                 '#' => {
-                    self.at += self.line().len();
+                    self.offset += self.line().len();
                     continue;
                 }
-                '-' if stands_alone => column = self.at - line_start,
+                '-' if stands_alone => column = self.offset - line_start,
                 ':' if stands_alone || self.flow_depth > 0 => is_value = true,
                 '[' | '{' => (self.flow_depth, is_value) = (self.flow_depth + 1, false),
                 ']' | '}' => self.flow_depth = self.flow_depth.saturating_sub(1),
@@ -121,21 +121,25 @@ impl<'a> Scanner<'a> {
                     continue;
                 }
                 _ => {
-                    let start = self.at;
-                    if matches!(first, '"' | '\'') { self.quoted(first) } else { self.plain(is_value) }?;
+                    let start = self.offset;
+                    if matches!(first, '"' | '\'') {
+                        self.scan_quoted(first)
+                    } else {
+                        self.scan_plain(is_value)
+                    }?;
                     if self.rest().starts_with(':') {
                         column = start - line_start;
                     }
                     continue;
                 }
             }
-            self.at += 1;
+            self.offset += 1;
         }
         Ok(())
     }
 
     fn rest(&self) -> &'a str {
-        &self.text[self.at..]
+        &self.text[self.offset..]
     }
 
     fn line(&self) -> &'a str {
@@ -148,46 +152,44 @@ impl<'a> Scanner<'a> {
 
     /// Moves to the end of a block scalar's last line.
     fn skip_block(&mut self, column: usize) {
-        self.at += self.line().len();
+        self.offset += self.line().len();
         let is_inside = |line: &&str| {
             line.trim_ascii().is_empty() || line.len() - line.trim_start_matches(' ').len() > column
         };
         let length: usize = self.rest().split_inclusive('\n').take_while(is_inside).map(str::len).sum();
-        self.at += self.rest()[..length].trim_end_matches('\n').len();
+        self.offset += self.rest()[..length].trim_end_matches('\n').len();
     }
 
     /// A scalar that was closed by a typographic quote runs on to the next opening quote, or to the end.
-    fn quoted(&mut self, quote: char) -> Result<(), Found> {
-        let (start, body) = (self.at, &self.rest()[1..]);
-        let (mut letters, mut end) = (body.char_indices().peekable(), None);
-        while let Some((at, letter)) = letters.next() {
-            if letter == '\\' && quote == '"' {
-                letters.next();
-            } else if letter == quote
-                && letters.next_if(|(_, next)| quote == '\'' && *next == quote).is_none()
-            {
+    fn scan_quoted(&mut self, quote: char) -> Result<(), ScanError> {
+        let (start, body) = (self.offset, &self.rest()[1..]);
+        let (mut chars, mut end) = (body.char_indices().peekable(), None);
+        while let Some((at, ch)) = chars.next() {
+            if ch == '\\' && quote == '"' {
+                chars.next();
+            } else if ch == quote && chars.next_if(|(_, next)| quote == '\'' && *next == quote).is_none() {
                 end = Some(at);
                 break;
             }
         }
-        self.at += 1 + end.map_or(body.len(), |end| end + 1);
+        self.offset += 1 + end.map_or(body.len(), |end| end + 1);
         // Zero-width spaces have a purpose in other scripts. In an id or a rule they make it match nothing.
-        let foreign = || body[..end.unwrap_or(0)].char_indices().filter(|(_, letter)| !letter.is_ascii());
-        if foreign().all(|(_, letter)| matches!(letter, BOM | '\u{200b}' | '\u{2060}'))
-            && let Some((at, unseen)) = foreign().find_map(|(at, letter)| Some((at, describe(letter)?)))
+        let non_ascii = || body[..end.unwrap_or(0)].char_indices().filter(|(_, ch)| !ch.is_ascii());
+        if non_ascii().all(|(_, ch)| matches!(ch, BOM | '\u{200b}' | '\u{2060}'))
+            && let Some((at, description)) = non_ascii().find_map(|(at, ch)| Some((at, describe(ch)?)))
         {
-            return Err((start + 1 + at, format!("the line contains {unseen}"), "retype it"));
+            return Err((start + 1 + at, format!("the line contains {description}"), "retype it"));
         }
         let next = self.rest().chars().next();
         if end.is_some() && next.is_none_or(|next| next.is_ascii_whitespace() || ",]}:".contains(next)) {
             return Ok(());
         }
         if next.is_some_and(|next| is_special_space(next) || is_invisible(next)) {
-            // The scalar that seems to follow is reported.
+            // The damage is reported when the apparent next scalar is scanned.
             return Ok(());
         }
         let first_line = body[..end.unwrap_or(body.len())].lines().next().unwrap_or_default();
-        match first_line.chars().rfind(|letter| TYPOGRAPHIC_QUOTES.contains(letter)) {
+        match first_line.chars().rfind(|ch| TYPOGRAPHIC_QUOTES.contains(ch)) {
             Some(closing) => Err((
                 start,
                 format!("a text that begins with {quote} ends with the typographic quote {closing}"),
@@ -197,8 +199,8 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    fn plain(&mut self, is_value: bool) -> Result<(), Found> {
-        let (start, rest) = (self.at, self.rest().as_bytes());
+    fn scan_plain(&mut self, is_value: bool) -> Result<(), ScanError> {
+        let (start, rest) = (self.offset, self.rest().as_bytes());
         let ends_here = |at: &usize| match rest[*at] {
             b'\n' | b'\r' => true,
             b':' => rest.get(at + 1).is_none_or(u8::is_ascii_whitespace),
@@ -206,16 +208,16 @@ impl<'a> Scanner<'a> {
             b',' | b'[' | b']' | b'{' | b'}' => self.flow_depth > 0,
             _ => false,
         };
-        self.at += (1..rest.len()).find(ends_here).unwrap_or(rest.len());
-        match damage_of(self.text[start..self.at].trim_ascii_end(), is_value) {
-            Some((what, fix)) => Err((start, what, fix)),
+        self.offset += (1..rest.len()).find(ends_here).unwrap_or(rest.len());
+        match check_plain_scalar(self.text[start..self.offset].trim_ascii_end(), is_value) {
+            Some((message, fix)) => Err((start, message, fix)),
             None => Ok(()),
         }
     }
 }
 
-/// What is wrong with an unquoted scalar. `is_value`: it follows a key's colon.
-fn damage_of(scalar: &str, is_value: bool) -> Option<(String, &'static str)> {
+/// Checks an unquoted scalar, returning a message and a fix. `is_value` is whether it follows a key's colon.
+fn check_plain_scalar(scalar: &str, is_value: bool) -> Option<(String, &'static str)> {
     let (first, last) = (scalar.chars().next()?, scalar.chars().next_back()?);
     let after_first = &scalar[first.len_utf8()..];
     let is_spaced = after_first.starts_with(char::is_whitespace);
@@ -232,27 +234,30 @@ fn damage_of(scalar: &str, is_value: bool) -> Option<(String, &'static str)> {
         return Some((format!("a list item begins with the dash or bullet {first}"), "type a hyphen: -"));
     }
     // A text may begin with a quotation, as long as it goes on after it.
-    let quotes_all =
+    let is_fully_quoted =
         !after_first.contains(TYPOGRAPHIC_QUOTES) || TYPOGRAPHIC_QUOTES.contains(&last) || last == '"';
-    if quotes_all && ("“”„‘".contains(first) || (first == '«' && is_spaced)) {
-        let what = format!("YAML does not take {} for a quote", describe(first)?);
-        return Some((what, "type straight quotes (\" or '), around the whole text if it is to keep these"));
+    if is_fully_quoted && ("“”„‘".contains(first) || (first == '«' && is_spaced)) {
+        let message = format!("YAML does not take {} for a quote", describe(first)?);
+        return Some((
+            message,
+            "type straight quotes (\" or '), around the whole text if it is to keep these",
+        ));
     }
-    let is_unseen = |letter: &char| is_special_space(*letter) || is_invisible(*letter);
+    let is_hidden = |ch: &char| is_special_space(*ch) || is_invisible(*ch);
     let after_key = scalar.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
     if !is_value && after_key.len() < scalar.len() && after_key.starts_with('：') {
         return Some(("a key ends with the full-width colon ：".to_owned(), "type a colon and a space"));
     }
     // Within prose these characters have a purpose.
-    let is_prose = scalar.chars().any(|letter| !letter.is_ascii() && !is_unseen(&letter));
+    let is_prose = scalar.chars().any(|ch| !ch.is_ascii() && !is_hidden(&ch));
     let after_indicator = after_key.strip_prefix([':', '-']).and_then(|rest| rest.chars().next());
-    let unseen = (after_indicator.filter(|letter| !is_value && is_unseen(letter)))
+    let hidden = (after_indicator.filter(|ch| !is_value && is_hidden(ch)))
         .or_else(|| {
             Some(first).filter(|first| is_special_space(*first) || (!is_value && is_invisible(*first)))
         })
-        .or_else(|| Some(last).filter(|last| !is_prose && is_unseen(last)))
-        .or_else(|| scalar.chars().find(|letter| !is_prose && is_invisible(*letter)))?;
-    Some((format!("the line contains {}", describe(unseen)?), "retype it with ordinary spaces"))
+        .or_else(|| Some(last).filter(|last| !is_prose && is_hidden(last)))
+        .or_else(|| scalar.chars().find(|ch| !is_prose && is_invisible(*ch)))?;
+    Some((format!("the line contains {}", describe(hidden)?), "retype it with ordinary spaces"))
 }
 
 #[cfg(test)]
@@ -260,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn damage_is_named_with_its_line() {
+    fn damage_is_reported_with_its_line() {
         for (text, line, cause) in [
             ("a: 1\nb: “x”\n", 2, "typographic quote “"),
             ("a: [x, ‘y’]\n", 1, "typographic quote ‘"),
@@ -285,7 +290,7 @@ mod tests {
             ("a: |\n  “x”\nb: “y”\n", 3, "typographic quote"),
         ] {
             let found = find_damage(text).unwrap_or_else(|| panic!("nothing found in {text:?}"));
-            assert!(found.line == line && found.what.contains(cause), "{text:?}: {found:?}");
+            assert!(found.line == line && found.message.contains(cause), "{text:?}: {found:?}");
         }
     }
 
@@ -306,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn utf_16_is_decoded_and_other_encodings_are_named_by_their_line() {
+    fn utf_16_is_decoded_and_other_encodings_report_the_line() {
         let units = || "\u{feff}a: ü\r\n".encode_utf16();
         for bytes in
             [units().flat_map(u16::to_le_bytes).collect(), units().flat_map(u16::to_be_bytes).collect()]

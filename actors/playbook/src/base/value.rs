@@ -64,7 +64,7 @@ impl Value {
         let (mut value, mut rest) = (self, path);
         loop {
             let Value::Map(fields) = value else { return None };
-            // Paths are short: a look at each byte is quicker than a search.
+            // Paths are short, so a byte loop is faster than `str::find`.
             let Some(dot) = rest.bytes().position(|byte| byte == b'.') else { return fields.get(rest) };
             (value, rest) = (fields.get(&rest[..dot])?, &rest[dot + 1..]);
         }
@@ -77,7 +77,7 @@ impl Value {
         }
     }
 
-    /// Whether nothing in it could be shown: no number, no yes or no, no text but blanks.
+    /// Whether the value contains only nulls and whitespace.
     #[inline]
     pub fn is_blank(&self) -> bool {
         match self {
@@ -89,36 +89,36 @@ impl Value {
         }
     }
 
-    /// The same value without the entries of lists and maps that are blank.
+    /// Recursively removes blank entries from lists and maps.
     pub fn without_blanks(self) -> Value {
         match self {
             Value::List(values) => {
-                let kept = values.into_iter().filter(|value| !value.is_blank());
-                Value::List(kept.map(Value::without_blanks).collect())
+                let non_blank = values.into_iter().filter(|value| !value.is_blank());
+                Value::List(non_blank.map(Value::without_blanks).collect())
             }
             Value::Map(map) => {
-                let kept = map.into_entries().filter(|(_, value)| !value.is_blank());
-                Value::Map(kept.map(|(name, value)| (name, value.without_blanks())).collect())
+                let non_blank = map.into_entries().filter(|(_, value)| !value.is_blank());
+                Value::Map(non_blank.map(|(name, value)| (name, value.without_blanks())).collect())
             }
             other => other,
         }
     }
 
-    /// Maps every string through `made_of`, which takes the field name and the string. `field` is this value's name.
-    pub fn filled(&self, field: &str, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
+    /// Maps every string through `transform`, which takes the field name and the string. `field` is this value's name.
+    pub fn map_strings(&self, field: &str, transform: &mut impl FnMut(&str, &str) -> String) -> Value {
         match self {
-            Value::Text(text) => Value::Text(made_of(field, text)),
+            Value::Text(text) => Value::Text(transform(field, text)),
             Value::List(values) => {
-                Value::List(values.iter().map(|value| value.filled(field, made_of)).collect())
+                Value::List(values.iter().map(|value| value.map_strings(field, transform)).collect())
             }
-            Value::Map(map) => {
-                Value::Map(map.iter().map(|(name, value)| (name, value.filled(name, made_of))).collect())
-            }
+            Value::Map(map) => Value::Map(
+                map.iter().map(|(name, value)| (name, value.map_strings(name, transform))).collect(),
+            ),
             other => other.clone(),
         }
     }
 
-    /// The kind of value in words, for messages.
+    /// The type's name, for error messages.
     pub fn kind(&self) -> &'static str {
         match self {
             Value::Null => "null",

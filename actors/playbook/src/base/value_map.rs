@@ -12,20 +12,20 @@ use std::fmt;
 pub type ShortText = compact_str::CompactString;
 
 /// Maps up to this size use linear search: most keys already differ in length.
-const SCANNED_MAX: usize = 8;
+const LINEAR_SEARCH_MAX: usize = 8;
 
-/// Values in the order of their names, each name once.
+/// Entries sorted by unique name.
 #[derive(Clone, Default, PartialEq)]
 pub struct ValueMap(Vec<(ShortText, Value)>);
 
 impl ValueMap {
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
-        let place = match self.0.len() <= SCANNED_MAX {
-            true => self.0.iter().position(|(known, _)| known == name),
-            false => self.0.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok(),
+        let position = match self.0.len() <= LINEAR_SEARCH_MAX {
+            true => self.0.iter().position(|(key, _)| key == name),
+            false => self.0.binary_search_by(|(key, _)| key.as_str().cmp(name)).ok(),
         };
-        place.map(|ix| &self.0[ix].1)
+        position.map(|ix| &self.0[ix].1)
     }
 
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &Value)> {
@@ -63,7 +63,7 @@ impl ValueMap {
 impl From<Vec<(ShortText, Value)>> for ValueMap {
     fn from(mut entries: Vec<(ShortText, Value)>) -> Self {
         entries.reverse();
-        entries.sort_by(|(one, _), (other, _)| one.cmp(other));
+        entries.sort_by(|(left, _), (right, _)| left.cmp(right));
         entries.dedup_by(|(earlier, _), (later, _)| earlier == later);
         ValueMap(entries)
     }
@@ -111,16 +111,16 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Trees are what earlier releases stored and sent.
+        /// Earlier releases stored and sent a `BTreeMap`.
         #[test]
-        fn fields_are_found_ordered_and_written_as_in_a_tree(
+        fn lookup_order_and_encoding_match_a_btree_map(
             entries in prop::collection::vec(("[abé]{0,3}|x{30}", any::<i64>().prop_map(Value::Int)), 0..40),
-            asked in "[abé]{0,3}",
+            key in "[abé]{0,3}",
         ) {
             let mut tree = BTreeMap::new();
             tree.extend(entries.clone());
             let fields: ValueMap = entries.into_iter().collect();
-            prop_assert_eq!(fields.get(&asked), tree.get(&asked));
+            prop_assert_eq!(fields.get(&key), tree.get(&key));
             let bytes = rmp_serde::to_vec(&tree).expect("plain data");
             prop_assert_eq!(&rmp_serde::to_vec(&fields).expect("plain data"), &bytes);
             prop_assert_eq!(rmp_serde::from_slice::<ValueMap>(&bytes).expect("a map"), fields);

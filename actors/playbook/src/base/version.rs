@@ -56,7 +56,7 @@ impl ClusterVersion {
         ACTIVE.fetch_max(self.0, Ordering::AcqRel);
     }
 
-    /// Makes this process the release of [`ClusterVersion::TEST`].
+    /// Makes this process act as a release that supports [`ClusterVersion::TEST`].
     pub fn support_test_release() {
         SUPPORTED.store(ClusterVersion::TEST.0, Ordering::Release);
     }

@@ -1,6 +1,6 @@
-//! What Windows calls time zones, each with the zone that stands for it in the IANA database (Unicode CLDR, `windowsZones`).
+//! Maps Windows time zone names to IANA zones (Unicode CLDR, `windowsZones`).
 
-/// Names of Windows and of the database, sorted by the first without regard to case.
+/// `(Windows name, IANA name)`, sorted case-insensitively by the Windows name.
 pub const WINDOWS_ZONES: [(&str, &str); 141] = [
     ("Afghanistan Standard Time", "Asia/Kabul"),
     ("Alaskan Standard Time", "America/Anchorage"),

@@ -7,40 +7,42 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeSet;
 
-/// A word of a closed list: a code, a state.
-pub type Word = &'static str;
+/// A string from a fixed set, such as a code or a state.
+pub type InternedStr = &'static str;
 
-/// Different words kept at most: ten times as many as all lists together hold.
-const WORDS_MAX: usize = 2_048;
-/// The longest word, in bytes: they are codes and names of queues.
-const WORD_BYTES_MAX: usize = 128;
+/// The maximum number of interned strings: ten times as many as this program defines.
+const INTERNED_MAX: usize = 2_048;
+/// The maximum length of an interned string. They are codes and queue names.
+const INTERNED_BYTES_MAX: usize = 128;
 
-static WORDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+static INTERNED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
-/// Deserialises and interns a word. For `deserialize_with`.
-pub fn known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
-    kept(&String::deserialize(deserializer)?)
+/// Deserialises and interns a string. For `deserialize_with`.
+pub fn deserialize_interned<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
+    intern(&String::deserialize(deserializer)?)
         .ok_or_else(|| serde::de::Error::custom("not a word of a closed list"))
 }
 
-/// The same, where there may be none.
-pub fn known_if_any<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'static str>, D::Error> {
-    let word = Option::<String>::deserialize(deserializer)?;
-    word.map(|word| kept(&word).ok_or_else(|| serde::de::Error::custom("not a word of a closed list")))
+/// Deserialises and interns an optional string.
+pub fn deserialize_interned_option<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<&'static str>, D::Error> {
+    let text = Option::<String>::deserialize(deserializer)?;
+    text.map(|text| intern(&text).ok_or_else(|| serde::de::Error::custom("not a word of a closed list")))
         .transpose()
 }
 
-fn kept(word: &str) -> Option<&'static str> {
-    let mut words = WORDS.lock();
-    if let Some(known) = words.get(word) {
-        return Some(known);
+fn intern(text: &str) -> Option<&'static str> {
+    let mut interned = INTERNED.lock();
+    if let Some(existing) = interned.get(text) {
+        return Some(existing);
     }
-    if words.len() >= WORDS_MAX || word.len() > WORD_BYTES_MAX {
+    if interned.len() >= INTERNED_MAX || text.len() > INTERNED_BYTES_MAX {
         return None;
     }
-    let fresh: &'static str = Box::leak(word.into());
-    words.insert(fresh);
-    Some(fresh)
+    let leaked: &'static str = Box::leak(text.into());
+    interned.insert(leaked);
+    Some(leaked)
 }
 
 /// Declares an enum whose variants have fixed names in playbooks and the API: `Variant = "name",`.
@@ -61,19 +63,19 @@ macro_rules! word_enum {
         impl $name {
             /// All variants, in the order of their declaration.
             pub const ALL: [$name; [$($word),+].len()] = [$($name::$variant),+];
-            /// The same, with their names.
-            pub const WORDS: [(&'static str, $name); [$($word),+].len()] = [$(($word, $name::$variant)),+];
+            /// All variants with their names.
+            pub const NAMES: [(&'static str, $name); [$($word),+].len()] = [$(($word, $name::$variant)),+];
 
             /// The name in playbooks and the API.
-            pub fn word(self) -> &'static str {
+            pub fn as_str(self) -> &'static str {
                 match self {
                     $($name::$variant => $word,)+
                 }
             }
 
             /// The variant with exactly this name.
-            pub fn from_word(word: &str) -> Option<Self> {
-                Self::ALL.into_iter().find(|variant| variant.word() == word)
+            pub fn from_name(word: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|variant| variant.as_str() == word)
             }
         }
     };
@@ -84,9 +86,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_is_kept_once_and_a_text_is_no_word() {
-        let first = kept("a_code").expect("kept");
-        assert!(std::ptr::eq(first, kept("a_code").expect("known")));
-        assert!(kept(&"x".repeat(WORD_BYTES_MAX + 1)).is_none());
+    fn strings_are_interned_once_and_long_ones_rejected() {
+        let first = intern("a_code").expect("interned");
+        assert!(std::ptr::eq(first, intern("a_code").expect("already interned")));
+        assert!(intern(&"x".repeat(INTERNED_BYTES_MAX + 1)).is_none());
     }
 }

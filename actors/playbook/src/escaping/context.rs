@@ -1,4 +1,4 @@
-//! Tracks what the end of a growing text is in: an HTML tag, an attribute or a URL.
+//! Tracks the context at the end of a growing text: an HTML tag, an attribute or a URL.
 
 use super::TextFormat;
 
@@ -8,14 +8,14 @@ const URL_ATTRIBUTES: [&str; 4] = ["href", "src", "action", "background"];
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Context {
     read_bytes: usize,
-    html: Html,
+    html: HtmlState,
     word: Word,
-    /// The whole text as a URL, which it is in a URL field until it has a space.
-    whole: UrlPart,
+    /// The state of the entire text parsed as a URL. Applies in a URL field until the first space.
+    whole_url: UrlPart,
     has_space: bool,
 }
 
-/// How far a URL has come.
+/// The part of a URL that the text ends in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum UrlPart {
     #[default]
@@ -28,7 +28,7 @@ pub(super) enum UrlPart {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-enum Html {
+enum HtmlState {
     #[default]
     Text,
     /// Directly after `<`.
@@ -50,15 +50,15 @@ struct Word {
 impl Context {
     /// Reads the rest of the text.
     pub(super) fn read(&mut self, text: &str, format: TextFormat) {
-        for letter in text[self.read_bytes..].chars() {
-            self.read_bytes += letter.len_utf8();
-            let read = &text[..self.read_bytes];
-            self.word = self.word.after(letter, read);
+        for ch in text[self.read_bytes..].chars() {
+            self.read_bytes += ch.len_utf8();
+            let consumed = &text[..self.read_bytes];
+            self.word = self.word.advance(ch, consumed);
             match format {
-                TextFormat::Html => self.html = self.html.after(letter, read),
-                TextFormat::Url if self.whole != UrlPart::Empty || !letter.is_whitespace() => {
-                    self.whole = self.whole.after(letter, read);
-                    self.has_space |= letter == ' ';
+                TextFormat::Html => self.html = self.html.advance(ch, consumed),
+                TextFormat::Url if self.whole_url != UrlPart::Empty || !ch.is_whitespace() => {
+                    self.whole_url = self.whole_url.advance(ch, consumed);
+                    self.has_space |= ch == ' ';
                 }
                 TextFormat::Url | TextFormat::Plain => {}
             }
@@ -68,80 +68,80 @@ impl Context {
     /// The URL in which the text ends.
     pub(super) fn url(&self, text: &str, format: TextFormat) -> Option<UrlPart> {
         match self.html {
-            Html::Value { holds_url: true, url, .. } => Some(url),
-            _ if format == TextFormat::Url && !self.has_space => Some(self.whole),
+            HtmlState::Value { holds_url: true, url, .. } => Some(url),
+            _ if format == TextFormat::Url && !self.has_space => Some(self.whole_url),
             _ => self.word.is_url(text).then_some(self.word.url),
         }
     }
 
     /// Whether a space would start another attribute.
     pub(super) fn is_unquoted(&self) -> bool {
-        matches!(self.html, Html::Tag { .. } | Html::Value { quote: None, .. })
+        matches!(self.html, HtmlState::Tag { .. } | HtmlState::Value { quote: None, .. })
     }
 }
 
 impl UrlPart {
-    /// Here and below, `read` is the text up to and including `letter`.
-    fn after(self, letter: char, read: &str) -> Self {
-        match (self, letter) {
+    /// Here and below, `consumed` is the text up to and including `ch`.
+    fn advance(self, ch: char, consumed: &str) -> Self {
+        match (self, ch) {
             (UrlPart::Empty, _) => UrlPart::Start,
-            (UrlPart::Start, '/') if read.ends_with("://") => UrlPart::Host,
+            (UrlPart::Start, '/') if consumed.ends_with("://") => UrlPart::Host,
             (UrlPart::Host, '/' | '?' | '#') => UrlPart::Path,
             _ => self,
         }
     }
 }
 
-impl Html {
-    fn after(self, letter: char, read: &str) -> Self {
-        let at = read.len() - letter.len_utf8();
-        let name_from = |name_start| Html::Tag { name_start, name_end: read.len() };
-        match (self, letter) {
-            (_, '<') => Html::TagStart,
-            (Html::TagStart, _) if letter.is_alphabetic() => name_from(at),
-            (Html::Text | Html::TagStart, _) | (Html::Tag { .. } | Html::Value { quote: None, .. }, '>') => {
-                Html::Text
+impl HtmlState {
+    fn advance(self, ch: char, consumed: &str) -> Self {
+        let at = consumed.len() - ch.len_utf8();
+        let name_from = |name_start| HtmlState::Tag { name_start, name_end: consumed.len() };
+        match (self, ch) {
+            (_, '<') => HtmlState::TagStart,
+            (HtmlState::TagStart, _) if ch.is_alphabetic() => name_from(at),
+            (HtmlState::Text | HtmlState::TagStart, _)
+            | (HtmlState::Tag { .. } | HtmlState::Value { quote: None, .. }, '>') => HtmlState::Text,
+            (HtmlState::Tag { name_start, name_end }, '=') => {
+                let holds_url = URL_ATTRIBUTES
+                    .iter()
+                    .any(|name| name.eq_ignore_ascii_case(&consumed[name_start..name_end]));
+                HtmlState::Value { holds_url, quote: None, url: UrlPart::Empty }
             }
-            (Html::Tag { name_start, name_end }, '=') => {
-                let holds_url =
-                    URL_ATTRIBUTES.iter().any(|name| name.eq_ignore_ascii_case(&read[name_start..name_end]));
-                Html::Value { holds_url, quote: None, url: UrlPart::Empty }
-            }
-            (Html::Tag { .. }, _) if letter.is_whitespace() => self,
-            (Html::Tag { name_start, name_end }, _) => {
+            (HtmlState::Tag { .. }, _) if ch.is_whitespace() => self,
+            (HtmlState::Tag { name_start, name_end }, _) => {
                 name_from(if name_end == at { name_start } else { at })
             }
-            (Html::Value { holds_url, quote: None, url: UrlPart::Empty }, '"' | '\'') => {
-                Html::Value { holds_url, quote: Some(letter), url: UrlPart::Empty }
+            (HtmlState::Value { holds_url, quote: None, url: UrlPart::Empty }, '"' | '\'') => {
+                HtmlState::Value { holds_url, quote: Some(ch), url: UrlPart::Empty }
             }
-            (Html::Value { quote: None, url, .. }, _) if letter.is_whitespace() => {
+            (HtmlState::Value { quote: None, url, .. }, _) if ch.is_whitespace() => {
                 if url == UrlPart::Empty {
                     self
                 } else {
-                    name_from(read.len())
+                    name_from(consumed.len())
                 }
             }
-            (Html::Value { quote, .. }, _) if quote == Some(letter) => name_from(at),
-            (Html::Value { holds_url, quote, url }, _) => {
-                Html::Value { holds_url, quote, url: url.after(letter, read) }
+            (HtmlState::Value { quote, .. }, _) if quote == Some(ch) => name_from(at),
+            (HtmlState::Value { holds_url, quote, url }, _) => {
+                HtmlState::Value { holds_url, quote, url: url.advance(ch, consumed) }
             }
         }
     }
 }
 
 impl Word {
-    fn after(self, letter: char, read: &str) -> Self {
-        let separates = match letter.is_ascii() {
-            true => letter.is_whitespace() || matches!(letter, '"' | '<' | '>'),
-            false => !letter.is_alphanumeric(),
+    fn advance(self, ch: char, consumed: &str) -> Self {
+        let separates = match ch.is_ascii() {
+            true => ch.is_whitespace() || matches!(ch, '"' | '<' | '>'),
+            false => !ch.is_alphanumeric(),
         };
         if separates {
-            return Word { start: read.len(), ..Word::default() };
+            return Word { start: consumed.len(), ..Word::default() };
         }
         Word {
             start: self.start,
-            url: self.url.after(letter, read),
-            has_query: self.has_query || letter == '?',
+            url: self.url.advance(ch, consumed),
+            has_query: self.has_query || ch == '?',
         }
     }
 

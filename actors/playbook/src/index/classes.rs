@@ -2,7 +2,7 @@
 
 use super::bits::{Bits, Members};
 use crate::Rule;
-use crate::base::case_folding::word_key;
+use crate::base::case_folding::fold_name;
 use crate::base::sort::SharedSort;
 use crate::base::value::Name;
 use crate::offer::{ContextWeight, Offer, OfferScope};
@@ -103,11 +103,11 @@ impl OfferProjection {
                 "offer" => Name::clone(&offer.id),
                 "family" => Name::clone(&offer.family),
                 "group" => Name::clone(&offer.group),
-                _ => offer.kind.word().into(),
+                _ => offer.kind.as_str().into(),
             };
             match look {
                 FieldUse::Whole => Some(text),
-                FieldUse::Among(words) => words.contains(&*word_key(&text)).then_some(text),
+                FieldUse::Among(words) => words.contains(&*fold_name(&text)).then_some(text),
             }
         });
         (Name::clone(&offer.purpose), seen)
@@ -146,7 +146,7 @@ fn record_field_use(expr: &Expr, path: &str, look: &mut FieldUse) {
 fn note(look: &mut FieldUse, literals: &[Literal]) {
     if let FieldUse::Among(texts) = look {
         texts.extend(literals.iter().filter_map(|literal| match literal {
-            Literal::Text(text) => Some(word_key(text).into()),
+            Literal::Text(text) => Some(fold_name(text).into()),
             _ => None,
         }));
     }

@@ -203,7 +203,7 @@ impl Checker<'_> {
             let what = "responded() takes a response, an offer and a number of days".into();
             return self.fault(what, "write responded('accepted', '<offer>', 30), with '*' for any offer");
         };
-        let Some(kind) = ResponseKind::MAY_SUPPRESS.into_iter().find(|kind| kind.word() == word) else {
+        let Some(kind) = ResponseKind::MAY_SUPPRESS.into_iter().find(|kind| kind.as_str() == word) else {
             return self
                 .fault(format!("'{word}' is not a response"), "use accepted, rejected, clicked or ignored");
         };
@@ -272,7 +272,7 @@ impl Checker<'_> {
     }
 
     fn enum_value(&mut self, tag: TagNumber, text: &str) -> Option<u16> {
-        match self.scope.dictionary.enum_value_meant(tag, text) {
+        match self.scope.dictionary.enum_value_ignoring_case(tag, text) {
             Some(value) => Some(value),
             None => self.no_enum_value(tag, text),
         }

@@ -9,7 +9,7 @@
 use super::expr::{Comparison, Expr, Literal, Operation};
 use super::{Facts, Scalar};
 use crate::audiences::NOT_A_MEMBER;
-use crate::base::case_folding::is_same_word;
+use crate::base::case_folding::is_same_name;
 use crate::base::timestamp::DAY_MS;
 use crate::dictionary::TagValue;
 use std::cmp::Ordering;
@@ -137,7 +137,7 @@ fn order(left: Scalar<'_>, right: Scalar<'_>) -> Option<Ordering> {
         (Scalar::Int(left), Scalar::Int(right)) => Some(left.cmp(&right)),
         (Scalar::Text(left), Scalar::Text(right)) => Some(left.cmp(right)),
         (Scalar::Word(left), Scalar::Text(right) | Scalar::Word(right))
-        | (Scalar::Text(left), Scalar::Word(right)) => Some(match is_same_word(left, right) {
+        | (Scalar::Text(left), Scalar::Word(right)) => Some(match is_same_name(left, right) {
             true => Ordering::Equal,
             false => left.cmp(right),
         }),

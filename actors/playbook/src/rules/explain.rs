@@ -194,7 +194,7 @@ impl<'a> TagNames<'a> {
             Expr::Context(path) | Expr::HasContext(path) => format!("c.{path}"),
             Expr::Data(field) | Expr::HasData(field) => format!("data.{field}"),
             Expr::Responded(past) => {
-                format!("responded('{}', '{}', {})", past.kind.word(), past.offer, past.days)
+                format!("responded('{}', '{}', {})", past.kind.as_str(), past.offer, past.days)
             }
             _ => match part.own_tag().and_then(|tag| self.dictionary.id(tag)) {
                 Some(id) => match id.strip_prefix(TAG_PREFIX) {
@@ -239,10 +239,10 @@ impl<'a> TagNames<'a> {
             Expr::All(parts) => self.joined(parts, " && "),
             Expr::Any(parts) => self.joined(parts, " || "),
             Expr::Compare(sign, left, right) => {
-                format!("{} {} {}", self.inner(left), sign.word(), self.inner(right))
+                format!("{} {} {}", self.inner(left), sign.as_str(), self.inner(right))
             }
             Expr::Arithmetic(sign, left, right) => {
-                format!("{} {} {}", self.inner(left), sign.word(), self.inner(right))
+                format!("{} {} {}", self.inner(left), sign.as_str(), self.inner(right))
             }
         }
     }

@@ -96,7 +96,7 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
         },
     };
     let answer = LearnedModelAnswer {
-        decides: decides.word().into(),
+        decides: decides.as_str().into(),
         why: why.into(),
         fallback: fallback.map(Fallback::text),
         ..LearnedModelAnswer::default()

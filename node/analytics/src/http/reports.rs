@@ -49,8 +49,8 @@ pub async fn report(
     KindPath(word): KindPath,
     IdPath(id): IdPath,
 ) -> ApiResult<ResultsAnswer> {
-    let kind = ReportKind::ALL.into_iter().find(|kind| kind.word() == word).ok_or_else(|| {
-        let kinds = ReportKind::ALL.map(ReportKind::word).join(", ");
+    let kind = ReportKind::ALL.into_iter().find(|kind| kind.as_str() == word).ok_or_else(|| {
+        let kinds = ReportKind::ALL.map(ReportKind::as_str).join(", ");
         Problem::missing("unknown_report", format!("there are no reports of a {word}, only of {kinds}"))
     })?;
     let active = core.node.playbook();
@@ -128,9 +128,9 @@ pub async fn kpis(
     core: web::Data<Core>,
     query: web::Query<KpisQuery>,
 ) -> ApiResult<KpisAnswer> {
-    let by = query.by.as_deref().unwrap_or(KpisBy::Day.word());
-    let by = KpisBy::ALL.into_iter().find(|one| one.word() == by).ok_or_else(|| {
-        let known = KpisBy::ALL.map(KpisBy::word).join(", ");
+    let by = query.by.as_deref().unwrap_or(KpisBy::Day.as_str());
+    let by = KpisBy::ALL.into_iter().find(|one| one.as_str() == by).ok_or_else(|| {
+        let known = KpisBy::ALL.map(KpisBy::as_str).join(", ");
         Problem::bad("bad_by", format!("by must be one of {known}, not {by:?}"))
     })?;
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
@@ -145,7 +145,7 @@ pub async fn kpis(
     Ok(reply::json(&KpisAnswer {
         from: from.to_string(),
         to: to.to_string(),
-        by: by.word().into(),
+        by: by.as_str().into(),
         counted_until,
         total,
         items,

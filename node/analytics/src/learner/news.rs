@@ -110,7 +110,7 @@ impl ImpressionFact {
     }
 
     fn direction(&self) -> Direction {
-        let is_inbound = self.direction.as_deref() == Some(Direction::Inbound.word());
+        let is_inbound = self.direction.as_deref() == Some(Direction::Inbound.as_str());
         if is_inbound { Direction::Inbound } else { Direction::Outbound }
     }
 

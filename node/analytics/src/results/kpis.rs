@@ -47,7 +47,9 @@ pub fn figures(
     let (mut items, mut rest_outcomes) = (Vec::new(), total.outcomes.clone());
     let mut parts = ActivityCounts::default();
     for name in BTreeSet::from_iter(total.parts.keys().chain(total.outcomes_of.keys())) {
-        let Some(id) = name.strip_prefix(by.word()).and_then(|name| name.strip_prefix(':')) else { continue };
+        let Some(id) = name.strip_prefix(by.as_str()).and_then(|name| name.strip_prefix(':')) else {
+            continue;
+        };
         let counts = total.parts.get(name).copied().unwrap_or_default();
         let outcomes = total.outcomes_of.get(name).cloned().unwrap_or_default();
         items.push(figure(id, &counts, &outcomes, playbook));

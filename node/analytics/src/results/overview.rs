@@ -37,7 +37,7 @@ pub async fn overview_of(
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let holdout = holdouts.find(|holdout| holdout.matches.is_none()).map(|holdout| &holdout.id);
     let (kind, id) = (ReportKind::Experiment, holdout.map_or("", |id| &**id));
-    let assigned = groups_of(store, kind.word(), id, &Span::default()).await?;
+    let assigned = groups_of(store, kind.as_str(), id, &Span::default()).await?;
     let all_time = add_up(&assigned, &Span::default(), Filter::default());
     let churn = playbook.and_then(|playbook| churn_outcome(playbook, &all_time));
     let reported = Reported { kind, id, playbook, days: None };

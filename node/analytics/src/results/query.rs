@@ -40,7 +40,7 @@ pub async fn report_of(
     let progress = Progress::of_totals(store).await?;
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
     let counted_as = report_id(&id.into(), query.phase.unwrap_or(1));
-    let counted = groups_of(store, kind.word(), &counted_as, &span).await?;
+    let counted = groups_of(store, kind.as_str(), &counted_as, &span).await?;
     // A 404 would reveal that a rounded run has selected nobody.
     if counted.is_empty()
         && !rounding.is_rounded()
@@ -62,7 +62,7 @@ pub async fn report_of(
         // The shortest calendar period that contains both days.
         let mut periods = from.or(to).into_iter().flat_map(Period::containing);
         let period = periods.find(|period| to.unwrap_or(today) <= period.last());
-        let rows = groups_of(store, kind.word(), id, &Span::default()).await?;
+        let rows = groups_of(store, kind.as_str(), id, &Span::default()).await?;
         let assigned = programme(store, id, &rows, period).await?;
         // A store of an earlier release shows its counts until customers are assigned.
         if !assigned.is_empty() {
@@ -100,7 +100,7 @@ pub async fn report_of(
         notes.push(format!(
         "These figures cover all marketing to these customers, because the universal control group gets none. To measure this \
          {} alone, give it a control group of its own.",
-        kind.word().replace('_', " ")
+        kind.as_str().replace('_', " ")
     ));
     }
     summary.extend(sentences(&answers, against.as_deref(), playbook.map(|it| &*it.tenant.currency)));
@@ -118,14 +118,14 @@ pub async fn report_of(
     }
     let experiment = reported.experiment();
     Ok(ResultsAnswer {
-        kind: kind.word().into(),
+        kind: kind.as_str().into(),
         id: id.to_owned(),
         from: span.from,
         to: span.to,
         counted_until: progress.counted_until(store).await?,
         hypothesis: experiment.and_then(|one| one.hypothesis.clone()),
         decided_by: experiment.and_then(|one| one.kpi.clone()),
-        measure: experiment.map(|one| one.measure.word().to_owned()),
+        measure: experiment.map(|one| one.measure.as_str().to_owned()),
         margin: experiment.and_then(|one| one.margin),
         guardrails: experiment.map_or_else(Vec::new, |one| one.guardrails.clone()),
         until: experiment.and_then(|one| one.until).map(Time),
@@ -153,7 +153,7 @@ async fn why_missing(
     Ok(if kind != ReportKind::Campaign {
         format!(
             "the active playbook has no {} {id}, and nothing was counted for one in these days",
-            kind.word()
+            kind.as_str()
         )
     } else if Document::<RunSelection>::new(store, &run_key(id)).peek().await?.is_none() {
         format!("there is no campaign run or calendar entry {id}; `rapport campaign list` shows the runs")
@@ -187,7 +187,7 @@ pub(super) async fn programme(
     let filter = Filter { legacy: Some(false), channel: None };
     let mut groups = add_up(assigned, &until_its_end, filter);
     if let Some(period) = period.filter(|_| !groups.is_empty()) {
-        let (kind, id) = (ReportKind::Experiment.word(), period_id(holdout, period));
+        let (kind, id) = (ReportKind::Experiment.as_str(), period_id(holdout, period));
         let results = add_up(&groups_of(store, kind, &id, &until_its_end).await?, &until_its_end, filter);
         for (id, counts) in &mut groups {
             keep_customers_only(counts);

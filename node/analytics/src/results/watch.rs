@@ -154,7 +154,7 @@ pub async fn reason_to_stop(
 ) -> Result<Option<String>, StoreError> {
     let (kind, id) = (ReportKind::Experiment, &*experiment.id);
     let days =
-        groups_of(store, kind.word(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
+        groups_of(store, kind.as_str(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
     // Counts of the earlier exposure rule may be biased, and stop nothing.
     let groups = add_up(&days, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
     let reported = Reported { kind, id, playbook: Some(&*active.playbook), days: None };

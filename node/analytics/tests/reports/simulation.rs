@@ -305,7 +305,7 @@ async fn breakdowns_add_up_and_equal_a_recount() {
                 );
             }
             for (part, expected) in &world.recount {
-                let Some(id) = part.strip_prefix(by.word()).map(|id| &id[1..]) else { continue };
+                let Some(id) = part.strip_prefix(by.as_str()).map(|id| &id[1..]) else { continue };
                 let found =
                     items.iter().find(|item| item.id == id).map_or([0; 2], |item| [item.accepted, item.sent]);
                 assert_eq!(found, *expected, "seed {seed}, {part}");

@@ -41,7 +41,7 @@ impl Medium {
     pub(crate) fn of(playbook: &Playbook, channel: &str, content: &Json) -> Medium {
         let adapter = playbook.adapter(channel);
         let is_mail = channel.contains("mail")
-            || adapter.is_some_and(|adapter| matches!(adapter.reach, Some(Destination::Smtp(_))));
+            || adapter.is_some_and(|adapter| matches!(adapter.destination, Some(Destination::Smtp(_))));
         match channel {
             _ if !content["html"].is_null() || !content["blocks"].is_null() => Medium::Mail,
             _ if playbook.is_sms(channel) => Medium::Sms,
@@ -68,7 +68,7 @@ pub(super) async fn empty_frame(images: web::Path<String>) -> HttpResponse {
 /// Fields that the device has no place for are listed below it.
 pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteImages) -> Markup {
     let Some(playbook) = visit.formatter.playbook() else { return html! {} };
-    let sender = match playbook.adapter(channel).and_then(|adapter| adapter.reach.as_ref()) {
+    let sender = match playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref()) {
         Some(Destination::Smpp(smpp)) => &*smpp.sender,
         Some(Destination::Smtp(smtp)) if smtp.from.name.is_empty() => &*smtp.from.address,
         Some(Destination::Smtp(smtp)) => &*smtp.from.name,

@@ -52,7 +52,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .title("Suppression")
         .column("After", |(_, one)| {
             let within = one.within_ms.map(|ms| format!(" within {}", span(ms / 1_000))).unwrap_or_default();
-            Cell::text(format!("{} {}{within}", sentence(one.on.word()), many(one.count.into(), "time")))
+            Cell::text(format!("{} {}{within}", sentence(one.on.as_str()), many(one.count.into(), "time")))
         })
         .column("Suppresses", |(_, one)| {
             let scope = match one.scope {
@@ -65,7 +65,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             Cell::text(scope).note(Vec::from_iter(one.channels.iter().map(|name| channel(name))).join(", "))
         })
         .column("Duration", |(_, one)| {
-            Cell::text(one.for_ms.map_or_else(|| "Permanently".to_owned(), |ms| span(ms / 1_000)))
+            Cell::text(one.duration_ms.map_or_else(|| "Permanently".to_owned(), |ms| span(ms / 1_000)))
         })
         .actions(|(at, _)| edit::link(&visit, "suppress", &at.to_string()))
         .empty(ui::empty("No suppression rules", "", ""));
@@ -110,7 +110,7 @@ fn limit(cap: &Cap) -> String {
         CapWindow::Calendar(CalendarUnit::Month) => " a month".to_owned(),
         CapWindow::Calendar(CalendarUnit::Quarter) => " a quarter".to_owned(),
         CapWindow::Rolling { length_ms } => format!(" in any {}", span(length_ms / 1_000)),
-        CapWindow::Life => " ever".to_owned(),
+        CapWindow::Lifetime => " ever".to_owned(),
     };
     let whose = match cap.subject {
         CapSubject::Customer => "for each customer",

@@ -275,7 +275,7 @@ fn setup(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mark
     let mut facts = vec![
         (
             "Success metric",
-            html! { (label(experiment.kpi.as_deref().unwrap_or("accepted"))) ", " (experiment.measure.word()) },
+            html! { (label(experiment.kpi.as_deref().unwrap_or("accepted"))) ", " (experiment.measure.as_str()) },
         ),
         ("Audience", html! { (crate::rules::sentence(visit, who)) }),
         ("Taking part", html! { (percent(share)) }),

@@ -313,10 +313,10 @@ impl<'a> Terms<'a> {
                 }
             }
             RuleTree::Compare(comparison, left, right) => match &**left {
-                RuleTree::Path(path) => tag_row(path, comparison.word(), vec![literal(right)?]),
+                RuleTree::Path(path) => tag_row(path, comparison.as_str(), vec![literal(right)?]),
                 RuleTree::Call(name, arguments) if name == "days_since" => {
                     let [RuleTree::Path(path)] = &arguments[..] else { return None };
-                    tag_row(path, comparison.word(), vec![literal(right)?])
+                    tag_row(path, comparison.as_str(), vec![literal(right)?])
                 }
                 _ => return None,
             },

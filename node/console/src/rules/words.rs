@@ -58,10 +58,11 @@ impl Terms<'_> {
             RuleTree::Not(inner) => format!("not ({})", self.expression(inner)?),
             RuleTree::In(left, right) => format!("{} is one of {}", operand(left)?, operand(right)?),
             RuleTree::Arithmetic(operation, left, right) => {
-                format!("{} {} {}", operand(left)?, operation.word().replace('*', "×"), operand(right)?)
+                format!("{} {} {}", operand(left)?, operation.as_str().replace('*', "×"), operand(right)?)
             }
             RuleTree::Compare(comparison, left, right) => {
-                let label = self.label(&Row { operator: comparison.word().to_owned(), ..Row::default() })?;
+                let label =
+                    self.label(&Row { operator: comparison.as_str().to_owned(), ..Row::default() })?;
                 format!("{} {label} {}", self.expression(left)?, self.expression(right)?)
             }
             RuleTree::All(_) | RuleTree::Any(_) => format!("({})", self.condition(tree)),

@@ -63,7 +63,7 @@ impl Lift {
     }
 
     fn covers(&self, word: &str, version: i64) -> bool {
-        word == self.cause.word() && (self.from_ms..self.to_ms).contains(&(version / VERSIONS_PER_MS))
+        word == self.cause.as_str() && (self.from_ms..self.to_ms).contains(&(version / VERSIONS_PER_MS))
     }
 }
 
@@ -92,20 +92,20 @@ impl Causes {
     }
 
     pub fn has(&self, cause: Cause) -> bool {
-        self.0.iter().any(|(word, _)| word == cause.word())
+        self.0.iter().any(|(word, _)| word == cause.as_str())
     }
 
     /// The time of the last STOP, if there is no other cause.
     pub fn stopped_at(&self) -> Option<Timestamp> {
         let latest = self.0.iter().map(|(_, version)| Timestamp::from_ms(version / VERSIONS_PER_MS)).max();
-        latest.filter(|_| self.0.iter().all(|(word, _)| word == Cause::Stopped.word()))
+        latest.filter(|_| self.0.iter().all(|(word, _)| word == Cause::Stopped.as_str()))
     }
 
     /// The value of an entry with these causes and a new one.
     fn encode(&self, added: Option<Cause>) -> String {
         let mut words: Vec<String> =
             self.0.iter().map(|(word, version)| format!("{word}@{version}")).collect();
-        words.extend(added.map(|cause| cause.word().to_owned()));
+        words.extend(added.map(|cause| cause.as_str().to_owned()));
         if words.is_empty() { REMOVED.to_owned() } else { words.join(" ") }
     }
 }
@@ -117,7 +117,7 @@ impl Addresses {
         if causes.has(cause) && cause != Cause::Stopped {
             return Ok(false);
         }
-        causes.0.retain(|(word, _)| word != cause.word());
+        causes.0.retain(|(word, _)| word != cause.as_str());
         self.write_change(router, SUPPRESSION, &causes.encode(Some(cause)), version, &keys).await?;
         Ok(true)
     }
@@ -128,7 +128,7 @@ impl Addresses {
         if !causes.has(Cause::Stopped) {
             return Ok(false);
         }
-        causes.0.retain(|(word, _)| word != Cause::Stopped.word());
+        causes.0.retain(|(word, _)| word != Cause::Stopped.as_str());
         self.write_change(router, SUPPRESSION, &causes.encode(None), version, &keys).await?;
         Ok(causes.is_empty())
     }

@@ -160,7 +160,8 @@ impl QueueWorker {
     fn route(&self) -> Option<Route> {
         let node = self.context.router.node();
         let adapter = node.playbook()?.playbook.adapter(&self.channel)?.clone();
-        let (kind, ownership) = (adapter.reach.as_ref().and_then(|to| self.kind_for(to)), node.ownership());
+        let (kind, ownership) =
+            (adapter.destination.as_ref().and_then(|to| self.kind_for(to)), node.ownership());
         let slots = kind.as_ref().map_or(adapter.in_flight_max, |kind| kind.concurrency(&adapter));
         let sessions = kind.as_ref().map(|kind| kind.sessions()).filter(|keys| !keys.is_empty());
         let keys = sessions.unwrap_or_else(|| {
@@ -403,7 +404,7 @@ impl QueueWorker {
     fn with_breaker<T>(&self, route: &Route, ask: impl FnOnce(&mut Breaker, u64) -> T) -> T {
         let now_ms = u64::try_from((self.context.clock)().ms()).unwrap_or(0);
         let mut breaker = self.breaker.borrow_mut();
-        breaker.limit_to(route.adapter.retry_most_ms.unsigned_abs(), now_ms);
+        breaker.limit_to(route.adapter.retry_max_ms.unsigned_abs(), now_ms);
         ask(&mut breaker, now_ms)
     }
 

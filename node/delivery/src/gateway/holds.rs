@@ -181,7 +181,7 @@ impl HoldRegistry {
             if of_recovery(holds).is_some() {
                 return;
             }
-            let before = holds.release(HoldScope::All.word());
+            let before = holds.release(HoldScope::All.as_str());
             let reason = before.map_or_else(
                 || reason.to_owned(),
                 |before| format!("{reason}; before, {}", before.description()),

@@ -70,7 +70,7 @@ pub(super) fn sender_keys(channel: &str, adapter: &Adapter, node_count: usize) -
 }
 
 fn has_connections(adapter: &Adapter) -> bool {
-    matches!(adapter.reach, Some(Destination::Http(_) | Destination::Smtp(_)))
+    matches!(adapter.destination, Some(Destination::Http(_) | Destination::Smtp(_)))
 }
 
 #[cfg(test)]

@@ -269,7 +269,7 @@ pub async fn lift(
         LiftedCause::Complained => Cause::Complained,
     };
     Addresses::of(&core).lists.lift(Lift { cause, from_ms: from.ms(), to_ms: to.ms() }).await?;
-    note_change(&request, None, Some(format!("{} from {from} to {to}", cause.word())));
+    note_change(&request, None, Some(format!("{} from {from} to {to}", cause.as_str())));
     Ok(reply::json(&BlocklistLiftAnswer { from: Time(from), to: Time(to) }))
 }
 

@@ -34,7 +34,7 @@ pub async fn test(
         Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", detail)
     };
     let adapter = playbook.adapter(&channel).ok_or_else(unknown)?;
-    let destination = adapter.reach.as_ref().ok_or_else(unknown)?;
+    let destination = adapter.destination.as_ref().ok_or_else(unknown)?;
     let kind = Kinds::open(&core, &channel, destination).ok_or_else(unknown)?;
     note_subject(&request, format!("channel {channel} to {}", address(destination)));
     let timeout = Duration::from_millis(adapter.timeout_ms.unsigned_abs());

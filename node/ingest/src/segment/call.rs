@@ -258,7 +258,7 @@ fn nested(fields: Vec<(&str, Value)>) -> Value {
 
 /// An id from a text or a whole number. Ids with damaged characters are refused: those of two people could be alike.
 fn id(json: &Json) -> Result<CustomerId, FieldError> {
-    let whole = json.as_f64().filter(|_| json.is_f64()).map(playbook::dictionary::whole);
+    let whole = json.as_f64().filter(|_| json.is_f64()).map(playbook::dictionary::to_exact_int);
     let text = whole.map_or_else(|| text(json), |whole| whole.map(|whole| whole.to_string()));
     match text
         .filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))

@@ -114,7 +114,7 @@ pub fn typed(json: &Json, kind: TagKind) -> Value {
 pub fn tag_value(json: &Json, id: &str, playbook: &Playbook) -> Value {
     let Some(tag) = playbook.tag(id) else { return plain(json) };
     let (value, dictionary) = (typed(json, tag.kind), &playbook.dictionary);
-    let meant = value.as_text().and_then(|text| dictionary.enum_value_meant(tag.number, text));
+    let meant = value.as_text().and_then(|text| dictionary.enum_value_ignoring_case(tag.number, text));
     let declared = meant.and_then(|meant| dictionary.enum_text(tag.number, meant));
     declared.map_or(value, |text| Value::Text(text.to_string()))
 }

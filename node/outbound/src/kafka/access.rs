@@ -42,7 +42,7 @@ pub fn client_config(
             )
         };
         config
-            .set("sasl.mechanism", user.mechanism.word())
+            .set("sasl.mechanism", user.mechanism.as_str())
             .set("sasl.username", &*user.name)
             .set("sasl.password", password.ok_or_else(missing)?);
     }

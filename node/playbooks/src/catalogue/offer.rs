@@ -7,7 +7,7 @@ use super::resource::{ResourceKind, is_among};
 use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
 use compiler::source::Source;
 use compiler::text::{FilePosition, Node, NodeKind};
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::version::ClusterVersion;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use serde_json::{Value as Json, json};
@@ -114,7 +114,7 @@ fn price(offering: &Json, edition: &Edition, source: &Source) -> Result<Option<f
 /// A catalogue also knows channels that are none of ours.
 fn channels<'a>(offering: &'a Json, source: &Source) -> Result<Vec<&'a str>, String> {
     let is_ours = |word: &&str| {
-        source.channels.is_empty() || source.channels.keys().any(|ours| is_same_word(ours, word))
+        source.channels.is_empty() || source.channels.keys().any(|ours| is_same_name(ours, word))
     };
     let ours =
         |channel: &'a Json| ["id", "name"].iter().filter_map(|key| channel[key].as_str()).find(is_ours);

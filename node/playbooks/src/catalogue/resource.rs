@@ -54,7 +54,7 @@ playbook::word_enum! {
 impl ResourceKind {
     /// The kind that a path or a `@type` names.
     pub fn read(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.word().eq_ignore_ascii_case(word))
+        Self::ALL.into_iter().find(|kind| kind.as_str().eq_ignore_ascii_case(word))
     }
 
     /// Whether decisions go by this resource.
@@ -85,7 +85,7 @@ impl ResourceKind {
         // Nothing is offered to customers unless somebody says so.
         let is_draft = self == Self::Offering && resource["isSellable"] != true;
         fill(&mut resource["lifecycleStatus"], json!(if is_draft { "In design" } else { "Active" }));
-        fill(&mut resource["@type"], json!(type_name(self.word())));
+        fill(&mut resource["@type"], json!(type_name(self.as_str())));
         match self {
             Self::Offering if resource["isBundle"] == true => {
                 fill(&mut resource["bundledProductOffering"], json!([]));

@@ -90,7 +90,7 @@ fn validate_channel(channel: &Json, allowlist: &Allowlist) -> Result<(), String>
     let compiled = compiler::compile::compile(&files, &Dictionary::default()).map_err(|found| {
         let error = found.iter().find(|one| one.severity == Severity::Error);
         String::from_iter(
-            error.map(|one| format!("{}; {}", one.what.trim_start_matches("channel a: "), one.fix)),
+            error.map(|one| format!("{}; {}", one.message.trim_start_matches("channel a: "), one.fix)),
         )
     })?;
     for place in destinations(&compiled.playbook).flat_map(|(_, destination)| allowlist.places(destination)) {

@@ -80,7 +80,7 @@ pub fn start_jobs(core: &Arc<Core>) {
 fn wanted(playbook: &Playbook) -> BTreeMap<String, BindSettings> {
     let mut wanted = BTreeMap::new();
     for (channel, adapter) in playbook.adapters() {
-        let Some(Destination::Smpp(smpp)) = &adapter.reach else { continue };
+        let Some(Destination::Smpp(smpp)) = &adapter.destination else { continue };
         for (key, number) in keys(&smpp.account).zip(0..) {
             wanted.entry(key).or_insert_with_key(|key| BindSettings {
                 key: key.clone(),

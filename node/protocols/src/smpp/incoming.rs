@@ -210,7 +210,7 @@ impl Incoming {
 
     /// The account's channels with this sender, or else all of them.
     fn channels(&self, playbook: &Playbook, sender: &str) -> Vec<Name> {
-        let of_account = playbook.adapters().filter_map(|(channel, adapter)| match &adapter.reach {
+        let of_account = playbook.adapters().filter_map(|(channel, adapter)| match &adapter.destination {
             Some(Destination::Smpp(smpp)) if smpp.account.id() == self.account.id() => {
                 Some((channel, smpp.sender.trim_start_matches('+') == sender.trim_start_matches('+')))
             }

@@ -19,7 +19,7 @@ pub async fn test(core: &Core, account: &SmppAccount, probe: &Probe) -> Result<S
             (State::Connecting, _) => {}
         }
     }
-    let uses_account = |adapter: &Adapter| match &adapter.reach {
+    let uses_account = |adapter: &Adapter| match &adapter.destination {
         Some(Destination::Smpp(smpp)) => smpp.account.id() == account.id(),
         _ => false,
     };

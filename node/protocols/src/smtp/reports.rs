@@ -43,7 +43,9 @@ async fn post(
         return Ok(ignored("the mail is neither a failure report nor a complaint"));
     };
     let playbook = core.node.require_playbook()?.playbook;
-    for (channel, _) in playbook.adapters().filter(|(_, it)| matches!(it.reach, Some(Destination::Smtp(_)))) {
+    for (channel, _) in
+        playbook.adapters().filter(|(_, it)| matches!(it.destination, Some(Destination::Smtp(_))))
+    {
         let Some(sent) = gateway_ids::find(&core, channel, &report.contact_id).await? else { continue };
         let Some((verdict, status)) = report.verdict(&sent.to) else {
             return Ok(ignored("the report has neither a failure nor a complaint for the mail's recipient"));

@@ -21,8 +21,8 @@ pub(super) struct FileError {
 
 /// The entries in the order of the file; none for a file of comments.
 pub(super) fn read(text: &str) -> Result<Vec<FileEntry>, FileError> {
-    if let Some(Damage { line, what, fix }) = find_damage(text) {
-        return Err(FileError { line, what: format!("{what}; {fix}") });
+    if let Some(Damage { line, message, fix }) = find_damage(text) {
+        return Err(FileError { line, what: format!("{message}; {fix}") });
     }
     let documents = MarkedYaml::load_from_str(text.trim_start_matches(BOM))
         .map_err(|error| FileError { line: error.marker().line(), what: error.info().to_string() })?;

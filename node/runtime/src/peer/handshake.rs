@@ -7,7 +7,7 @@ use super::frame::{Hello, PROTOCOL};
 use cluster::NodeId;
 use cluster::state::Refusal;
 use parking_lot::Mutex;
-use playbook::base::zones::zones_in_use;
+use playbook::base::zones::active_tzdb_version;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -66,7 +66,7 @@ impl Handshake {
             protocol: PROTOCOL,
             node: self.node.clone(),
             cluster: self.cluster_id(),
-            time_zones: Some(zones_in_use().to_owned()),
+            time_zones: Some(active_tzdb_version().to_owned()),
             endpoints: self.endpoints.clone(),
         }
     }
@@ -114,7 +114,7 @@ impl Handshake {
             return;
         }
         let before = known.insert(hello.node.clone(), hello.clone()).and_then(|before| before.time_zones);
-        let ours = zones_in_use();
+        let ours = active_tzdb_version();
         if let Some(theirs) = &hello.time_zones
             && theirs != ours
             && before != hello.time_zones

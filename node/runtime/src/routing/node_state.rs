@@ -73,7 +73,7 @@ impl NodeState {
     pub fn activate_playbook(&self, next: Active) {
         let is_new = self.playbook().is_none_or(|before| before.playbook.id != next.playbook.id);
         for found in next.playbook.misspelt.iter().filter(|_| is_new) {
-            warn!(playbook = %next.playbook.id, rule = found.what, fix = found.fix, "a rule may protect nobody");
+            warn!(playbook = %next.playbook.id, rule = found.message, fix = found.fix, "a rule may protect nobody");
         }
         let mut region = self.region.write();
         match &*region {

@@ -22,7 +22,7 @@ fn every_route_is_described_and_every_reference_leads_somewhere() {
     let mut groups = BTreeSet::new();
     let routes: Vec<_> = ROUTES.described().collect();
     for route in &routes {
-        let described = &document["paths"][route.path][route.method.word().to_ascii_lowercase()];
+        let described = &document["paths"][route.path][route.method.as_str().to_ascii_lowercase()];
         assert_eq!(described["operationId"], route.operation);
         groups.insert(described["tags"][0].as_str().unwrap());
     }

@@ -3,7 +3,7 @@
 use crate::access::rights::Right;
 use crate::access::token::KnownToken;
 use playbook::Name;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use std::sync::Arc;
 
 /// Who calls.
@@ -75,7 +75,7 @@ impl Caller {
 
     /// Whether the caller may ask and report for a channel.
     pub fn may_use(&self, channel: &str) -> bool {
-        self.channels().is_none_or(|own| own.iter().any(|one| is_same_word(one, channel)))
+        self.channels().is_none_or(|own| own.iter().any(|one| is_same_name(one, channel)))
     }
 
     /// Whether the caller may see a tag that is private: an admin, and the team that answers for it.

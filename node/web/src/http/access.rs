@@ -82,7 +82,7 @@ pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswe
         return Err(Problem::conflict("needs_admin_token", detail));
     }
     core.access.close().await?;
-    Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().word() }))
+    Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().as_str() }))
 }
 
 fn token_answer(token: StoredToken, used_at: Option<Timestamp>) -> TokenAnswer {

@@ -34,9 +34,9 @@ impl Mix {
         let mut shares: Vec<(Operation, u32)> = Vec::new();
         for part in text.split(',').map(str::trim) {
             let (name, share) = part.split_once('=').ok_or_else(|| format!("{part:?} is not NAME=SHARE"))?;
-            let known = Operation::from_word(name);
+            let known = Operation::from_name(name);
             let operation = known.ok_or_else(|| {
-                let names = Operation::ALL.map(Operation::word).join(", ");
+                let names = Operation::ALL.map(Operation::as_str).join(", ");
                 format!("unknown request type {name:?}; use one of {names}")
             })?;
             if shares.iter().any(|(other, _)| *other == operation) {

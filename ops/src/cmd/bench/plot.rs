@@ -96,7 +96,7 @@ fn line(svg: &mut String, row: &OperationRow, colour: &str, decades: (f64, f64))
     );
     let (x, y) = (x(nines_max) + 6.0, y(last, decades) + 4.0);
     let _ =
-        writeln!(svg, "<text x=\"{x:.1}\" y=\"{y:.1}\" fill=\"{colour}\">{}</text>", row.operation.word());
+        writeln!(svg, "<text x=\"{x:.1}\" y=\"{y:.1}\" fill=\"{colour}\">{}</text>", row.operation.as_str());
 }
 
 #[cfg(test)]

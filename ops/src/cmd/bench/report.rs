@@ -140,7 +140,7 @@ impl LoadReport {
         let row = |row: &OperationRow| {
             let at = |percentile| row.latency_us.value_at_percentile(percentile);
             json!({
-                "operation": row.operation.word(), "count": row.latency_us.len(),
+                "operation": row.operation.as_str(), "count": row.latency_us.len(),
                 "a_second": self.a_second(row.latency_us.len()), "failed": row.failed,
                 "latency_us": {
                     "p50": at(50.0), "p90": at(90.0), "p99": at(99.0), "p999": at(99.9), "max": row.latency_us.max(),
@@ -173,7 +173,7 @@ impl fmt::Display for LoadReport {
         for row in &self.rows {
             let count = row.latency_us.len();
             let mut cells = vec![
-                row.operation.word().to_owned(),
+                row.operation.as_str().to_owned(),
                 format_count(count),
                 format_count(self.a_second(count) as u64),
                 format_count(row.failed_count()),
@@ -215,7 +215,7 @@ impl fmt::Display for LoadReport {
         for row in self.rows.iter().filter(|row| !row.failed.is_empty()) {
             let codes: Vec<String> =
                 row.failed.iter().map(|(code, count)| format!("{count} {code}")).collect();
-            write!(f, "\n{} that failed: {}", row.operation.word(), codes.join(", "))?;
+            write!(f, "\n{} that failed: {}", row.operation.as_str(), codes.join(", "))?;
         }
         Ok(())
     }

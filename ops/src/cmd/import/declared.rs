@@ -45,6 +45,6 @@ fn active(client: &Client) -> Result<PlaybookSummary<Document>, CallError> {
 fn kind(word: &str) -> FieldKind {
     // `int?` may be left out.
     let word = word.trim_end_matches('?');
-    let kind = TagKind::ALL.into_iter().find(|kind| kind.word() == word);
+    let kind = TagKind::ALL.into_iter().find(|kind| kind.as_str() == word);
     kind.map_or(FieldKind::Text, FieldKind::of_tag)
 }

@@ -128,7 +128,7 @@ impl UpdateSource<'_> {
     }
 
     fn thresholds(&self, look_up: &mut LookUp<'_>) -> Option<Derived> {
-        let units = CalendarUnit::WORDS;
+        let units = CalendarUnit::NAMES;
         let per = look_up.word(self.written.terms.get("per")?, &self.about, &units);
         let written = &self.written.at;
         if written.is_empty() || written.len() > THRESHOLDS_MAX {

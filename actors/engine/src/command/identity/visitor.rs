@@ -10,7 +10,7 @@ use crate::customer::Customer;
 use crate::customer::identity::ANONYMOUS_IDS_MAX;
 use crate::customer::merges::MergeStage;
 use crate::customer::section::Section;
-use playbook::base::case_folding::is_same_word;
+use playbook::base::case_folding::is_same_name;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
@@ -92,7 +92,7 @@ impl Customer {
         }
         let is_repeat = |record: &ConsentRecord| {
             let history = self.consents.history().iter().rev();
-            let same_purpose = history.filter(|existing| is_same_word(&existing.purpose, &record.purpose));
+            let same_purpose = history.filter(|existing| is_same_name(&existing.purpose, &record.purpose));
             let mut newest = same_purpose.take_while(|existing| is_from_segment(existing));
             let last =
                 newest.find(|existing| existing.channel == record.channel || existing.state != record.state);

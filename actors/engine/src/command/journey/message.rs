@@ -13,7 +13,7 @@ use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
 use crate::decision::template::RenderError;
 use playbook::base::value::Name;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
 use playbook::journeys::MessageStep;
 
@@ -41,7 +41,7 @@ pub(crate) enum StepTextError {
 
 impl StepTextError {
     /// The code shown in the list of unsent messages.
-    pub fn code(&self) -> Word {
+    pub fn code(&self) -> InternedStr {
         match self {
             StepTextError::StepRemoved | StepTextError::Unrenderable(_) => NO_TEXT,
             StepTextError::Obsolete(_) => "not_applicable",
@@ -90,7 +90,7 @@ impl Customer {
         instance: &JourneyInstance,
         step: &MessageStep,
         turn: Turn<'_>,
-    ) -> Result<Outcome, (Word, String)> {
+    ) -> Result<Outcome, (InternedStr, String)> {
         let step_ref = MessageStepRef {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),

@@ -16,7 +16,7 @@ use crate::decision::template::{MissingValuePolicy, RenderError};
 use crate::decision::{Basis, Treatment};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::step_key;
 use playbook::journeys::{Action, MessageStep};
@@ -38,7 +38,7 @@ impl Customer {
         let inputs = self.step_inputs(journey, purpose, &request, turn);
         check_only_while(message, &inputs)?;
         let (key, default_contents) =
-            (step_key(&journey.id, &step_ref.step), Contents::of([(ANY_CHANNEL, &message.content)]));
+            (step_key(&journey.id, &step_ref.step), Contents::new([(ANY_CHANNEL, &message.content)]));
         let (renderer, localiser) = (renderer(message, &inputs, &step_ref.event), Localiser::new(&inputs));
         let content = localiser
             .content(&default_contents, &message.variants, channel)
@@ -70,7 +70,7 @@ impl Customer {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &message.purpose, request, turn);
         let (renderer, default_contents) =
-            (renderer(message, &inputs, &[]), Contents::of([(ANY_CHANNEL, &message.content)]));
+            (renderer(message, &inputs, &[]), Contents::new([(ANY_CHANNEL, &message.content)]));
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
             missing.retain(|name| name.starts_with("t."));
@@ -98,7 +98,7 @@ impl Customer {
         key: &str,
         request: &DecisionRequest,
         turn: Turn<'_>,
-    ) -> Option<(Word, String)> {
+    ) -> Option<(InternedStr, String)> {
         let (journey, _, step) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &step.purpose, request, turn);
         let MessageSample { content, missing, .. } = self.preview_step(key, request, None, turn)?;

@@ -163,8 +163,10 @@ impl Customer {
         if playbook.address_source(channel).is_some() {
             return self.address(channel, playbook, turn.now).map(|address| address.normalized);
         }
-        let uses_id =
-            matches!(playbook.adapter(channel)?.reach, Some(Destination::Smpp(_) | Destination::Smtp(_)));
+        let uses_id = matches!(
+            playbook.adapter(channel)?.destination,
+            Some(Destination::Smpp(_) | Destination::Smtp(_))
+        );
         uses_id.then(|| playbook.normalize_address(self.id()).0)
     }
 }

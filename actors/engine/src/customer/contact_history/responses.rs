@@ -4,7 +4,7 @@ use super::Contact;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
-use playbook::base::word::Word;
+use playbook::base::word::InternedStr;
 
 /// An extra bit in the receipt set: accepted after the response window.
 const ACCEPTED_LATE: u16 = 1 << 10;
@@ -34,7 +34,7 @@ impl Contact {
     }
 
     /// The customer's response; the most binding one if there are several.
-    pub fn response(&self) -> Option<Word> {
+    pub fn response(&self) -> Option<InternedStr> {
         match self.receipts {
             receipts if receipts.has(ResponseKind::Accepted) => Some("accepted"),
             receipts if receipts.has(ResponseKind::Rejected) => Some("rejected"),

@@ -34,7 +34,7 @@ pub(super) fn pack_bodies(facts: &[Fact]) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
     put_count(&mut out, facts.len());
     for fact in facts {
-        put_symbol(&mut out, fact.kind.word());
+        put_symbol(&mut out, fact.kind.as_str());
         put_signed(&mut out, fact.at.ms());
         put_table(&mut out, &[&fact.body]);
     }

@@ -243,7 +243,7 @@ impl ReportMembership {
     fn entry(&self, metric: &str) -> FactFields {
         let day = format!("{:04}-{:02}-{:02}", self.day / 10_000, self.day / 100 % 100, self.day % 100);
         FactFields::new()
-            .with("kind", self.kind.word())
+            .with("kind", self.kind.as_str())
             .with("id", &self.id)
             .with("group", &self.group)
             .with_some("channel", Some(&self.channel))

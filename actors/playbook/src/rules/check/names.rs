@@ -1,7 +1,7 @@
 //! Names in rules: `t.*`, `c.*`, `data.*` and `event.time`, looked up and typed.
 
 use super::{Checker, ExprType};
-use crate::base::case_folding::is_same_word;
+use crate::base::case_folding::is_same_name;
 use crate::base::nearest::{nearest, suggest};
 use crate::dictionary::{TagKind, TagNumber};
 use crate::fields::TEXT_FIELDS;
@@ -23,7 +23,7 @@ impl Checker<'_> {
             }
             [root, rest @ ..] if root == "c" && !rest.is_empty() => {
                 let known = match rest {
-                    [field] => TEXT_FIELDS.iter().find(|known| is_same_word(known, field)),
+                    [field] => TEXT_FIELDS.iter().find(|known| is_same_name(known, field)),
                     _ => None,
                 };
                 Some(match known {

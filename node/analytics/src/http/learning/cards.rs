@@ -76,7 +76,7 @@ fn tier(active: &Active, tier: ModelChoice, does: &str) -> ModelCard {
     let decides = active.priors.decides_by(tier);
     let table = active.interactions.as_ref().filter(|_| decides && tier != ModelChoice::Central);
     let calibrated = calibrated(table.map(|table| &table.upper.calibration));
-    ModelCard { id: tier.word().into(), does: does.to_owned(), decides, ..calibrated }
+    ModelCard { id: tier.as_str().into(), does: does.to_owned(), decides, ..calibrated }
 }
 
 /// A model's gain over another, with its interval. The verdict and the sentence follow from those figures alone.

@@ -81,7 +81,7 @@ async fn impression(
         at: Time(decision.at),
         ripe_at: Time(ripe_at(offer, &decision.channel, decision.direction, decision.at)),
         channel: decision.channel.clone(),
-        direction: decision.direction.word().into(),
+        direction: decision.direction.as_str().into(),
         offer: offer.id.clone(),
         control: withheld.is_some(),
         treatment_probability,

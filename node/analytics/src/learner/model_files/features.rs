@@ -132,7 +132,8 @@ fn needs_categories(feature: &str) -> String {
 
 /// For the one-hot column of missing values: an arbitrary value of the tag, used to test for its presence.
 fn any_value_if_missing(tag: &Tag, value: &str, playbook: &Playbook) -> Option<String> {
-    if !MISSING.contains(&value) || playbook.dictionary.enum_value_meant(tag.number, value).is_some() {
+    if !MISSING.contains(&value) || playbook.dictionary.enum_value_ignoring_case(tag.number, value).is_some()
+    {
         return None;
     }
     Some(match tag.kind {
@@ -153,7 +154,7 @@ fn tag_named<'a>(feature: &'a str, playbook: &'a Playbook) -> Option<(&'a Tag, O
         let is_listed = |value: &&str| {
             MISSING.contains(value)
                 || (tag.kind == TagKind::Bool && ["True", "False"].contains(value))
-                || playbook.dictionary.enum_value_meant(tag.number, value).is_some()
+                || playbook.dictionary.enum_value_ignoring_case(tag.number, value).is_some()
         };
         Some((tag, Some(marked.or_else(|| Some(&rest[1..]).filter(is_listed))?)))
     })

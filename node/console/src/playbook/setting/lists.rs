@@ -46,7 +46,7 @@ fn attributes(visit: &Visit, playbook: &Playbook) -> Markup {
         })
         .column("ID in files and the API", |tag| Cell::text(&tag.id))
         .column("Type", |tag| {
-            Cell::text(TYPES.iter().find(|own| own.0 == tag.kind.word()).map_or("", |own| own.1))
+            Cell::text(TYPES.iter().find(|own| own.0 == tag.kind.as_str()).map_or("", |own| own.1))
         })
         .actions(|tag| edit::link(visit, "tags", &tag.id))
         .search("Search attributes")
@@ -102,7 +102,7 @@ fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
     Table::new("channels", &channels)
         .column("Channel", |(id, _)| Cell::text(sentence(&channel(id))))
         .column("Use", |(_, one)| {
-            let destination = one.adapter.as_ref().and_then(|adapter| adapter.reach.as_ref());
+            let destination = one.adapter.as_ref().and_then(|adapter| adapter.destination.as_ref());
             Cell::text(match (one.inbound_only, one.orders_only) {
                 (true, _) => "Shows offers on request",
                 (false, true) => "Fulfils orders",

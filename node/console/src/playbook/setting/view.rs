@@ -135,7 +135,7 @@ fn split_rule(rule: &str) -> Json {
 
 fn facet(condition: &str) -> Option<(&'static str, Json)> {
     let (field, values) = match parse(condition).ok()? {
-        RuleTree::Compare(comparison, field, value) if comparison.word() == "==" => (field, vec![*value]),
+        RuleTree::Compare(comparison, field, value) if comparison.as_str() == "==" => (field, vec![*value]),
         RuleTree::In(field, all) => match *all {
             RuleTree::List(values) => (field, values),
             _ => return None,
