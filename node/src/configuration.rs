@@ -4,7 +4,7 @@ use cluster::membership::Phase;
 use node_runtime::jobs::Job;
 use node_web::Core;
 use playbook::base::version::ClusterVersion;
-use playbook::feeds::is_listed;
+use playbook::feeds::has_subscriber;
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub(crate) fn warnings(core: &Core) -> Vec<String> {
     warnings.extend((!ClusterVersion::supported().is_active()).then(|| NOT_FINALIZED.to_owned()));
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =
-        ["consent", "erasure"].map(|kind| is_listed(&active.playbook.feeds, kind));
+        ["consent", "erasure"].map(|kind| has_subscriber(&active.playbook.feeds, kind));
     let needs_journal = !core.node.ownership().decides_alone() && !core.options.staging;
     warnings.extend((needs_journal && !(has_consents && has_erasures)).then(|| NO_JOURNAL.to_owned()));
     warnings.extend((has_erasures && core.options.journal_key.is_none()).then(|| NO_KEY.to_owned()));

@@ -334,7 +334,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         }
     }
     let tag_numbers = declared.values().map(|tag| (tag.id.clone(), tag.number)).collect();
-    let is_placed = |extras: &Extras| extras.place.is_some() || !extras.hours.is_empty();
+    let is_placed = |extras: &Extras| extras.location.is_some() || !extras.hours.is_empty();
     let placed = |(ix, offer): (usize, &Offer)| offer.extras.as_deref().is_some_and(is_placed).then_some(ix);
     let content_places = content_places(&offers);
     let placed = offers.iter().enumerate().filter_map(placed).collect();
@@ -407,7 +407,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     playbook.consent_tags = playbook.tags.values().filter(on_consent).map(|tag| tag.number).collect();
     playbook.consent_tags.sort_unstable();
     tag_advice::advise_use_cases(source, &playbook, &affinities, findings);
-    playbook.index = OfferIndex::of(&playbook, &affinities);
+    playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook.read_tags = read_tags(&playbook);
     playbook
 }
@@ -481,7 +481,7 @@ fn add_tags_of(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::
         content.for_each_template(|text| tags.extend(texts::tags_read(text, &playbook.conditions, &tag)));
     }
     if let Some(extras) = &offer.extras {
-        tags.extend(extras.fit.iter().flat_map(|fit| fit.usage.reads_tags()));
+        tags.extend(extras.volume_fit.iter().flat_map(|fit| fit.usage.reads_tags()));
         let plan = extras.price_plan.iter();
         tags.extend(plan.clone().flat_map(|plan| plan.volume.formula.reads_tags()));
         tags.extend(plan.flat_map(|plan| plan.price.formula.reads_tags()));

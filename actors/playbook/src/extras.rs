@@ -15,37 +15,36 @@ use std::sync::Arc;
 /// The rarely used parts of an offer.
 #[derive(Clone, Debug, Default)]
 pub struct Extras {
-    /// The exclusive calendar entry it belongs to.
+    /// The exclusive calendar entry that the offer belongs to.
     pub campaign: Option<Name>,
     pub relations: Relations,
-    /// What it holds, against what the customer uses.
-    pub fit: Option<Fit>,
-    /// The plan that says what it holds and costs for each customer.
+    /// Requires the offer's volume to match the customer's usage.
+    pub volume_fit: Option<VolumeFit>,
+    /// Computes a personal volume and price for each customer.
     pub price_plan: Option<Arc<PricePlan>>,
-    /// Where it can be had.
-    pub place: Option<OfferPlace>,
-    /// When its place is open; empty: always.
+    /// The location at which the offer is available.
+    pub location: Option<GeoCircle>,
+    /// The location's opening hours; empty if it is always open.
     pub hours: Vec<OpenHours>,
     /// The zone of `hours`; `None`: the tenant's.
     pub zone: Option<TimeZone>,
     pub trigger: Option<Trigger>,
-    /// What the partner pays for it, in the tenant's currency.
+    /// The partner's payment, in the tenant's currency.
     pub partner_pays: Option<f64>,
-    /// What it costs us when it is accepted, in the tenant's currency.
+    /// The cost of an acceptance, in the tenant's currency.
     pub cost: Option<f64>,
     /// The minimum audience size that its rules may target; 0: no minimum.
     pub audience_min: u64,
-    /// Other words for some customers, in the order of the file.
+    /// Texts for other languages and tones, in file order.
     pub variants: Vec<Variant>,
-    /// A candidate only while a journey of the customer stands at a step that offers it.
+    /// Whether the offer is a candidate only while the customer is at a journey step that offers it.
     pub journey_only: bool,
-    /// The use case that it is rolled out with; `None`: it is in none, or everybody gets it.
+    /// The use case that limits the rollout; `None` if there is none or it is fully rolled out.
     pub use_case: Option<UseCase>,
-    /// How long it can be answered.
-    pub answer_within: AnswerTimes,
-    /// The order that leaves when it is accepted.
+    pub response_windows: ResponseWindows,
+    /// The order to place on acceptance.
     pub order: Option<Name>,
-    /// The events that accept it, in place of a reply.
+    /// The events that accept the offer, instead of a reply.
     pub accepted_by: Option<Box<AcceptedBy>>,
 }
 
@@ -54,11 +53,11 @@ pub struct Extras {
 pub struct AcceptedBy {
     /// The event type that counts.
     pub event: Name,
-    /// The event type that takes an amount back.
+    /// The event type that reverses an amount.
     pub reversed_by: Option<Name>,
-    /// Which of these events count; `None`: all.
+    /// Filters the events; `None` counts all.
     pub when: Option<Rule>,
-    /// What an event adds; `None`: one.
+    /// The amount that each event adds. Defaults to 1.
     pub sum: Option<Formula>,
     /// The target; `None`: any positive sum.
     pub at_least: Option<Formula>,
@@ -70,18 +69,18 @@ pub struct AcceptedBy {
 
 /// An offer's declared response windows, counted from its presentation or impression.
 #[derive(Clone, Debug, Default)]
-pub struct AnswerTimes {
-    /// In channels that have no time of their own.
+pub struct ResponseWindows {
+    /// Applies to channels that are not in `by_channel`.
     pub default_ms: Option<i64>,
     pub by_channel: Vec<(Name, i64)>,
 }
 
-impl AnswerTimes {
-    /// The time in a channel; `None`: as long as any offer.
+impl ResponseWindows {
+    /// The window for a channel; `None` if the global default applies.
     #[inline]
     pub fn in_channel(&self, channel: &str) -> Option<i64> {
-        let own = self.by_channel.iter().find(|(name, _)| **name == *channel);
-        own.map(|(_, ms)| *ms).or(self.default_ms)
+        let specific = self.by_channel.iter().find(|(name, _)| **name == *channel);
+        specific.map(|(_, ms)| *ms).or(self.default_ms)
     }
 }
 
@@ -90,10 +89,10 @@ impl Extras {
     pub fn need_screening(&self) -> bool {
         let Extras {
             campaign: _,
-            relations: Relations { requires, excludes, follows, components, bundles, rivals: _ },
-            fit,
+            relations: Relations { requires, excludes, follows, components, bundles, conflicting_offers: _ },
+            volume_fit,
             price_plan,
-            place,
+            location,
             hours,
             zone: _,
             trigger,
@@ -103,14 +102,14 @@ impl Extras {
             variants: _,
             journey_only,
             use_case,
-            answer_within: _,
+            response_windows: _,
             order: _,
             accepted_by: _,
         } = self;
         [requires, excludes, follows, components, bundles].into_iter().any(|ids| !ids.is_empty())
-            || fit.is_some()
+            || volume_fit.is_some()
             || price_plan.is_some()
-            || place.is_some()
+            || location.is_some()
             || !hours.is_empty()
             || trigger.is_some()
             || *journey_only
@@ -118,29 +117,28 @@ impl Extras {
     }
 }
 
-/// How an offer stands to other offers and to products. All names are ids of offers or of products.
+/// An offer's relations to other offers and products, by id.
 #[derive(Clone, Debug, Default)]
 pub struct Relations {
     /// The customer must own all of these.
     pub requires: Vec<Name>,
     /// The customer must own none of these.
     pub excludes: Vec<Name>,
-    /// One of these was taken before: it is owned, or a contact with it was accepted.
+    /// The customer must own, or have accepted, at least one of these.
     pub follows: Vec<Name>,
-    /// What a bundle holds, the components of its components included.
+    /// A bundle's components, including nested ones.
     pub components: Vec<Name>,
-    /// Bundles that hold this offer.
+    /// The bundles that contain this offer.
     pub bundles: Vec<Name>,
     /// Sorted indices of the offers that never appear in the same decision as this one.
-    pub rivals: Vec<usize>,
+    pub conflicting_offers: Vec<usize>,
 }
 
-/// A volume that has to fit what the customer uses.
+/// Requires an offer's volume to be within a range of the customer's usage.
 #[derive(Clone, Debug)]
-pub struct Fit {
-    /// What the offer holds, in the unit of `usage`; `None`: its plan says it.
+pub struct VolumeFit {
+    /// The offer's volume, in the unit of `usage`; `None` if its price plan supplies it.
     pub volume: Option<f64>,
-    /// What the customer uses.
     pub usage: Formula,
     /// The volume is at least this many times the usage.
     pub times_min: f64,
@@ -148,9 +146,9 @@ pub struct Fit {
     pub times_max: f64,
 }
 
-/// A place on the earth and how near one has to be.
+/// A geographic point with a radius.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct OfferPlace {
+pub struct GeoCircle {
     /// Degrees north.
     pub lat: f64,
     /// Degrees east.
@@ -161,14 +159,15 @@ pub struct OfferPlace {
 /// Mean radius of the earth (IUGG), in metres.
 const EARTH_RADIUS_M: f64 = 6_371_008.8;
 
-impl OfferPlace {
+impl GeoCircle {
     /// Great-circle distance in metres (haversine formula).
     #[inline]
     pub fn distance_m(&self, lat: f64, lon: f64) -> f64 {
         let (from, to) = (lat.to_radians(), self.lat.to_radians());
-        let (north, east) = (to - from, (self.lon - lon).to_radians());
-        let half = (north / 2.0).sin().powi(2) + from.cos() * to.cos() * (east / 2.0).sin().powi(2);
-        2.0 * EARTH_RADIUS_M * half.sqrt().min(1.0).asin()
+        let (delta_lat, delta_lon) = (to - from, (self.lon - lon).to_radians());
+        let haversine =
+            (delta_lat / 2.0).sin().powi(2) + from.cos() * to.cos() * (delta_lon / 2.0).sin().powi(2);
+        2.0 * EARTH_RADIUS_M * haversine.sqrt().min(1.0).asin()
     }
 }
 
@@ -177,22 +176,21 @@ impl OfferPlace {
 pub struct OpenHours {
     /// Local times of day as in [`QuietHours`](crate::contact_rules::QuietHours).
     pub local: Vec<(u16, u16)>,
-    /// On which weekdays they begin, Monday = 0; empty: every day.
+    /// The weekdays on which the ranges start, with Monday as 0; empty for every day.
     pub days: Vec<u8>,
-    /// Local dates on which they do not begin.
+    /// Local dates on which no range starts.
     pub holidays: Vec<Date>,
 }
 
 /// Limits an offer to a period after a triggering event.
 #[derive(Clone, Debug)]
 pub struct Trigger {
-    /// Where the time of the trigger stands.
     pub at: TriggerTime,
-    /// From its time on, this long.
-    pub lives_ms: i64,
+    /// How long after the trigger the offer is valid.
+    pub ttl_ms: i64,
 }
 
-/// Where the time of a trigger stands.
+/// The source of a trigger's time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TriggerTime {
     /// In a tag of type time.
@@ -201,65 +199,62 @@ pub enum TriggerTime {
     Context(Name),
 }
 
-/// The words of an offer or a message for some customers; a part left out means any.
+/// The texts of an offer or message for a language, a tone or both. An unset selector matches all customers.
 #[derive(Clone, Debug)]
 pub struct Variant {
-    /// For customers of this language.
     pub language: Option<Name>,
-    /// For customers who like this tone.
     pub tone: Option<Name>,
-    /// Short plain name.
     pub title: Option<Name>,
-    /// Content by channel; a channel it does not name has the offer's own.
+    /// Content by channel. Other channels fall back to the offer's content.
     pub content: Contents,
 }
 
 /// A partner whose offers may read some tags only.
 #[derive(Debug)]
 pub struct Partner {
-    /// Its name, as after `partner:`.
+    /// The name that follows `partner:` in an offer's owner.
     pub id: Name,
     /// Tags its rules, formulas, affinities and texts may read.
     pub tags: Vec<TagNumber>,
-    /// Fewer customers than this must not be singled out by one of its offers.
+    /// The smallest audience that one of the partner's offers may target.
     pub audience_min: u64,
 }
 
 /// Localisation settings.
 #[derive(Debug, Default)]
 pub struct Languages {
-    /// The language of the texts that are no translations.
+    /// The language of untranslated texts.
     pub default: Option<Name>,
     /// The tag that holds a customer's language.
     pub tag: Option<TagNumber>,
-    /// The tag that holds the tone a customer likes.
+    /// The tag that holds a customer's preferred tone.
     pub tone_tag: Option<TagNumber>,
-    /// Fixed words by language.
-    pub words: BTreeMap<Name, FixedWords>,
-    /// Those of a language without an entry: the entry `default`, else English ones.
-    pub default_words: FixedWords,
-    /// Languages of offers' variants and tags' translations: the playbook's own is none of them.
+    /// The phrases of `languages.words`, by language.
+    pub phrases: BTreeMap<Name, LanguagePhrases>,
+    /// The phrases for a language without an entry: the `default` entry, or else English.
+    pub default_phrases: LanguagePhrases,
+    /// The languages of offer variants and tag translations, excluding the default language.
     pub translated: BTreeSet<Name>,
 }
 
-/// The fixed words of one language.
+/// The standard phrases and formats of one language.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FixedWords {
-    /// Before the reasons in a script.
-    pub why_this: Name,
+pub struct LanguagePhrases {
+    /// Introduces the reasons in a script.
+    pub reasons_intro: Name,
     /// Precedes the channel and time of an earlier presentation.
     pub presented_before: Name,
-    /// True.
+    /// The rendering of `true`.
     pub yes: Name,
-    /// False.
+    /// The rendering of `false`.
     pub no: Name,
     pub formats: FormatOverrides,
 }
 
-impl Default for FixedWords {
+impl Default for LanguagePhrases {
     fn default() -> Self {
-        FixedWords {
-            why_this: "Why this:".into(),
+        LanguagePhrases {
+            reasons_intro: "Why this:".into(),
             presented_before: "Already told:".into(),
             yes: "yes".into(),
             no: "no".into(),

@@ -11,7 +11,7 @@ use std::fmt;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TagGovernance {
     pub range: Option<ValueRange>,
-    /// What it is listed with.
+    /// The group under which the tag is listed.
     pub group: Option<Name>,
     pub owner_team: Option<Name>,
 }
@@ -24,8 +24,8 @@ pub struct ValueRange {
 }
 
 impl ValueRange {
-    /// Whether a value is in it. What is no number has no range.
-    pub fn holds(self, value: &TagValue) -> bool {
+    /// Non-numeric values always pass.
+    pub fn contains(self, value: &TagValue) -> bool {
         tag_as_f64(value).is_none_or(|number| (self.from..=self.to).contains(&number))
     }
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub struct HttpChannel {
     /// In upper case.
     pub method: &'static str,
-    /// As written, for the allowlist and the audit. Its host has no placeholder.
+    /// The URL as configured, for the allowlist and the audit log. Its host has no placeholder.
     pub address: Name,
     pub url: Template,
     /// By name in lower case.
@@ -54,7 +54,7 @@ impl HttpChannel {
         }
     }
 
-    /// The URLs that it calls.
+    /// The URLs that the channel calls.
     pub fn addresses(&self) -> impl Iterator<Item = &Name> {
         let token_url = match &self.auth {
             Some(Auth::OAuth2 { token_url, .. }) => Some(token_url),
@@ -105,42 +105,40 @@ pub enum Grant {
 pub struct ResponseRule {
     /// Empty: any 2xx.
     pub statuses: Vec<u16>,
-    /// A text that the body has.
     pub body_contains: Option<Name>,
-    /// A text that the body does not have.
     pub body_lacks: Option<Name>,
 }
 
-/// A place in a response body.
+/// The location of the message id in a response body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum IdSource {
-    /// A path in JSON, with dots between its steps.
+    /// A dotted JSON path.
     Field(Name),
     /// The word that follows this text.
     After(Name),
 }
 
-/// The fields of a gateway's receipt, by what they hold.
+/// The paths of the fields in a gateway's delivery receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReceiptMapping {
     /// The path of a list. The other paths are relative to its items.
-    pub each: Option<Name>,
+    pub list_path: Option<Name>,
     pub customer: Option<Name>,
     pub contact_id: Option<Name>,
     pub address: Option<Name>,
     pub message_id: Option<Name>,
     pub status: Name,
-    /// From the gateway's status to the word of a response.
+    /// Maps the gateway's statuses to the names of response kinds.
     pub statuses: BTreeMap<Name, &'static str>,
     /// The body that acknowledges a callback.
     pub response: Name,
 }
 
-/// The fields of a gateway's reply, by what they hold.
+/// The paths of the fields in an inbound reply from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplyMapping {
     /// The path of a list. The other paths are relative to its items.
-    pub each: Option<Name>,
+    pub list_path: Option<Name>,
     pub address: Name,
     pub text: Name,
     pub id: Option<Name>,
@@ -148,7 +146,7 @@ pub struct ReplyMapping {
     pub response: Name,
 }
 
-/// A text with placeholders, each of which knows how its value is escaped.
+/// A text with placeholders, each with the escaping for its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Template(pub Vec<Segment>);
 
@@ -157,11 +155,15 @@ pub struct Template(pub Vec<Segment>);
 pub enum Segment {
     /// Sent as it is.
     Literal(Name),
-    /// A placeholder.
-    Value { name: Name, default: Option<Name>, phone: Option<PhoneStyle>, escape: Escape },
+    Value {
+        name: Name,
+        default: Option<Name>,
+        phone: Option<PhoneStyle>,
+        escape: Escape,
+    },
 }
 
-/// What a template is written in.
+/// The syntax of a template, which determines its escaping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Syntax {
     Url,
@@ -172,7 +174,7 @@ pub enum Syntax {
     Plain,
 }
 
-/// Where a placeholder stands.
+/// The context that a placeholder's value is escaped for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Escape {
     /// In the path of a URL.
@@ -196,18 +198,18 @@ pub enum Escape {
 }
 
 impl Template {
-    /// Reads a template; `None`: a placeholder is not closed.
+    /// Returns `None` if a placeholder is not closed.
     pub fn parse(text: &str, syntax: Syntax) -> Option<Template> {
         let mut before = String::new();
         let segment = |piece| match piece {
-            Piece::Words(words) => {
-                before.push_str(words);
-                Some(Segment::Literal(words.into()))
+            Piece::Words(literal) => {
+                before.push_str(literal);
+                Some(Segment::Literal(literal.into()))
             }
-            Piece::Placeholder(found) => Some(Segment::Value {
-                name: found.name.into(),
-                default: found.default.map(Name::from),
-                phone: found.filters().find_map(|filter| match filter {
+            Piece::Placeholder(placeholder) => Some(Segment::Value {
+                name: placeholder.name.into(),
+                default: placeholder.default.map(Name::from),
+                phone: placeholder.filters().find_map(|filter| match filter {
                     Filter::Phone(style) => Some(style),
                     _ => None,
                 }),
@@ -221,7 +223,7 @@ impl Template {
 
 impl Syntax {
     /// The syntax of a body with this content type.
-    pub fn of_content_type(content_type: &str) -> Syntax {
+    pub fn from_content_type(content_type: &str) -> Syntax {
         match content_type.to_ascii_lowercase().split(';').next().unwrap_or_default() {
             essence if essence.contains("json") => Syntax::Json,
             essence if essence.contains("xml") => Syntax::Xml,

@@ -10,7 +10,7 @@ mod limits;
 pub mod rules;
 pub mod quantised;
 pub mod affinity;
-pub mod worth;
+pub mod values;
 
 use crate::base::value::Name;
 use crate::offer::{Offer, OfferKind};
@@ -21,33 +21,32 @@ use classes::{ById, ByName, Classes, OfferProjection, Scopes};
 use rules::RuleIndex;
 use slots::TagSlots;
 use std::sync::Arc;
-use worth::OfferWorth;
+use values::ValueIndex;
 
 /// All offers of a playbook, indexed.
 #[derive(Debug, Default)]
 pub struct OfferIndex {
-    /// How many offers there are.
-    pub offers: usize,
+    pub offer_count: usize,
     /// Classes by channels, purpose, validity and campaign. Excludes offers that are evaluated individually.
-    pub frames: Classes,
-    /// Offers alike to caps, quiet hours and control groups.
-    pub contacts: Classes,
-    /// Offers alike to context weights.
+    pub validity_classes: Classes,
+    /// Classes of offers that caps, quiet hours and holdouts treat alike.
+    pub contact_classes: Classes,
+    /// Classes of offers that match the same context weights.
     pub scopes: Scopes,
     /// Tags that offers read.
     pub slots: TagSlots,
     pub rules: RuleIndex,
     pub affinity: AffinityIndex,
     /// Values and levers.
-    pub worth: OfferWorth,
+    pub values: ValueIndex,
     /// Offers with texts that may have placeholders.
     pub templates: Bits,
-    /// All others, alike in where and for whom they have a text to send.
+    /// The offers not in `templates`, classed by the channels, languages and tones for which they have a text.
     pub plain_texts: Classes,
-    /// Offers that make a plan for each customer.
+    /// Offers with a personal price plan.
     pub with_plans: Bits,
     /// Offers of the kind `nothing`.
-    pub silences: Bits,
+    pub nothing_offers: Bits,
     pub ids: ById,
     pub families: ByName,
     pub groups: ByName,
@@ -56,48 +55,51 @@ pub struct OfferIndex {
 
 impl OfferIndex {
     /// Indexes the offers of a playbook and the affinities of each.
-    pub fn of(playbook: &Playbook, affinities: &[Vec<Affinity>]) -> OfferIndex {
+    pub fn new(playbook: &Playbook, affinities: &[Vec<Affinity>]) -> OfferIndex {
         let offers = playbook.offers.as_slice();
         let caps = playbook.caps.iter().map(|cap| &cap.matches);
-        let protecting = caps.chain(playbook.quiet_hours.iter().map(|hours| &hours.matches));
-        let held_out = playbook.holdouts.iter().filter_map(|holdout| holdout.matches.as_ref());
-        let sight = OfferProjection::of(&protecting.chain(held_out).collect::<Vec<_>>());
+        let protective_rules = caps.chain(playbook.quiet_hours.iter().map(|hours| &hours.matches));
+        let holdout_rules = playbook.holdouts.iter().filter_map(|holdout| holdout.matches.as_ref());
+        let projection =
+            OfferProjection::from_rules(&protective_rules.chain(holdout_rules).collect::<Vec<_>>());
         let mut slots = TagSlots::default();
-        let rules = RuleIndex::of(offers, &mut slots);
-        let affinity = AffinityIndex::of(affinities, &mut slots);
-        slots.learn_ages(&playbook.tags);
-        let templates = those(offers, may_have_placeholders);
+        let rules = RuleIndex::new(offers, &mut slots);
+        let affinity = AffinityIndex::new(affinities, &mut slots);
+        slots.load_max_ages(&playbook.tags);
+        let templates = select_offers(offers, may_have_placeholders);
         OfferIndex {
-            offers: offers.len(),
-            frames: Classes::by(offers, &rules.unindexed, frame),
-            contacts: Classes::by(offers, &Bits::none(offers.len()), |offer| sight.key(offer)),
-            scopes: Scopes::of(offers, &playbook.context_weights),
+            offer_count: offers.len(),
+            validity_classes: Classes::from_key(offers, &rules.unindexed, validity_key),
+            contact_classes: Classes::from_key(offers, &Bits::empty(offers.len()), |offer| {
+                projection.key(offer)
+            }),
+            scopes: Scopes::new(offers, &playbook.context_weights),
             slots,
             rules,
-            worth: OfferWorth::of(offers, &affinity.slack),
+            values: ValueIndex::new(offers, &affinity.slack),
             affinity,
-            plain_texts: Classes::by(offers, &templates, text_shape),
+            plain_texts: Classes::from_key(offers, &templates, text_shape),
             templates,
-            with_plans: those(offers, |offer| offer.price_plan().is_some()),
-            silences: those(offers, |offer| offer.kind == OfferKind::Nothing),
-            ids: ById::of(offers),
-            families: ByName::of(offers, |offer| &offer.family),
-            groups: ByName::of(offers, |offer| &offer.group),
-            owners: ByName::of(offers, |offer| &offer.owner),
+            with_plans: select_offers(offers, |offer| offer.price_plan().is_some()),
+            nothing_offers: select_offers(offers, |offer| offer.kind == OfferKind::Nothing),
+            ids: ById::new(offers),
+            families: ByName::new(offers, |offer| &offer.family),
+            groups: ByName::new(offers, |offer| &offer.group),
+            owners: ByName::new(offers, |offer| &offer.owner),
         }
     }
 
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
-        self.frames.bytes()
-            + self.contacts.bytes()
+        self.validity_classes.bytes()
+            + self.contact_classes.bytes()
             + self.scopes.bytes()
             + self.slots.bytes()
             + self.rules.bytes()
             + self.affinity.bytes()
             + size_of_val(self.templates.words())
             + self.plain_texts.bytes()
-            + self.worth.bytes()
+            + self.values.bytes()
             + self.ids.bytes()
             + [&self.families, &self.groups, &self.owners].map(ByName::bytes).iter().sum::<usize>()
     }
@@ -110,11 +112,11 @@ fn may_have_placeholders(offer: &Offer) -> bool {
     contents.any(Contents::may_have_placeholders) || titles.any(|title| title.contains("{{"))
 }
 
-fn those(offers: &[Offer], are_meant: impl Fn(&Offer) -> bool) -> Bits {
-    let mut found = Bits::none(offers.len());
-    let meant = offers.iter().enumerate().filter(|(_, offer)| are_meant(offer));
-    meant.for_each(|(ix, _)| found.insert(ix as u32));
-    found
+fn select_offers(offers: &[Offer], predicate: impl Fn(&Offer) -> bool) -> Bits {
+    let mut selected = Bits::empty(offers.len());
+    let matching = offers.iter().enumerate().filter(|(_, offer)| predicate(offer));
+    matching.for_each(|(ix, _)| selected.insert(ix as u32));
+    selected
 }
 
 /// Everything that decides whether an offer without placeholders has a text to send.
@@ -122,18 +124,18 @@ fn text_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
     let blanks = |contents: &Contents| -> Vec<(String, Option<bool>)> {
         contents
             .keys()
-            .map(|key| (key.to_owned(), contents.get(key).map(|it| it.value().is_blank())))
+            .map(|key| (key.to_owned(), contents.get(key).map(|content| content.value().is_blank())))
             .collect()
     };
-    let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|one| {
-        let is_untitled = one.title.as_ref().map(|title| *title == offer.id);
-        (one.language.clone(), one.tone.clone(), is_untitled, blanks(&one.content))
+    let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|variant| {
+        let is_untitled = variant.title.as_ref().map(|title| *title == offer.id);
+        (variant.language.clone(), variant.tone.clone(), is_untitled, blanks(&variant.content))
     });
     (offer.title == offer.id, blanks(&offer.content), variants.collect::<Vec<_>>())
 }
 
-/// Everything that the stages before the rules read of an offer.
-fn frame(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
+/// The offer fields that the stages before the rules depend on.
+fn validity_key(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
     let channels: Arc<[Name]> = Arc::clone(&offer.channels);
     (channels, Name::clone(&offer.purpose), offer.valid, offer.campaign().cloned())
 }

@@ -23,7 +23,7 @@ pub struct JourneyCatalogue {
 }
 
 impl JourneyCatalogue {
-    pub fn of(list: Vec<Journey>) -> Self {
+    pub fn new(list: Vec<Journey>) -> Self {
         let mut journeys = JourneyCatalogue {
             list: list.into_iter().map(Arc::new).collect(),
             ..JourneyCatalogue::default()
@@ -48,7 +48,7 @@ impl JourneyCatalogue {
         journeys
     }
 
-    /// All of them, sorted by id.
+    /// All journeys, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Journey>> {
         self.list.iter()
     }
@@ -58,21 +58,21 @@ impl JourneyCatalogue {
         self.list.get(ix)
     }
 
-    /// Whether a change of this tag may let somebody in.
+    /// Whether a change of this tag can trigger entry into a journey.
     pub fn listens_to(&self, tag: TagNumber) -> bool {
         self.by_tag.contains_key(&tag)
     }
 
-    /// Those that an event of this type may let somebody into.
+    /// The journeys whose entry an event of this type can trigger.
     pub fn on_event(&self, kind: &str) -> impl Iterator<Item = &Arc<Journey>> {
         self.by_event.get(kind).into_iter().flatten().map(|ix| &self.list[*ix])
     }
 
-    /// Those that a change of one of these tags, or of what is owned, may let somebody into; each once, sorted by id.
-    pub fn on_change(&self, tags: &[TagNumber], products: bool) -> Vec<&Arc<Journey>> {
+    /// The journeys whose entry a change of these tags or of owned products can trigger, deduplicated and sorted by id.
+    pub fn on_change(&self, tags: &[TagNumber], products_changed: bool) -> Vec<&Arc<Journey>> {
         let mut found: Vec<usize> =
             tags.iter().filter_map(|tag| self.by_tag.get(tag)).flatten().copied().collect();
-        if products {
+        if products_changed {
             found.extend(&self.by_products);
         }
         found.sort_unstable();
@@ -90,23 +90,22 @@ pub struct Journey {
     pub id: Name,
     /// A hash of the journey's source, as 16 hexadecimal digits. Independent of the rest of the playbook.
     pub version: Name,
-    /// Who enters.
     pub entry: JourneyEntry,
-    /// The first is the start.
+    /// The journey starts at the first step.
     pub steps: Vec<JourneyStep>,
     /// Event fields that its messages use. They are saved from each event that advances the journey.
     pub saved_event_fields: Vec<Name>,
     /// A customer is in at most one journey of a group at a time.
     pub group: Option<Name>,
-    /// What it is expected to be worth for a customer, in units of the active KPI; 0 when it does not say.
-    pub worth: Option<Formula>,
-    /// What it is for. Without consent to profiling only service and regulatory journeys read tags.
+    /// The journey's expected value per customer, in units of the active KPI. Defaults to 0.
+    pub expected_value: Option<Formula>,
+    /// Without consent to profiling, only service and regulatory journeys read tags.
     pub purpose: Name,
     /// Maps steps of other versions to steps of this one; `None`: the end.
     pub migrate: BTreeMap<Name, StepTarget>,
-    /// The use case that it is rolled out with; `None`: it is in none, or everybody may enter.
+    /// The use case that limits the rollout; `None` if there is none or it is fully rolled out.
     pub use_case: Option<UseCase>,
-    /// Nobody enters it any more.
+    /// An archived journey admits no new customers.
     pub is_archived: bool,
 }
 
@@ -116,32 +115,32 @@ impl Journey {
         self.steps.iter().find(|step| *step.id == *id)
     }
 
-    /// Whether its use case reaches the customer.
-    pub fn lets_in(&self, customer: &str) -> bool {
+    /// Whether the rollout of the journey's use case includes the customer.
+    pub fn is_rolled_out_to(&self, customer: &str) -> bool {
         self.use_case.as_ref().is_none_or(|use_case| use_case.lets_in(customer))
     }
 
-    /// Whether it reads tags whatever was consented to.
+    /// Whether this is a service or regulatory journey, which reads tags regardless of consent.
     pub fn is_service(&self) -> bool {
         matches!(&*self.purpose, "service" | "regulatory")
     }
 }
 
-/// Who enters a journey.
+/// The conditions for entering a journey.
 #[derive(Debug)]
 pub struct JourneyEntry {
-    /// With an event of this type; `None`: when a tag changes that `when` reads.
+    /// The triggering event type. If `None`, entry is triggered by a change of a tag that `when` reads.
     pub on: Option<Name>,
-    /// Only while this holds.
+    /// A rule that must be true on entry.
     pub when: Option<Rule>,
     pub reentry: Reentry,
-    /// An event that happened longer ago than this is history: it lets nobody in, and ends no wait that began after it.
+    /// Older events are historical: they trigger no entry, and end no wait that started after them.
     pub within_ms: i64,
 }
 
 impl JourneyEntry {
-    /// Whether what happened then is history now.
-    pub fn is_history(&self, happened_at: Timestamp, now: Timestamp) -> bool {
+    /// Whether an event is too old to trigger entry.
+    pub fn is_historical(&self, happened_at: Timestamp, now: Timestamp) -> bool {
         now.since_ms(happened_at) > self.within_ms
     }
 }
@@ -149,13 +148,14 @@ impl JourneyEntry {
 /// Whether a customer enters a journey again.
 #[derive(Debug)]
 pub enum Reentry {
-    /// Once in a life.
     Never,
     /// This long after the last entry.
-    After { ms: i64 },
-    /// Once for each value of this, such as a trip's number.
+    After {
+        ms: i64,
+    },
+    /// Once per value of the formula, such as a trip number.
     PerKey(Formula),
-    /// Once in each of these of the customer's calendar; months are billing months.
+    /// Once per calendar period in the customer's zone. Months are billing months.
     Per(CalendarUnit),
 }
 
@@ -168,11 +168,11 @@ pub struct JourneyStep {
     pub action: Action,
 }
 
-/// What a step does.
+/// The action of a journey step.
 #[derive(Debug)]
 pub enum Action {
     Wait(Wait),
-    /// Takes the first way whose rule holds; the last has none.
+    /// Takes the first branch whose rule is true. The last branch has no rule.
     Branch(Vec<(Option<Rule>, StepTarget)>),
     /// Makes an offer a candidate until the customer responds.
     Offer(OfferStep),
@@ -180,52 +180,50 @@ pub enum Action {
     Message(MessageStep),
     /// Places an order and waits for its result.
     Order(OrderStep),
-    /// Sets tags, and removes them.
+    /// Sets or removes tags.
     SetTag {
-        /// Which, to what; `None`: it is removed.
+        /// The new values; `None` removes the tag.
         tags: Vec<(TagNumber, Option<TagValue>)>,
         then: StepTarget,
     },
-    /// Notes that a goal is reached.
+    /// Records that a goal was reached.
     Goal {
         name: Name,
         then: StepTarget,
     },
-    /// Ends for a reason.
+    /// Ends the journey.
     Exit {
         reason: Name,
     },
 }
 
-/// Something to wait for.
+/// A step that waits.
 #[derive(Debug)]
 pub struct Wait {
-    pub awaits: Awaits,
-    /// Where it goes on when it comes.
+    pub condition: WaitCondition,
+    /// The next step once the wait is satisfied.
     pub then: StepTarget,
-    /// After how long it goes on without; `None`: it waits for ever.
+    /// `None` waits indefinitely.
     pub timeout_ms: Option<i64>,
-    /// Where it goes on then.
+    /// The next step after a timeout.
     pub otherwise: StepTarget,
 }
 
-/// What is waited for.
+/// The condition that ends a wait.
 #[derive(Debug)]
-pub enum Awaits {
-    /// A length of time.
-    Length {
+pub enum WaitCondition {
+    Duration {
         ms: i64,
     },
-    Moment(Timestamp),
+    Time(Timestamp),
     /// The time in a tag, following its changes. If the tag is missing, `otherwise` is taken at once.
-    MomentIn(TagNumber),
-    /// That this holds.
+    TimeInTag(TagNumber),
+    /// The rule becoming true.
     Condition(Rule),
     /// An event of this type.
     Event {
-        /// Its type.
         kind: Name,
-        /// Only one of which this holds.
+        /// An optional filter on the event.
         when: Option<Rule>,
     },
 }
@@ -236,59 +234,57 @@ pub struct OfferStep {
     /// The channel (or `preferred`) on which to send the offer once it ranks first there; `None`: it waits for a decision
     /// request.
     pub send: Option<Name>,
-    /// Accepted: where it goes on.
+    /// The next step after an acceptance.
     pub accept: StepTarget,
-    /// Refused: where it goes on.
+    /// The next step after a rejection.
     pub reject: StepTarget,
-    /// When nothing is said of it for this long.
-    pub ignore: Ignored,
-    /// When caps leave no room for it in any channel.
-    pub capped: Option<LaterStep>,
+    pub ignore: NoResponseTransition,
+    /// The transition if caps block the offer in every channel.
+    pub capped: Option<DelayedTransition>,
 }
 
 /// The transition taken when there is no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ignored {
+pub struct NoResponseTransition {
     pub after_ms: i64,
     pub then: StepTarget,
-    /// So many times; after that the journey ends. `None`: each time.
+    /// The number of times that the transition is taken before the journey ends; `None` for no limit.
     pub times_max: Option<u32>,
 }
 
 /// A delayed transition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LaterStep {
+pub struct DelayedTransition {
     pub after_ms: i64,
     pub then: StepTarget,
 }
 
 #[derive(Debug)]
 pub struct OrderStep {
-    /// What, as the playbook's `orders` name it.
+    /// An id from the playbook's `orders`.
     pub order: Name,
-    /// Where it goes on when it is done.
+    /// The next step after success.
     pub then: StepTarget,
-    /// Where it goes on when it failed; `None`: the journey ends there.
+    /// The next step after failure; `None` ends the journey.
     pub otherwise: Option<StepTarget>,
 }
 
-/// A step that sends.
+/// A step that sends a message.
 #[derive(Debug)]
 pub struct MessageStep {
-    /// By which channel; `None`: the one the customer prefers.
+    /// `None` uses the customer's preferred channel.
     pub channel: Option<Name>,
     pub purpose: Name,
-    /// What the channel says.
     pub content: Value,
-    /// Its translations, each with a content for any channel.
+    /// Translations, each with content under the default channel key.
     pub variants: Vec<Variant>,
-    /// The conditions in its texts, and in those that experiments have for it.
+    /// The conditions in the step's texts, including those of experiment arms.
     pub conditions: Conditions,
-    /// It is pointless when this does not hold, and not sent.
+    /// The message is skipped unless this rule is true.
     pub only_while: Option<Rule>,
     pub then: StepTarget,
-    /// Where it goes on when it may not be sent.
+    /// The next step if the message may not be sent.
     pub otherwise: StepTarget,
-    /// When a cap leaves no room.
-    pub capped: Option<LaterStep>,
+    /// The transition if a cap blocks the message.
+    pub capped: Option<DelayedTransition>,
 }

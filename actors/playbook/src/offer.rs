@@ -165,7 +165,7 @@ impl Offer {
     /// How long it can be answered in a channel; `None`: the playbook does not say.
     #[inline]
     pub fn answer_within_ms(&self, channel: &str) -> Option<i64> {
-        self.extras.as_ref()?.answer_within.in_channel(channel)
+        self.extras.as_ref()?.response_windows.in_channel(channel)
     }
 
     /// The prior as written for a channel, else for any.

@@ -44,7 +44,7 @@ fn may_get(ann: &Subject, is_meant: impl Fn(&Offer) -> bool) -> Vec<String> {
 #[test]
 fn who_has_unlimited_data_is_sold_no_data() {
     let sells_data = |offer: &Offer| {
-        let has_volume = offer.extras.as_ref().is_some_and(|extras| extras.fit.is_some());
+        let has_volume = offer.extras.as_ref().is_some_and(|extras| extras.volume_fit.is_some());
         has_volume || matches!(&*offer.family, "data-boost" | "top-up" | "next-size")
     };
     let with = |plan: Option<&str>| {
@@ -84,7 +84,7 @@ fn a_pass_is_as_long_as_journeys_usually_are_and_nobody_needs_two() {
 
 #[test]
 fn no_plan_holds_less_than_is_used_or_more_than_twice_that() {
-    let volume = |offer: &Offer| offer.extras.as_ref()?.fit.as_ref()?.volume;
+    let volume = |offer: &Offer| offer.extras.as_ref()?.volume_fit.as_ref()?.volume;
     let mut sizes = 0;
     for used in [500, 4_000, 4_500, 8_000, 8_500, 12_000, 17_000, 27_000, 40_000, 55_000, 90_000, 200_000] {
         for contract in ["prepaid", "postpaid"] {

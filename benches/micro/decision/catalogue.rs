@@ -134,7 +134,7 @@ fn playbook(offers: usize, law: TagLaw, width: RuleWidth) -> Playbook {
     let drawn = (0..offers).map(|n| offer(&playbook, n, &rules, law, &mut draw));
     let (offers, affinities): (Vec<Offer>, Vec<Vec<Affinity>>) = drawn.unzip();
     playbook.offers = offers;
-    playbook.index = OfferIndex::of(&playbook, &affinities);
+    playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook
 }
 

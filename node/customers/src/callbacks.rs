@@ -91,7 +91,7 @@ pub(crate) async fn mapped_receipt(
 ) -> Result<HttpResponse, Problem> {
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.receipts.as_ref().ok_or_else(|| no_mapping(&callback.channel, "receipts"))?;
-    let items = callback.payload.items(mapping.each.as_deref())?;
+    let items = callback.payload.items(mapping.list_path.as_deref())?;
     let applying = stream::iter(&items).map(|item| apply_receipt(&core, &caller, &callback, mapping, item));
     let mut results: Vec<_> = applying.buffer_unordered(ITEMS_AT_ONCE).collect().await;
     // A list can include other senders' messages, and would be repeated for them in vain.
@@ -135,7 +135,7 @@ pub(crate) async fn mapped_reply(
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.replies.as_ref().ok_or_else(|| no_mapping(&callback.channel, "replies"))?;
     let mut by_sender = BTreeMap::<_, Vec<&Json>>::new();
-    for item in callback.payload.items(mapping.each.as_deref())? {
+    for item in callback.payload.items(mapping.list_path.as_deref())? {
         by_sender.entry(text_at(item, &mapping.address)).or_default().push(item);
     }
     // One sender's texts keep their order: START after STOP is not the same as before it.

@@ -103,7 +103,7 @@ impl FeedAttempt<'_> {
             Err(why) => return Delivery::Later { why, not_before: None },
         };
         let secret = secret.as_deref();
-        match &self.feed.reach {
+        match &self.feed.destination {
             Destination::File { path } => {
                 all_of(transport.append(path, lines(facts), file::append_whole_lines).await, facts)
             }

@@ -129,7 +129,7 @@ impl FeedSender {
             replays,
             kept_at: Instant::now(),
         };
-        let ended = match (&self.feed.reach, self.feed.parquet_every_ms) {
+        let ended = match (&self.feed.destination, self.feed.parquet_every_ms) {
             (Destination::File { path }, Some(every_ms)) => run.write_files(path, every_ms, pause).await,
             _ => run.send_on(pause).await,
         };
@@ -158,7 +158,7 @@ impl FeedSender {
     }
 
     pub(super) fn pause(&self) -> GrowingPause {
-        GrowingPause::new(self.feed.retry_first_ms, self.feed.retry_most_ms)
+        GrowingPause::new(self.feed.retry_first_ms, self.feed.retry_max_ms)
     }
 }
 
@@ -190,7 +190,7 @@ impl FeedRun<'_> {
     async fn send_on(&mut self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
         self.begin_at_stored()?;
         loop {
-            let writing = match self.sender.feed.reach {
+            let writing = match self.sender.feed.destination {
                 Destination::File { .. } => Some(WRITING_FILES.lock().await),
                 _ => None,
             };

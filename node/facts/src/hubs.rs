@@ -100,7 +100,7 @@ pub async fn remove(store: &dyn Store, api: Option<&str>, id: &str) -> Result<Op
 impl Hub {
     /// Its callback as lists and the audit show it.
     pub fn address(&self) -> String {
-        allowlist::address(&self.feed().reach)
+        allowlist::address(&self.feed().destination)
     }
 
     /// The hub with the callback that this node calls; `None` if `staging` or `allowed_hosts` forbids any.
@@ -128,10 +128,10 @@ impl Hub {
         Feed {
             id: format!("tmf-hub-{}", self.slot).into(),
             types: kind.into_iter().collect(),
-            reach: Destination::Webhook { url: self.callback.as_str().into() },
+            destination: Destination::Webhook { url: self.callback.as_str().into() },
             timeout_ms: TIMEOUT_MS,
             retry_first_ms: RETRY_FIRST_MS,
-            retry_most_ms: RETRY_MOST_MS,
+            retry_max_ms: RETRY_MOST_MS,
             is_parallel: false,
             parquet_every_ms: None,
         }

@@ -83,8 +83,8 @@ pub(crate) fn start(core: &Arc<Core>) {
 
 /// Where this node sends a feed if that is parallel. It has a file of its own: `facts.ndjson` becomes `facts.NODE.ndjson`.
 pub(crate) fn own_destination(core: &Core, feed: &Feed) -> Destination {
-    let (Destination::File { path }, None) = (&feed.reach, feed.parquet_every_ms) else {
-        return feed.reach.clone();
+    let (Destination::File { path }, None) = (&feed.destination, feed.parquet_every_ms) else {
+        return feed.destination.clone();
     };
     let (path, node) = (Path::new(&**path), core.node.ownership().node());
     let extension =
@@ -95,7 +95,7 @@ pub(crate) fn own_destination(core: &Core, feed: &Feed) -> Destination {
 async fn parallel_streams(core: &Core) -> JobResult<BTreeMap<String, (Feed, u32)>> {
     let (active, mut streams) = (core.node.playbook(), BTreeMap::new());
     for feed in active.iter().flat_map(|active| &active.playbook.feeds).filter(|feed| feed.is_parallel) {
-        let feed = Feed { reach: own_destination(core, feed), ..feed.clone() };
+        let feed = Feed { destination: own_destination(core, feed), ..feed.clone() };
         for log in own_logs(&*core.store, &core.router).await? {
             streams.insert(log_reader_name(&feed.id, log), (feed.clone(), log));
         }

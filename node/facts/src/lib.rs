@@ -40,7 +40,7 @@ async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     // Both kinds of file: a feed may have been of the other kind before.
     let feeds = active.playbook.feeds.iter().filter(|feed| feed.parquet_every_ms.is_none());
     let files: Vec<_> =
-        feeds.flat_map(|feed| [feed.reach.clone(), jobs::own_destination(core, feed)]).collect();
+        feeds.flat_map(|feed| [feed.destination.clone(), jobs::own_destination(core, feed)]).collect();
     customer::erase_from_files(core, files.iter().collect(), ids).await
 }
 

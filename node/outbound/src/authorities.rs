@@ -124,7 +124,7 @@ fn https_channels(playbook: &Playbook) -> Vec<Name> {
         Destination::Smtp(smtp) => smtp.tls != playbook::protocols::SmtpTls::None,
         _ => false,
     };
-    let feeds = playbook.feeds.iter().map(|feed| (&*feed.id, &feed.reach));
+    let feeds = playbook.feeds.iter().map(|feed| (&*feed.id, &feed.destination));
     let channels =
         playbook.adapters().filter_map(|(name, adapter)| Some((name, adapter.destination.as_ref()?)));
     let all = channels.chain(feeds);

@@ -68,7 +68,7 @@ fn kafka_channels(playbook: &Playbook) -> Vec<Name> {
     let channels = playbook.channels.keys().map(Name::clone).chain([Name::from(BILLING)]);
     let to_kafka = |adapter: &Adapter| matches!(adapter.destination, Some(Destination::Kafka { .. }));
     let channels = channels.filter(|name| playbook.adapter(name).is_some_and(to_kafka));
-    let feeds = playbook.feeds.iter().filter(|feed| matches!(feed.reach, Destination::Kafka { .. }));
+    let feeds = playbook.feeds.iter().filter(|feed| matches!(feed.destination, Destination::Kafka { .. }));
     channels.chain(feeds.map(|feed| format!("feed {}", feed.id).into())).collect()
 }
 

@@ -123,7 +123,7 @@ pub(crate) fn new_addresses(next: &Playbook, active: Option<&Playbook>) -> Optio
 }
 
 pub(crate) fn destinations(playbook: &Playbook) -> impl Iterator<Item = (String, &Destination)> {
-    let feeds = playbook.feeds.iter().map(|feed| (format!("feed {}", feed.id), &feed.reach));
+    let feeds = playbook.feeds.iter().map(|feed| (format!("feed {}", feed.id), &feed.destination));
     let channel = |(name, adapter): (&str, _)| Some((format!("channel {name}"), adapter?));
     let folders =
         playbook.folders.iter().map(|folder| (format!("source {}", folder.id), &folder.destination));

@@ -37,7 +37,7 @@ impl Overrides {
             }
         }
         for feed in &mut playbook.feeds {
-            of(feeds.get(&*feed.id)).redirect(&mut feed.reach);
+            of(feeds.get(&*feed.id)).redirect(&mut feed.destination);
         }
         for source in &mut playbook.sources {
             let own = of(sources.get(&*source.id));

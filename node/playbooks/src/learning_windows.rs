@@ -12,7 +12,7 @@ const HISTORIES_MS: i64 = 180 * DAY_MS;
 /// A warning about the longest window, if it does not fit into `inputs_days`.
 pub(crate) fn check(playbook: &Playbook, inputs_days: u32, files: &PlaybookFiles) -> Option<Diagnostic> {
     playbook.learning.strength()?;
-    let written = playbook.offers.iter().filter_map(|offer| Some(&offer.extras.as_ref()?.answer_within));
+    let written = playbook.offers.iter().filter_map(|offer| Some(&offer.extras.as_ref()?.response_windows));
     let responses =
         written.flat_map(|times| times.by_channel.iter().map(|(_, ms)| *ms).chain(times.default_ms));
     let windows = [

@@ -5,7 +5,7 @@ use node_web::dependents::Dependent;
 use playbook::audiences::referenced_audiences;
 use playbook::channels::PREFERRED;
 use playbook::contents::ANY_CHANNEL;
-use playbook::journeys::{Action, Awaits, Wait};
+use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, Rule};
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +104,7 @@ fn rules_of(action: &Action) -> Vec<&Rule> {
         Action::Branch(ways) => ways.iter().filter_map(|(rule, _)| rule.as_ref()).collect(),
         Action::Message(step) => step.only_while.iter().chain(step.conditions.values()).collect(),
         Action::Wait(Wait {
-            awaits: Awaits::Condition(rule) | Awaits::Event { when: Some(rule), .. },
+            condition: WaitCondition::Condition(rule) | WaitCondition::Event { when: Some(rule), .. },
             ..
         }) => vec![rule],
         _ => Vec::new(),

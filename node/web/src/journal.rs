@@ -13,7 +13,7 @@ use node_runtime::options::NodeOptions;
 use node_runtime::routing::{Priority, Router};
 use node_runtime::store::secret_key::{self, SecretKey};
 use playbook::base::customer_id::CustomerId;
-use playbook::feeds::is_listed;
+use playbook::feeds::has_subscriber;
 use playbook::{Name, Timestamp};
 use std::collections::BTreeSet;
 use storage::{Row, RowRange, Store, StoreError};
@@ -66,7 +66,7 @@ fn keyed_hash(key: &[u8], id: &str) -> Name {
 
 /// Whether facts of this kind are recorded.
 pub fn is_kept(router: &Router, kind: FactKind) -> bool {
-    router.node().playbook().is_some_and(|active| is_listed(&active.playbook.feeds, kind.as_str()))
+    router.node().playbook().is_some_and(|active| has_subscriber(&active.playbook.feeds, kind.as_str()))
 }
 
 /// Writes a record's fact, if a feed lists its kind.

@@ -15,7 +15,7 @@ use playbook::channels::{
 };
 use playbook::contact_rules::OffLimits;
 use playbook::feeds::{FACT_KINDS, Feed};
-use playbook::fields::REMEMBERED;
+use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::http_channel::HttpChannel;
 use playbook::protocols::Alphabet;
 use playbook::sources::BrokerAccess;
@@ -210,10 +210,10 @@ fn feed(written: &WrittenFeed, look_up: &mut LookUp<'_>) -> Option<Feed> {
     Some(Feed {
         id: written.id.value.as_str().into(),
         types,
-        reach,
+        destination: reach,
         timeout_ms,
         retry_first_ms,
-        retry_most_ms,
+        retry_max_ms: retry_most_ms,
         is_parallel: written.parallel.as_ref().is_some_and(|flag| flag.value),
         parquet_every_ms,
     })
@@ -408,9 +408,9 @@ pub fn off_limits(source: &Source, look_up: &mut LookUp<'_>) -> Option<OffLimits
     if let Some(rule) = &matches
         && (rule.reads_tags().next().is_some()
             || rule.reads_history()
-            || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path)))
+            || rule.reads_context().iter().any(|path| !STORED_CONTACT_FIELDS.contains(&&**path)))
     {
-        let fix = format!("read only these contact fields: c.{}", REMEMBERED.join(", c."));
+        let fix = format!("read only these contact fields: c.{}", STORED_CONTACT_FIELDS.join(", c."));
         look_up.error(
             text.at,
             format!("{about}: match reads a field that is not stored with a contact"),

@@ -16,7 +16,9 @@ use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
-use playbook::extras::{AnswerTimes, Fit, OfferPlace, OpenHours, Relations, Trigger, TriggerTime, Variant};
+use playbook::extras::{
+    GeoCircle, OpenHours, Relations, ResponseWindows, Trigger, TriggerTime, Variant, VolumeFit,
+};
 use playbook::{Extras, Formula, TagKind, UseCase};
 use std::collections::BTreeSet;
 
@@ -121,9 +123,9 @@ pub fn extras(
             components: names(&written.components),
             ..Relations::default()
         },
-        fit: fit(offer, written, around.fits, about, look_up),
+        volume_fit: fit(offer, written, around.fits, about, look_up),
         price_plan: price_plans::named_by(offer, around.plans, about, look_up),
-        place: place.and_then(|it| location(it, about, look_up)),
+        location: place.and_then(|it| location(it, about, look_up)),
         hours: written.hours.iter().filter_map(|it| hours(it, about, look_up)).collect(),
         zone: place.and_then(|it| it.zone.as_ref()).and_then(|it| zone(it, about, look_up)),
         trigger: written.trigger.as_ref().and_then(|it| trigger(it, about, look_up)),
@@ -136,8 +138,8 @@ pub fn extras(
         variants: written.variants.iter().map(|it| variant(it, names_of(offer), about, look_up)).collect(),
         journey_only: written.journey_only.as_ref().is_some_and(|flag| flag.value),
         use_case: written.use_case.as_ref().and_then(|it| use_case(it, around.use_cases, about, look_up)),
-        answer_within: match &accepted_by {
-            Some(rule) => AnswerTimes { default_ms: Some(rule.within_ms), by_channel: Vec::new() },
+        response_windows: match &accepted_by {
+            Some(rule) => ResponseWindows { default_ms: Some(rule.within_ms), by_channel: Vec::new() },
             None => answer_within(written, about, look_up),
         },
         accepted_by,
@@ -145,9 +147,9 @@ pub fn extras(
     }))
 }
 
-fn answer_within(written: &written::Extras, about: &str, look_up: &mut LookUp<'_>) -> AnswerTimes {
+fn answer_within(written: &written::Extras, about: &str, look_up: &mut LookUp<'_>) -> ResponseWindows {
     let about = format!("{about}, answer_within");
-    let mut times = AnswerTimes::default();
+    let mut times = ResponseWindows::default();
     for (channel, text) in &written.answer_within {
         let Some(ms) = look_up.duration(text, &about) else { continue };
         if ms > RESPONSE_WINDOW_MS_MAX {
@@ -172,7 +174,7 @@ fn fit(
     fits: &[FitRule],
     about: &str,
     look_up: &mut LookUp<'_>,
-) -> Option<Fit> {
+) -> Option<VolumeFit> {
     let volume = match (&written.volume, &written.price_plan) {
         (Some(volume), _) => Some(look_up.within(volume, 0.0, 1e15, format_args!("volume of {about}"))?),
         (None, Some(_)) => None,
@@ -187,14 +189,14 @@ fn fit(
     };
     let rule = fits.iter().find(meant)?;
     let (usage, times_min, times_max) = (rule.usage.clone(), rule.times_min, rule.times_max);
-    Some(Fit { volume, usage, times_min, times_max })
+    Some(VolumeFit { volume, usage, times_min, times_max })
 }
 
-fn location(written: &written::Place, about: &str, look_up: &mut LookUp<'_>) -> Option<OfferPlace> {
+fn location(written: &written::Place, about: &str, look_up: &mut LookUp<'_>) -> Option<GeoCircle> {
     let lat = look_up.within(&written.lat, -90.0, 90.0, format_args!("lat of {about}"));
     let lon = look_up.within(&written.lon, -180.0, 180.0, format_args!("lon of {about}"));
     let within_m = look_up.within(&written.within_m, 0.0, WITHIN_M_MAX, format_args!("within_m of {about}"));
-    Some(OfferPlace { lat: lat?, lon: lon?, within_m: within_m? })
+    Some(GeoCircle { lat: lat?, lon: lon?, within_m: within_m? })
 }
 
 fn zone(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<TimeZone> {
@@ -241,7 +243,7 @@ fn trigger(written: &written::Trigger, about: &str, look_up: &mut LookUp<'_>) ->
             return look_up.fail(written.at.at, what, "write t.<tag> or c.<field>");
         }
     };
-    Some(Trigger { at, lives_ms: lives_ms? })
+    Some(Trigger { at, ttl_ms: lives_ms? })
 }
 
 fn partner_pays(

@@ -65,7 +65,7 @@ pub fn compile(address: Name, written: &Written, about: &str, look_up: &mut Look
             let fields = &compiler.over_list(fields);
             let (address, text, id) = (get(fields, "address")?, get(fields, "text")?, get(fields, "id"));
             Some(ReplyMapping {
-                each: get(fields, "each"),
+                list_path: get(fields, "each"),
                 address,
                 text,
                 id,
@@ -141,7 +141,7 @@ impl Compiler<'_, '_> {
                        application/x-www-form-urlencoded: it decides how values are escaped";
             self.error(body.at, "body has no content type", fix);
         }
-        channel.body = Some(self.template(body, Syntax::of_content_type(content_type.unwrap_or_default())));
+        channel.body = Some(self.template(body, Syntax::from_content_type(content_type.unwrap_or_default())));
     }
 
     fn template(&mut self, text: &Text, syntax: Syntax) -> Template {
@@ -278,7 +278,7 @@ impl Compiler<'_, '_> {
         let statuses = keys.statuses.iter().filter_map(mapped).collect();
         let (status, response) = (get(fields, "status")?, get(fields, "response").unwrap_or_default());
         Some(ReceiptMapping {
-            each: get(fields, "each"),
+            list_path: get(fields, "each"),
             customer,
             contact_id,
             address,

@@ -25,8 +25,8 @@ use playbook::dictionary::tag_value;
 use playbook::experiments::{Experiment, step_key};
 use playbook::extras::Variant;
 use playbook::journeys::{
-    Action, Awaits, Ignored, Journey, JourneyCatalogue, JourneyEntry, JourneyStep, LaterStep, MessageStep,
-    OfferStep, OrderStep, Reentry, StepTarget, Wait,
+    Action, DelayedTransition, Journey, JourneyCatalogue, JourneyEntry, JourneyStep, MessageStep,
+    NoResponseTransition, OfferStep, OrderStep, Reentry, StepTarget, Wait, WaitCondition,
 };
 use playbook::placeholder::placeholders;
 use playbook::rules::expr::Expr;
@@ -87,7 +87,7 @@ pub fn journeys(
     let run = source.journeys.iter().filter(|journey| !journey.path.is_empty());
     let list: Vec<Journey> = run.filter_map(|journey| one(journey, &around, look_up)).collect();
     report_unused_offers(source, &list, look_up);
-    JourneyCatalogue::of(list)
+    JourneyCatalogue::new(list)
 }
 
 /// Reports journey-only offers that no journey uses.
@@ -185,7 +185,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
         entry: entry?,
         steps,
         group: journey.group.as_ref().map(|text| text.value.as_str().into()),
-        worth: worth?,
+        expected_value: worth?,
         purpose,
         migrate,
         use_case,
@@ -329,7 +329,10 @@ impl JourneySource<'_, '_> {
     fn wait(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<Wait> {
         let wait = step.wait.as_ref()?;
         let awaits = self.awaits(wait, about, look_up);
-        let is_sure = matches!(awaits, Some(Awaits::Length { .. } | Awaits::Moment(_) | Awaits::MomentIn(_)));
+        let is_sure = matches!(
+            awaits,
+            Some(WaitCondition::Duration { .. } | WaitCondition::Time(_) | WaitCondition::TimeInTag(_))
+        );
         let timeout_ms = wait.timeout.as_ref().map(|timeout| look_up.duration(timeout, about));
         if let Some(timeout) = wait.timeout.as_ref().filter(|_| is_sure) {
             look_up.error(
@@ -346,7 +349,7 @@ impl JourneySource<'_, '_> {
         let otherwise = match (&step.otherwise, timeout_ms) {
             (Some(text), _) => self.target(text, look_up),
             // Without a date it goes on as if the date had come.
-            (None, None) if matches!(awaits, Some(Awaits::MomentIn(_))) => then,
+            (None, None) if matches!(awaits, Some(WaitCondition::TimeInTag(_))) => then,
             (None, Some(_)) => {
                 let what = format!("{about} has no next step after its timeout");
                 look_up.fail(step.id.at, what, "add else: STEP, or else: end")
@@ -354,17 +357,17 @@ impl JourneySource<'_, '_> {
             (None, None) => Some(None),
         };
         let timeout_ms = optional(&timeout_ms, |ms| *ms)?;
-        Some(Wait { awaits: awaits?, then: then?, timeout_ms, otherwise: otherwise? })
+        Some(Wait { condition: awaits?, then: then?, timeout_ms, otherwise: otherwise? })
     }
 
-    fn awaits(&self, wait: &written::Wait, about: &str, look_up: &mut LookUp<'_>) -> Option<Awaits> {
+    fn awaits(&self, wait: &written::Wait, about: &str, look_up: &mut LookUp<'_>) -> Option<WaitCondition> {
         Some(match (&wait.length, &wait.until, &wait.event) {
-            (Some(length), None, None) => Awaits::Length { ms: look_up.duration(length, about)? },
+            (Some(length), None, None) => WaitCondition::Duration { ms: look_up.duration(length, about)? },
             (None, Some(until), None) => self.until(until, about, look_up)?,
             (None, None, Some(event)) => {
                 let data = &self.event(event, look_up)?.data;
                 let when = optional(&wait.when, |text| self.rule(text, data, look_up))?;
-                Awaits::Event { kind: event.value.as_str().into(), when }
+                WaitCondition::Event { kind: event.value.as_str().into(), when }
             }
             _ => {
                 let fix = "give one of for: 30d, until: a time, a time tag or a rule, event: TYPE";
@@ -374,20 +377,26 @@ impl JourneySource<'_, '_> {
     }
 
     /// A time, a tag that holds one (`t.trip_ends_at`), or a rule.
-    fn until(&self, until: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<Awaits> {
+    fn until(&self, until: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<WaitCondition> {
         if let Some(id) = until.value.strip_prefix("t.").filter(|id| look_up.known_tag(id).is_some()) {
             let id = Located { value: id.to_owned(), at: until.at };
             let tag = look_up.tag(&id, about)?;
             if tag.kind == TagKind::Time {
-                return Some(Awaits::MomentIn(tag.number));
+                return Some(WaitCondition::TimeInTag(tag.number));
             }
         }
         let looks_like_a_time =
             until.value.starts_with(|first: char| first.is_ascii_digit()) && until.value.contains('-');
         if looks_like_a_time || Timestamp::parse(&until.value).is_some() {
-            return Some(Awaits::Moment(moment(until, Edge::First, self.around.known.zone, about, look_up)?));
+            return Some(WaitCondition::Time(moment(
+                until,
+                Edge::First,
+                self.around.known.zone,
+                about,
+                look_up,
+            )?));
         }
-        Some(Awaits::Condition(look_up.rule_for_all_purposes(until, about)?))
+        Some(WaitCondition::Condition(look_up.rule_for_all_purposes(until, about)?))
     }
 
     fn branch(
@@ -439,7 +448,7 @@ impl JourneySource<'_, '_> {
                     format!("{about} has no next step for customers who do not respond"),
                     fix,
                 );
-                Some(Ignored { after_ms: OFFER_STEP_TIMEOUT_MS, then: None, times_max: None })
+                Some(NoResponseTransition { after_ms: OFFER_STEP_TIMEOUT_MS, then: None, times_max: None })
             }
         };
         let capped = self.later(step.on_capped.as_ref(), about, look_up);
@@ -466,7 +475,12 @@ impl JourneySource<'_, '_> {
         self.target(&written.then, look_up)
     }
 
-    fn ignored(&self, written: &After, about: &str, look_up: &mut LookUp<'_>) -> Option<Ignored> {
+    fn ignored(
+        &self,
+        written: &After,
+        about: &str,
+        look_up: &mut LookUp<'_>,
+    ) -> Option<NoResponseTransition> {
         let after_ms = match &written.after {
             Some(after) => look_up.duration(after, about),
             None => {
@@ -476,7 +490,7 @@ impl JourneySource<'_, '_> {
         };
         let then = self.target(&written.then, look_up);
         let times_max = optional(&written.max, |max| times(max, about, look_up))?;
-        Some(Ignored { after_ms: after_ms?, then: then?, times_max })
+        Some(NoResponseTransition { after_ms: after_ms?, then: then?, times_max })
     }
 
     fn message(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<MessageStep> {
@@ -553,14 +567,14 @@ impl JourneySource<'_, '_> {
         after: Option<&After>,
         about: &str,
         look_up: &mut LookUp<'_>,
-    ) -> Option<Option<LaterStep>> {
+    ) -> Option<Option<DelayedTransition>> {
         let Some(written) = after else { return Some(None) };
         let Some(after) = &written.after else {
             let what = format!("{about}: on_capped lacks after");
             return look_up.fail(written.then.at, what, "write {after: 1d, then: STEP}");
         };
         let (after_ms, then) = (look_up.duration(after, about)?, self.target(&written.then, look_up)?);
-        Some(Some(LaterStep { after_ms, then }))
+        Some(Some(DelayedTransition { after_ms, then }))
     }
 
     fn tag(

@@ -3,7 +3,7 @@
 use super::look_up::LookUp;
 use crate::source::{Source, Text};
 use playbook::base::value::Name;
-use playbook::extras::FixedWords;
+use playbook::extras::LanguagePhrases;
 use playbook::locale::{DAY_DIRECTIVES, FormatOverrides, has_only_directives};
 use playbook::{Languages, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,11 +30,11 @@ pub fn languages(source: &Source, look_up: &mut LookUp<'_>) -> Languages {
                 "write one such as '# EUR'",
             );
         }
-        let default = FixedWords::default();
+        let default = LanguagePhrases::default();
         let said =
             |text: &Option<Text>, default: Name| text.as_ref().map_or(default, |it| it.value.as_str().into());
-        let words = FixedWords {
-            why_this: said(&words.why_this, default.why_this),
+        let words = LanguagePhrases {
+            reasons_intro: said(&words.why_this, default.reasons_intro),
             presented_before: said(&words.presented_before, default.presented_before),
             yes: said(&words.yes, default.yes),
             no: said(&words.no, default.no),
@@ -47,14 +47,14 @@ pub fn languages(source: &Source, look_up: &mut LookUp<'_>) -> Languages {
         };
         (Name::from(language.as_str()), words)
     });
-    let mut words: BTreeMap<Name, FixedWords> = words.collect();
+    let mut words: BTreeMap<Name, LanguagePhrases> = words.collect();
     let default_words = words.remove("default").unwrap_or_default();
     Languages {
         default: name(&written.default),
         tag: chooser(written.tag.as_ref(), "tag", look_up),
         tone_tag: chooser(written.tone_tag.as_ref(), "tone_tag", look_up),
-        words,
-        default_words,
+        phrases: words,
+        default_phrases: default_words,
         translated,
     }
 }

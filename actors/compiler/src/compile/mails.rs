@@ -7,7 +7,7 @@ use crate::source::{Layout, Located, Offer, Source, Text};
 use playbook::Value;
 use playbook::conditions::{Token, tokens};
 use playbook::escaping::escape_html;
-use playbook::fields::LINK_WORDS;
+use playbook::fields::LINK_PLACEHOLDERS;
 use playbook::lawful::needs_consent;
 use playbook::locale::look_up_language;
 use playbook::mail::{body_start, with_preheader};
@@ -91,7 +91,7 @@ pub fn lay_out(content: &mut Located<Value>, readers: Readers<'_>, about: &str, 
     }
     let (html, mut texts) = (content.value.at("html"), Vec::new());
     texts_of(html.unwrap_or(&content.value), &mut texts);
-    let has_link = texts.into_iter().flat_map(placeholders).any(|one| LINK_WORDS.contains(&one.name));
+    let has_link = texts.into_iter().flat_map(placeholders).any(|one| LINK_PLACEHOLDERS.contains(&one.name));
     if needs_consent(readers.purpose) && !has_link && (has_smtp || html.is_some()) {
         let what = format!("{about}: this marketing e-mail has no unsubscribe link");
         look_up.advise(content.at, what, "add {{ unsubscribe_url }}, or use a layout that has it");

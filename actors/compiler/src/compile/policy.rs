@@ -23,9 +23,9 @@ use playbook::contact_rules::{
     CalendarEntry, CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope, SuppressionRule,
 };
 use playbook::experiments::{Explore, Holdout};
-use playbook::extras::OfferPlace;
+use playbook::extras::GeoCircle;
 use playbook::fences::{Fence, Fences, LAT_MAX, RADIUS_M_MAX};
-use playbook::fields::OF_THE_OFFER;
+use playbook::fields::OFFER_FIELDS;
 use playbook::offer::{ContextWeight, OfferScope};
 use playbook::outcomes::ResultRules;
 use playbook::use_cases::{PILOT_SHARE, PILOT_SHARE_MAX, RolloutStage, UseCase};
@@ -96,8 +96,8 @@ pub fn fences(source: &Source, look_up: &mut LookUp<'_>) -> Fences {
         let lon = look_up.within(&written.lon, -180.0, 180.0, about("lon"));
         let within_m = look_up.within(&written.radius_m, 10.0, RADIUS_M_MAX, about("radius_m"));
         let group = written.group.as_ref().map(|group| group.value.as_str().into());
-        let place = OfferPlace { lat: lat?, lon: lon?, within_m: within_m? };
-        Some(Fence { id: written.id.value.as_str().into(), place, group })
+        let place = GeoCircle { lat: lat?, lon: lon?, within_m: within_m? };
+        Some(Fence { id: written.id.value.as_str().into(), area: place, group })
     };
     Fences::new(source.fences.iter().filter_map(fence).collect())
 }
@@ -230,7 +230,7 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
             refuse("has a reserve", "remove reserve");
         }
         let mut paths = matches.iter().flat_map(|rule| rule.reads_context());
-        if let Some(path) = paths.find(|path| !playbook::fields::REMEMBERED.contains(&&***path)) {
+        if let Some(path) = paths.find(|path| !playbook::fields::STORED_CONTACT_FIELDS.contains(&&***path)) {
             refuse(&format!("an acceptance has no c.{path}"), "match by the offer, the channel or tags");
         }
     }
@@ -412,9 +412,9 @@ pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
 fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut LookUp<'_>) -> Option<Rule> {
     let about = format!("match of holdout {}", written.id.value);
     let rule = look_up.rule(text, &about)?;
-    let of_the_moment = rule.reads_context().iter().find(|path| !OF_THE_OFFER.contains(&&***path));
+    let of_the_moment = rule.reads_context().iter().find(|path| !OFFER_FIELDS.contains(&&***path));
     if rule.reads_tags().next().is_some() || rule.reads_history() || of_the_moment.is_some() {
-        let fix = format!("read only c.{}", OF_THE_OFFER.join(", c."));
+        let fix = format!("read only c.{}", OFFER_FIELDS.join(", c."));
         look_up.error(text.at, format!("{about} reads more than the offer's properties"), fix);
     }
     Some(rule)

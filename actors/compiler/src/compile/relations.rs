@@ -117,12 +117,12 @@ fn complete(offers: &mut [Offer]) {
         relations_of(&mut offers[ix]).bundles.push(bundle);
     }
     for (one, other) in rivals {
-        relations_of(&mut offers[one]).rivals.push(other);
-        relations_of(&mut offers[other]).rivals.push(one);
+        relations_of(&mut offers[one]).conflicting_offers.push(other);
+        relations_of(&mut offers[other]).conflicting_offers.push(one);
     }
     for extras in offers.iter_mut().filter_map(|offer| offer.extras.as_mut()) {
-        extras.relations.rivals.sort_unstable();
-        extras.relations.rivals.dedup();
+        extras.relations.conflicting_offers.sort_unstable();
+        extras.relations.conflicting_offers.dedup();
     }
 }
 

@@ -105,7 +105,7 @@ fn a_sound_playbook_is_compiled_as_written() {
     let contract = playbook.tag("contract").unwrap();
     assert_eq!(contract.kind, TagKind::Enum);
     let place = playbook.offer_ix("data-xl").unwrap() as u32;
-    let affinities: Vec<Affinity> = playbook.index.affinity.of_offer(place).collect();
+    let affinities: Vec<Affinity> = playbook.index.affinity.offer_affinities(place).collect();
     assert!(matches!(&affinities[1], Affinity::Equals { value: TagValue::Enum(0), .. }));
     let bare = playbook.offer("bare").unwrap();
     assert_eq!(

@@ -10,7 +10,7 @@ use playbook::channels::Channel;
 use playbook::conditions::select_branches;
 use playbook::contents::ANY_CHANNEL;
 use playbook::extras::TriggerTime;
-use playbook::fields::{LINK_WORDS, PRICE};
+use playbook::fields::{LINK_PLACEHOLDERS, PRICE};
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
 use playbook::placeholder::{Piece, Placeholder};
@@ -115,7 +115,7 @@ fn is_demanded(offer: &Offer, tag: TagNumber) -> bool {
     let extras = offer.extras.as_deref();
     let plan = extras.and_then(|extras| extras.price_plan.as_deref());
     let formulas =
-        offer.value.iter().chain(extras.and_then(|extras| extras.fit.as_ref()).map(|fit| &fit.usage));
+        offer.value.iter().chain(extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage));
     let formulas =
         formulas.chain(plan.into_iter().flat_map(|plan| [&plan.volume.formula, &plan.price.formula]));
     let trigger = extras.and_then(|extras| extras.trigger.as_ref()).map(|trigger| &trigger.at);
@@ -214,7 +214,7 @@ impl KnownWords<'_> {
             ("plan", "valid_to") => DAY_LETTERS,
             ("plan", _) => MONEY_LETTERS,
             _ if placeholder.name == PRICE => MONEY_LETTERS,
-            _ if LINK_WORDS.contains(&placeholder.name) => LINK_LETTERS,
+            _ if LINK_PLACEHOLDERS.contains(&placeholder.name) => LINK_LETTERS,
             ("order", _) => CODE_LETTERS,
             ("event", field) => {
                 let declared = self.events.iter().filter_map(|event| event.data.get(field));

@@ -7,7 +7,7 @@ use crate::text::{FilePosition, nearest};
 use playbook::base::value::{Name, Value};
 use playbook::conditions::{Conditions, Token, rules_in, select_branches, tokens};
 use playbook::contents::{ANY_CHANNEL, REFERENCE};
-use playbook::fields::{LINK_WORDS, PLAN_WORDS, PRICE, TARGET};
+use playbook::fields::{LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, TARGET};
 use playbook::journeys::ORDER_CODE;
 use playbook::placeholder::{Filter, Piece, Placeholder, placeholders};
 use playbook::{EventType, Rule, TagKind, TagNumber};
@@ -148,7 +148,7 @@ fn check_text(
                 let fix = "use date for times, money and round for numbers, and phone in HTTP channels";
                 Some((format!("a filter of {} does not fit its value", placeholder.source), fix.to_owned()))
             }
-            Piece::Placeholder(placeholder) if LINK_WORDS.contains(&placeholder.name) => {
+            Piece::Placeholder(placeholder) if LINK_PLACEHOLDERS.contains(&placeholder.name) => {
                 look_up.has_unsubscribe_links = true;
                 continue;
             }
@@ -204,7 +204,7 @@ fn has_fitting_filters(placeholder: Placeholder<'_>, look_up: &LookUp<'_>) -> bo
     let kind = tag_id(placeholder.name).and_then(|id| look_up.tag_if_any(id)).map(|tag| tag.kind);
     placeholder.filters().all(|filter| match filter {
         Filter::Default(_) => true,
-        _ if LINK_WORDS.contains(&placeholder.name) => false,
+        _ if LINK_PLACEHOLDERS.contains(&placeholder.name) => false,
         Filter::Date(_) => matches!(kind, None | Some(TagKind::Time | TagKind::Text)),
         Filter::Money | Filter::Round(_) => matches!(kind, None | Some(TagKind::Int | TagKind::Number)),
         Filter::Upcase | Filter::Downcase | Filter::Capitalize => true,
@@ -220,8 +220,8 @@ fn offer_fault(
     look_up: &mut LookUp<'_>,
 ) -> Option<TextFault> {
     if let Some(field) = name.strip_prefix("plan.").filter(|field| has_plan && !field.contains('|')) {
-        let fix = || format!("write plan. and one of {}", PLAN_WORDS.join(", "));
-        return (!PLAN_WORDS.contains(&field)).then(|| (format!("a plan has no {field}"), fix()));
+        let fix = || format!("write plan. and one of {}", PLAN_PLACEHOLDERS.join(", "));
+        return (!PLAN_PLACEHOLDERS.contains(&field)).then(|| (format!("a plan has no {field}"), fix()));
     }
     let Some(id) = tag_id(name) else { return Some(not_a_name(name, "{{ t.<tag> }}")) };
     let tag = look_up.tag(&Text { value: id.to_owned(), at }, about)?;

@@ -190,7 +190,7 @@ impl Customer {
             return;
         }
         let mut sample = LocationSample::default();
-        for nearby in event.playbook.fences.around(lat, lon, group.as_deref()).iter().take(FENCES_MAX) {
+        for nearby in event.playbook.fences.find_nearby(lat, lon, group.as_deref()).iter().take(FENCES_MAX) {
             let side = if nearby.inside { &mut sample.inside } else { &mut sample.near };
             side.push(Name::clone(&nearby.fence.id));
         }

@@ -13,7 +13,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::feeds::is_listed;
+use playbook::feeds::has_subscriber;
 use playbook::vouchers::pool_of;
 use serde::{Deserialize, Serialize};
 
@@ -151,12 +151,12 @@ impl Customer {
         for consent in outcome.facts.iter_mut().filter(|fact| fact.kind == FactKind::Consent) {
             let merged = self.identity.links(&self.id).filter(|link| link.merged);
             let ids: Vec<Name> = merged.map(|link| link.alias.as_str().into()).collect();
-            if !ids.is_empty() && is_listed(feeds, FactKind::Erasure.as_str()) {
+            if !ids.is_empty() && has_subscriber(feeds, FactKind::Erasure.as_str()) {
                 consent.personal = std::mem::take(&mut consent.personal).with("merged", ids);
             }
         }
         // A separate fact, because the order's fact loses its code when the customer is erased.
-        for order in outcome.orders.iter().filter(|_| is_listed(feeds, FactKind::Voucher.as_str())) {
+        for order in outcome.orders.iter().filter(|_| has_subscriber(feeds, FactKind::Voucher.as_str())) {
             if let (Some(pool), Some(code)) = (pool_of(&order.channel), &order.code) {
                 let body = FactFields::new().with("pool", pool).with("code", code);
                 outcome.facts.push(fact(FactKind::Voucher, turn.now, body));

@@ -272,7 +272,7 @@ fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagV
     let value = tag_value(&playbook.dictionary, tag, value).map_err(|expected| {
         CommandError::new("bad_tag_value", format!("tag {id} takes {expected}, not {}", describe(value)))
     })?;
-    if let Some(range) = tag.range().filter(|range| !range.holds(&value)) {
+    if let Some(range) = tag.range().filter(|range| !range.contains(&value)) {
         let value = tag_as_f64(&value).unwrap_or_default();
         let detail = format!("tag {id} takes {range}, not {value}");
         return Err(CommandError { code: "bad_tag_value", detail });

@@ -23,7 +23,7 @@ impl Customer {
             qualities.push(TagQuality {
                 number: entry.number,
                 is_stale: is_stale(tag.age_max_ms, entry.as_of, now),
-                is_out_of_range: tag.range().is_some_and(|range| !range.holds(&entry.value)),
+                is_out_of_range: tag.range().is_some_and(|range| !range.contains(&entry.value)),
             });
         });
         qualities

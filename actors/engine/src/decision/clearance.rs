@@ -20,7 +20,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{Cap, CapSubject, CountedContacts, OnQuiet, QuietHours};
-use playbook::fields::REMEMBERED;
+use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue};
@@ -158,7 +158,7 @@ fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
     let (code, detail) = match &*contact.kind {
         EXTERNAL => return None,
         MESSAGE => match playbook.journeys.get(&contact.offer) {
-            Some(journey) if journey.lets_in(inputs.customer.id()) => return None,
+            Some(journey) if journey.is_rolled_out_to(inputs.customer.id()) => return None,
             Some(journey) => {
                 ("not_rolled_out", format!("the use case of journey {} was rolled back", journey.id))
             }
@@ -274,14 +274,15 @@ impl<'a> SendingInputs<'a> {
     fn is_now_false(&self, rule: Option<&Rule>) -> bool {
         let can_evaluate = |rule: &&Rule| {
             (self.tags_may_be_used || !rule.is_profiling())
-                && rule.reads_context().iter().all(|path| REMEMBERED.contains(&&**path))
+                && rule.reads_context().iter().all(|path| STORED_CONTACT_FIELDS.contains(&&**path))
         };
         rule.filter(can_evaluate).is_some_and(|rule| rule.holds(self) == Some(false))
     }
 
     /// A protective rule applies if its inputs are unavailable or may not be used.
     fn is_subject_to(&self, rule: &Rule) -> bool {
-        let lacks_context = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
+        let lacks_context =
+            || rule.reads_context().iter().any(|path| !STORED_CONTACT_FIELDS.contains(&&**path));
         let lacks_consent = || !self.tags_may_be_used && rule.is_profiling();
         rule.holds(self).unwrap_or_else(|| {
             lacks_consent() || lacks_context() || self.contact_inputs().has_unknown_fields()

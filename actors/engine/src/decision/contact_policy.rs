@@ -13,7 +13,7 @@ use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
-use playbook::fields::REMEMBERED;
+use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::{Rule, Vocabulary};
 
 /// The interval in which a contact reserved now may be sent.
@@ -131,7 +131,8 @@ pub(crate) fn counts_against(cap: &Cap, entry: &ContactEntry<'_>, vocabulary: &V
 /// Whether the cap's rule must be evaluated when the contact is reserved.
 pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
     let rule = &cap.matches;
-    let reads_unstored_context = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
+    let reads_unstored_context =
+        || rule.reads_context().iter().any(|path| !STORED_CONTACT_FIELDS.contains(&&**path));
     rule.reads_tags().next().is_some() || rule.reads_history() || reads_unstored_context()
 }
 

@@ -425,7 +425,7 @@ fn describe_extras_exclusion(
             mismatch("context.place with lat and lon".into(), "the request has no location".into())
         }
         ExclusionReason::OutOfReach { distance_m } => {
-            let within_m = extras.place.map_or(0.0, |place| place.within_m);
+            let within_m = extras.location.map_or(0.0, |place| place.within_m);
             mismatch(format!("within {within_m} m"), format!("{distance_m} m away"))
         }
         ExclusionReason::Closed { opens_at } => {
@@ -433,7 +433,7 @@ fn describe_extras_exclusion(
             mismatch("open now".into(), format!("closed{opens}"))
         }
         ExclusionReason::UsageUnknown | ExclusionReason::Oversized | ExclusionReason::Undersized => {
-            let Some(fit) = &extras.fit else { return (None, None) };
+            let Some(fit) = &extras.volume_fit else { return (None, None) };
             let inputs = cx.inputs.with_offer(offer);
             let usage = fit.usage.value(&price_plan::UsageInputs { inputs: &inputs, volume: None });
             let formula = fit.usage.public_text();

@@ -3,14 +3,14 @@
 use crate::decision::context::DecisionInputs;
 use crate::decision::price_plan::UsageInputs;
 use crate::decision::reason::ExclusionReason;
-use playbook::extras::Fit;
+use playbook::extras::VolumeFit;
 
 /// Checks `plan_volume` if a price plan supplies one, and otherwise the offer's own volume.
 ///
 /// # Errors
 /// [`ExclusionReason::UsageUnknown`], [`ExclusionReason::Oversized`] or [`ExclusionReason::Undersized`].
 pub fn check(
-    fit: &Fit,
+    fit: &VolumeFit,
     plan_volume: Option<f64>,
     inputs: &DecisionInputs<'_>,
 ) -> Result<(), ExclusionReason> {

@@ -22,7 +22,7 @@ use playbook::TagNumber;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
-use playbook::index::worth::Factor;
+use playbook::index::values::Factor;
 use std::cell::RefCell;
 
 thread_local! {
@@ -102,14 +102,14 @@ enum ValueBound {
 impl ValueBound {
     fn from_result(value: Result<f64, ExclusionReason>) -> ValueBound {
         match value {
-            Ok(value) if value > 0.0 => ValueBound::Positive(Factor::of(value)),
+            Ok(value) if value > 0.0 => ValueBound::Positive(Factor::classify(value)),
             Ok(_) => ValueBound::Excluded(ExclusionReason::NoValue),
             Err(reason) => ValueBound::Excluded(reason),
         }
     }
 
     fn is_extreme(self) -> bool {
-        self == ValueBound::Positive(Factor::Odd)
+        self == ValueBound::Positive(Factor::Extreme)
     }
 
     /// The logarithm of the value as an upper bound.
@@ -151,7 +151,7 @@ impl Ranker for Kernel {
         let is_control = !scratch.held_out.is_empty();
         screen::drop_without_value(cx, index, scratch, &mut withheld);
         if is_control {
-            scratch.held_out.add(&scratch.survivors);
+            scratch.held_out.union_with(&scratch.survivors);
         }
         sums::prepare(index, scratch, self.strategy, is_control);
         best::compute_context_bounds(cx, index, scratch);
@@ -203,21 +203,21 @@ impl Ranker for Kernel {
 impl Scratch {
     /// Resets the buffers for this catalogue. Allocates only if it is larger than any before.
     fn reset(&mut self, index: &OfferIndex) {
-        let offers = index.offers;
+        let offers = index.offer_count;
         self.has_value.clear();
         self.has_value.resize(index.rules.groups.len(), false);
         let features = index.affinity.features.len();
         self.clear_strengths();
         self.strengths.resize(features, 0.0);
-        self.strengths_f32.resize(index.affinity.rows.cut.numbers(), 0.0);
-        for (layer, _) in index.rules.asked.iter().enumerate().filter(|(_, is_used)| **is_used) {
+        self.strengths_f32.resize(index.affinity.rows.split.index_count(), 0.0);
+        for (layer, _) in index.rules.used_layers.iter().enumerate().filter(|(_, is_used)| **is_used) {
             self.fail[layer].reset(offers);
             self.unknown[layer].reset(offers);
         }
         self.survivors.reset(offers);
         self.held_out.reset(offers);
         self.values.clear();
-        self.values.resize(index.worth.formulas as usize, ValueBound::Unevaluated);
+        self.values.resize(index.values.formulas as usize, ValueBound::Unevaluated);
         self.context.clear();
         // Reserve for the worst case, in which every offer is a candidate, so that no customer causes a reallocation.
         self.candidates.clear();

@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use playbook::base::value::Name;
 use playbook::contents::{ANY_CHANNEL, Content, Contents};
 use playbook::experiments::ExperimentArm;
-use playbook::extras::{FixedWords, Variant};
+use playbook::extras::{LanguagePhrases, Variant};
 use playbook::locale::{FormatOverrides, Locale, look_up_language, matches_language};
 use playbook::offer::Offer;
 use playbook::{Facts, Playbook, Scalar, Tag, TagNumber, TagValue, Timestamp};
@@ -33,7 +33,7 @@ pub struct Localiser<'a> {
     tone: Option<&'a str>,
     /// The content key for the request's placement, such as `web:home_banner`, if any offer has content for it.
     placement_key: Option<&'a str>,
-    pub phrases: &'a FixedWords,
+    pub phrases: &'a LanguagePhrases,
 }
 
 impl<'a> Localiser<'a> {
@@ -46,7 +46,7 @@ impl<'a> Localiser<'a> {
         };
         let tone = languages.tone_tag.and_then(|tag| text_of(playbook, tag, inputs.tag(tag)?));
         let phrases =
-            look_up_language(customer_language, &languages.words).unwrap_or(&languages.default_words);
+            look_up_language(customer_language, &languages.phrases).unwrap_or(&languages.default_phrases);
         let placement_key = find_placement_key(inputs, playbook);
         Localiser {
             playbook,
@@ -148,7 +148,7 @@ impl<'a> Localiser<'a> {
 
     /// Switches to the playbook's default language.
     pub fn in_default_language(&self) -> Localiser<'a> {
-        Localiser { language: None, phrases: &self.playbook.languages.default_words, ..*self }
+        Localiser { language: None, phrases: &self.playbook.languages.default_phrases, ..*self }
     }
 
     /// Formats a tag's value for display.
@@ -192,7 +192,7 @@ impl<'a> Localiser<'a> {
         let languages = &self.playbook.languages;
         // A language with built-in phrases but no translations is the playbook's default.
         let implied = self.language.filter(|_| {
-            !self.needs_translation() && look_up_language(self.language, &languages.words).is_some()
+            !self.needs_translation() && look_up_language(self.language, &languages.phrases).is_some()
         });
         let language = translation.or(languages.default.as_deref()).or(implied).unwrap_or("en");
         let language = if is_language(self.customer_language, language) {
@@ -200,8 +200,8 @@ impl<'a> Localiser<'a> {
         } else {
             Some(language)
         };
-        let phrases = look_up_language(language, &languages.words)
-            .or(translation.is_none().then_some(&languages.default_words));
+        let phrases = look_up_language(language, &languages.phrases)
+            .or(translation.is_none().then_some(&languages.default_phrases));
         Locale::of(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
     }
 

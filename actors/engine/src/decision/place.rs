@@ -13,7 +13,7 @@ use playbook::{Extras, Facts};
 /// # Errors
 /// [`ExclusionReason::PlaceUnknown`], [`ExclusionReason::OutOfReach`] with the distance, [`ExclusionReason::Closed`] with the next opening.
 pub fn check(extras: &Extras, inputs: &DecisionInputs<'_>) -> Result<(), ExclusionReason> {
-    if let Some(place) = &extras.place {
+    if let Some(place) = &extras.location {
         let (lat, lon) = customer_location(inputs).ok_or(ExclusionReason::PlaceUnknown)?;
         let distance_m = place.distance_m(lat, lon);
         if distance_m > place.within_m {
@@ -80,12 +80,12 @@ fn open_intervals<'a>(
 mod tests {
     use super::*;
     use jiff::civil::Date;
-    use playbook::extras::OfferPlace;
+    use playbook::extras::GeoCircle;
 
     #[test]
     fn distances_are_great_circle_distances() {
         let check = |place: (f64, f64), here: (f64, f64), expected_m: f64| {
-            let place = OfferPlace { lat: place.0, lon: place.1, within_m: 0.0 };
+            let place = GeoCircle { lat: place.0, lon: place.1, within_m: 0.0 };
             let found_m = place.distance_m(here.0, here.1);
             assert!((found_m - expected_m).abs() <= expected_m * 0.005 + 0.01, "{found_m} {expected_m}");
         };

@@ -441,7 +441,7 @@ fn untestable_reason(offer: &Offer, now: Timestamp) -> Option<&'static str> {
         || offer.valid.from().is_some_and(|from| now < from)
         || offer.valid.to().is_some_and(|to| now >= to)
         || extras.is_some_and(|extras| {
-            extras.place.is_some() || extras.trigger.is_some() || !extras.hours.is_empty()
+            extras.location.is_some() || extras.trigger.is_some() || !extras.hours.is_empty()
         })
     {
         Some("it depends on a place, trigger or time that does not apply now")

@@ -9,7 +9,7 @@ use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::fields::reads_the_plan;
+use playbook::fields::reads_plan_fields;
 use playbook::offer::Offer;
 use playbook::price_plans::{PricePlan, in_unit};
 use playbook::rules::explain::PRIVATE_IS_OTHERWISE;
@@ -148,7 +148,7 @@ pub struct PlanInputs<'a> {
 impl<'a> PlanInputs<'a> {
     /// The inputs of an offer's formula. The plan is quoted only if the formula reads it.
     pub fn new(offer: &Offer, formula: &Formula, inputs: &'a DecisionInputs<'a>) -> Self {
-        let needed_plan = offer.price_plan().filter(|_| reads_the_plan(formula, offer));
+        let needed_plan = offer.price_plan().filter(|_| reads_plan_fields(formula, offer));
         let quoted = needed_plan.and_then(|plan| Some((plan, quote(plan, inputs).ok()?)));
         PlanInputs {
             inputs,

@@ -43,6 +43,6 @@ fn is_owned_or_accepted(id: &str, inputs: &DecisionInputs<'_>) -> bool {
 
 /// The first listed offer that is mutually exclusive with `offer`. Offers are given by playbook index.
 pub fn rival_among(offer: &Offer, listed: &[usize]) -> Option<usize> {
-    let rivals = &offer.extras.as_ref()?.relations.rivals;
+    let rivals = &offer.extras.as_ref()?.relations.conflicting_offers;
     listed.iter().copied().find(|other| rivals.binary_search(other).is_ok())
 }

@@ -8,7 +8,7 @@ use crate::large_content;
 use crate::links::UNSIGNED_LINK;
 use playbook::conditions::Conditions;
 use playbook::contents::Content;
-use playbook::fields::LINK_WORDS;
+use playbook::fields::LINK_PLACEHOLDERS;
 use playbook::rules::PastResponse;
 use playbook::{Facts, Name, Scalar, TagNumber, TagValue, Timestamp, Value};
 
@@ -87,7 +87,7 @@ impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {
             // Link placeholders are resolved only in messages that are sent.
             Input::Placeholder(placeholder)
                 if self.on_missing == MissingValuePolicy::RenderNothing
-                    && LINK_WORDS.contains(&placeholder.name) =>
+                    && LINK_PLACEHOLDERS.contains(&placeholder.name) =>
             {
                 Value::Text(UNSIGNED_LINK.to_owned())
             }

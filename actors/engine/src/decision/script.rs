@@ -158,8 +158,8 @@ pub fn script(
     };
     if !reason_texts.is_empty() {
         let joined = reason_texts.join("; ");
-        script.reserve(localiser.phrases.why_this.len() + joined.len() + 3);
-        script.extend([" ", &*localiser.phrases.why_this, " ", &joined, "."]);
+        script.reserve(localiser.phrases.reasons_intro.len() + joined.len() + 3);
+        script.extend([" ", &*localiser.phrases.reasons_intro, " ", &joined, "."]);
     }
     script
 }

@@ -41,7 +41,7 @@ fn targeting_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
         TriggerTime::Tag(number) => Some(number),
         TriggerTime::Context(_) => None,
     });
-    let usage = extras.and_then(|extras| extras.fit.as_ref()).map(|fit| &fit.usage);
+    let usage = extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage);
     let rules = [&offer.suitable, &offer.applicable].into_iter().flatten();
     trigger
         .into_iter()

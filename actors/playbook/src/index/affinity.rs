@@ -13,24 +13,24 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 /// Twice the relative error of rounding to 24 bits, which covers the rounding of every step.
-const SHORT_STEP: f64 = 1.2e-7;
+const F32_ROUNDING_ERROR: f64 = 1.2e-7;
 /// Error bound for the reduced-precision logarithms of factors.
 const SLACK_MIN: f64 = 3e-4;
 
 /// All affinities of a playbook.
 #[derive(Debug, Default)]
 pub struct AffinityIndex {
-    /// By number.
+    /// Indexed by feature number.
     pub features: Box<[Feature]>,
-    /// By feature: its place in `distinct`. Many tags share a curve, so these two stay in the cache where `features` would not.
+    /// Each feature's index in `distinct`. Many tags share a curve, so these two arrays stay in the cache where `features` would not.
     distinct_of: Box<[u32]>,
-    /// One feature for each way of looking at a tag.
+    /// One representative feature per distinct transform.
     distinct: Box<[Feature]>,
-    /// By offer: the features it looks at.
+    /// Per offer: the features that it uses.
     pub rows: PostingLists,
-    /// Beside each word of the rows: its weight, exact.
+    /// The exact weight of each entry of `rows`.
     row_weights: Box<[f64]>,
-    /// By feature: the offers that look at it, in the order of the playbook.
+    /// Per feature: the offers that use it, in playbook order.
     pub postings: PostingLists,
     /// By offer: the error bound of its quantised log-odds and logarithms.
     pub slack: Box<[f32]>,
@@ -40,7 +40,7 @@ pub struct AffinityIndex {
 #[derive(Debug, Default)]
 pub struct PostingLists {
     /// The bit layout of the entries.
-    pub cut: BitSplit,
+    pub split: BitSplit,
     starts: Box<[u32]>,
     steps: Box<[f32]>,
     words: Box<[u32]>,
@@ -48,17 +48,17 @@ pub struct PostingLists {
 
 impl PostingLists {
     /// Quantises concatenated lists, given their start offsets. Indices are below `count`.
-    fn of(count: usize, starts: Vec<u32>, terms: &[(u32, f64)]) -> PostingLists {
-        let cut = BitSplit::below(count);
+    fn new(count: usize, starts: Vec<u32>, terms: &[(u32, f64)]) -> PostingLists {
+        let split = BitSplit::for_count(count);
         let mut words = Vec::with_capacity(terms.len());
         let steps = starts.windows(2).map(|range| {
             let list = &terms[range[0] as usize..range[1] as usize];
-            let step = cut.step(list.iter().fold(0.0, |largest, (_, weight)| weight.abs().max(largest)));
-            words.extend(list.iter().map(|(number, weight)| cut.pack(*number, *weight, step)));
+            let step = split.step(list.iter().fold(0.0, |largest, (_, weight)| weight.abs().max(largest)));
+            words.extend(list.iter().map(|(number, weight)| split.pack(*number, *weight, step)));
             step
         });
         let steps = steps.collect();
-        PostingLists { cut, starts: starts.into(), steps, words: words.into() }
+        PostingLists { split, starts: starts.into(), steps, words: words.into() }
     }
 
     #[inline]
@@ -66,7 +66,7 @@ impl PostingLists {
         PackedTerms { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }
     }
 
-    /// How many terms all of them have together.
+    /// The total number of terms in all lists.
     #[inline]
     pub fn term_count(&self) -> usize {
         self.words.len()
@@ -78,8 +78,8 @@ impl PostingLists {
     }
 
     /// A weight after quantisation.
-    fn short(&self, ix: u32, place: usize) -> f64 {
-        f64::from(self.cut.steps(self.words[place])) * f64::from(self.steps[ix as usize])
+    fn quantised_weight(&self, ix: u32, position: usize) -> f64 {
+        f64::from(self.split.steps(self.words[position])) * f64::from(self.steps[ix as usize])
     }
 
     fn bytes(&self) -> usize {
@@ -87,16 +87,15 @@ impl PostingLists {
     }
 }
 
-/// Something about a customer that offers give a weight to.
+/// A transformed tag value that offers assign a weight to.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Feature {
-    /// The tag it is about.
     pub tag: TagNumber,
-    look: FeatureLookup,
+    transform: FeatureTransform,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum FeatureLookup {
+enum FeatureTransform {
     Curve { center: f64, scale: f64, mean_logit: f64 },
     Odds { mean_logit: f64 },
     Equals(TagValue),
@@ -112,17 +111,19 @@ enum FeatureKey<'a> {
 }
 
 impl Feature {
-    fn of(affinity: &Affinity) -> (Feature, f64) {
+    fn from_affinity(affinity: &Affinity) -> (Feature, f64) {
         match affinity {
             Affinity::Number { tag, weight, center, scale, mean_logit } => {
-                let look = FeatureLookup::Curve { center: *center, scale: *scale, mean_logit: *mean_logit };
-                (Feature { tag: *tag, look }, *weight)
+                let transform =
+                    FeatureTransform::Curve { center: *center, scale: *scale, mean_logit: *mean_logit };
+                (Feature { tag: *tag, transform }, *weight)
             }
-            Affinity::Odds { tag, weight, mean_logit } => {
-                (Feature { tag: *tag, look: FeatureLookup::Odds { mean_logit: *mean_logit } }, *weight)
-            }
+            Affinity::Odds { tag, weight, mean_logit } => (
+                Feature { tag: *tag, transform: FeatureTransform::Odds { mean_logit: *mean_logit } },
+                *weight,
+            ),
             Affinity::Equals { tag, weight, value } => {
-                (Feature { tag: *tag, look: FeatureLookup::Equals(value.clone()) }, *weight)
+                (Feature { tag: *tag, transform: FeatureTransform::Equals(value.clone()) }, *weight)
             }
         }
     }
@@ -132,27 +133,29 @@ impl Feature {
     pub fn strength(&self, value: &TagValue) -> Option<f64> {
         // The value is usually in the CPU cache and the feature is not. The value's type implies the kind of feature, so
         // branching on it first lets the loads of successive features overlap.
-        match (tag_as_f64(value), &self.look) {
-            (Some(_), FeatureLookup::Curve { center, scale, mean_logit }) => {
+        match (tag_as_f64(value), &self.transform) {
+            (Some(_), FeatureTransform::Curve { center, scale, mean_logit }) => {
                 feature_strength(value, *center, *scale, *mean_logit)
             }
-            (Some(chance), FeatureLookup::Odds { mean_logit }) => Some(logit(chance) - mean_logit),
-            (None, FeatureLookup::Curve { .. } | FeatureLookup::Odds { .. }) => None,
-            (_, FeatureLookup::Equals(wanted)) => (value == wanted).then_some(1.0),
+            (Some(probability), FeatureTransform::Odds { mean_logit }) => {
+                Some(logit(probability) - mean_logit)
+            }
+            (None, FeatureTransform::Curve { .. } | FeatureTransform::Odds { .. }) => None,
+            (_, FeatureTransform::Equals(expected)) => (value == expected).then_some(1.0),
         }
     }
 
     fn strength_max(&self) -> f64 {
-        match &self.look {
-            FeatureLookup::Curve { mean_logit, .. } => 4.0 + mean_logit.abs(),
-            FeatureLookup::Odds { mean_logit } => logit(1.0) + mean_logit.abs(),
-            FeatureLookup::Equals(_) => 1.0,
+        match &self.transform {
+            FeatureTransform::Curve { mean_logit, .. } => 4.0 + mean_logit.abs(),
+            FeatureTransform::Odds { mean_logit } => logit(1.0) + mean_logit.abs(),
+            FeatureTransform::Equals(_) => 1.0,
         }
     }
 }
 
 impl<'a> FeatureKey<'a> {
-    fn of(affinity: &'a Affinity) -> FeatureKey<'a> {
+    fn from_affinity(affinity: &'a Affinity) -> FeatureKey<'a> {
         match affinity {
             Affinity::Number { tag, center, scale, mean_logit, .. } => {
                 FeatureKey::Curve(*tag, [center, scale, mean_logit].map(|number| number.to_bits()))
@@ -172,7 +175,7 @@ impl<'a> FeatureKey<'a> {
 
 impl AffinityIndex {
     /// Indexes the affinities of each offer, and registers each tag's features in `slots`.
-    pub fn of(offers: &[Vec<Affinity>], slots: &mut TagSlots) -> AffinityIndex {
+    pub fn new(offers: &[Vec<Affinity>], slots: &mut TagSlots) -> AffinityIndex {
         let mut numbers: HashMap<FeatureKey<'_>, u32> = HashMap::new();
         let mut features: Vec<Feature> = Vec::new();
         let mut starts = Vec::with_capacity(offers.len() + 1);
@@ -180,8 +183,8 @@ impl AffinityIndex {
         starts.push(0);
         for affinities in offers {
             for affinity in affinities {
-                let number = *numbers.entry(FeatureKey::of(affinity)).or_insert_with(|| {
-                    features.push(Feature::of(affinity).0);
+                let number = *numbers.entry(FeatureKey::from_affinity(affinity)).or_insert_with(|| {
+                    features.push(Feature::from_affinity(affinity).0);
                     features.len() as u32 - 1
                 });
                 let weight = match affinity {
@@ -194,14 +197,14 @@ impl AffinityIndex {
             starts.push(terms.len() as u32);
         }
         drop(numbers);
-        let features = by_tag(&features, &mut terms);
+        let features = renumber_by_tag(&features, &mut terms);
         for (number, feature) in features.iter().enumerate() {
             slots.add_feature(feature.tag, number as u32);
         }
-        let (posting_starts, transposed) = transposed(&starts, &terms, features.len());
-        let postings = PostingLists::of(offers.len(), posting_starts, &transposed);
+        let (posting_starts, transposed) = transpose(&starts, &terms, features.len());
+        let postings = PostingLists::new(offers.len(), posting_starts, &transposed);
         let row_weights = terms.iter().map(|(_, weight)| *weight).collect();
-        let rows = PostingLists::of(features.len(), starts, &terms);
+        let rows = PostingLists::new(features.len(), starts, &terms);
         let slack = slack(&features, &rows, &postings, &terms);
         let (distinct_of, distinct) = distinct(&features);
         AffinityIndex { features: features.into(), distinct_of, distinct, rows, row_weights, postings, slack }
@@ -213,23 +216,23 @@ impl AffinityIndex {
         self.distinct[self.distinct_of[feature as usize] as usize].strength(value)
     }
 
-    /// What an offer looks at: features and exact weights, in the order of its author.
+    /// An offer's features with their exact weights, in declaration order.
     pub fn exact_row(&self, offer: u32) -> impl Iterator<Item = (u32, f64)> {
         let range = self.rows.range(offer);
         let terms = self.rows.words[range.clone()].iter().zip(&self.row_weights[range]);
-        terms.map(|(word, weight)| (self.rows.cut.number(*word), *weight))
+        terms.map(|(word, weight)| (self.rows.split.index(*word), *weight))
     }
 
-    /// An offer's affinities as its author wrote them.
-    pub fn of_offer(&self, offer: u32) -> impl Iterator<Item = Affinity> {
+    /// Reconstructs an offer's declared affinities.
+    pub fn offer_affinities(&self, offer: u32) -> impl Iterator<Item = Affinity> {
         self.exact_row(offer).map(|(feature, weight)| {
-            let Feature { tag, look } = self.features[feature as usize].clone();
-            match look {
-                FeatureLookup::Curve { center, scale, mean_logit } => {
+            let Feature { tag, transform } = self.features[feature as usize].clone();
+            match transform {
+                FeatureTransform::Curve { center, scale, mean_logit } => {
                     Affinity::Number { tag, weight, center, scale, mean_logit }
                 }
-                FeatureLookup::Odds { mean_logit } => Affinity::Odds { tag, weight, mean_logit },
-                FeatureLookup::Equals(value) => Affinity::Equals { tag, weight, value },
+                FeatureTransform::Odds { mean_logit } => Affinity::Odds { tag, weight, mean_logit },
+                FeatureTransform::Equals(value) => Affinity::Equals { tag, weight, value },
             }
         })
     }
@@ -245,32 +248,32 @@ impl AffinityIndex {
     }
 }
 
-/// For each feature the place of the first that looks at its tag in the same way, and those first ones.
+/// Deduplicates features by transform. Returns each feature's index among the representatives, and the representatives.
 fn distinct(features: &[Feature]) -> (Box<[u32]>, Box<[Feature]>) {
-    let (mut places, mut distinct) = (HashMap::new(), Vec::new());
-    let place = |feature: &Feature| {
-        *places.entry(format!("{:?}", feature.look)).or_insert_with(|| {
+    let (mut indices, mut distinct) = (HashMap::new(), Vec::new());
+    let index_of = |feature: &Feature| {
+        *indices.entry(format!("{:?}", feature.transform)).or_insert_with(|| {
             distinct.push(feature.clone());
             distinct.len() as u32 - 1
         })
     };
-    (features.iter().map(place).collect(), distinct.into())
+    (features.iter().map(index_of).collect(), distinct.into())
 }
 
 /// Renumbers features so that those of one tag are contiguous, and updates `terms`.
-fn by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
+fn renumber_by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
     let mut order: Vec<u32> = (0..features.len() as u32).collect();
     order.shared_sort_by_key(|number| features[*number as usize].tag);
-    let mut renamed = vec![0; features.len()];
+    let mut new_numbers = vec![0; features.len()];
     for (new, old) in order.iter().enumerate() {
-        renamed[*old as usize] = new as u32;
+        new_numbers[*old as usize] = new as u32;
     }
-    terms.iter_mut().for_each(|(feature, _)| *feature = renamed[*feature as usize]);
+    terms.iter_mut().for_each(|(feature, _)| *feature = new_numbers[*feature as usize]);
     order.iter().map(|old| features[*old as usize].clone()).collect()
 }
 
 /// Transposes rows into postings. Returns each feature's start offset, and the entries.
-fn transposed(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32>, Vec<(u32, f64)>) {
+fn transpose(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32>, Vec<(u32, f64)>) {
     let mut starts = vec![0u32; features + 1];
     for (feature, _) in terms {
         starts[*feature as usize + 1] += 1;
@@ -297,25 +300,25 @@ fn slack(
     postings: &PostingLists,
     terms: &[(u32, f64)],
 ) -> Box<[f32]> {
-    // Postings of a feature come in the order of the offers, so each offer finds its own where the one before left off.
+    // A feature's postings are sorted by offer, so one cursor per feature finds each offer's entry.
     let mut next = postings.starts.to_vec();
-    let of_offer = |offer: u32| {
-        // No prior's log-odds are larger, whatever it learns.
-        let mut size = logit(PROBABILITY_MIN).abs();
+    let offer_slack = |offer: u32| {
+        // An upper bound on the magnitude of any prior's log-odds, learned or not.
+        let mut magnitude = logit(PROBABILITY_MIN).abs();
         let (mut by_rows, mut by_postings) = (0.0, 0.0);
         let range = rows.range(offer);
-        for (place, (feature, weight)) in range.clone().zip(&terms[range.clone()]) {
+        for (position, (feature, weight)) in range.clone().zip(&terms[range.clone()]) {
             let strength = features[*feature as usize].strength_max();
-            size += weight.abs() * strength;
-            by_rows += (weight - rows.short(offer, place)).abs() * strength;
+            magnitude += weight.abs() * strength;
+            by_rows += (weight - rows.quantised_weight(offer, position)).abs() * strength;
             let posting = &mut next[*feature as usize];
-            by_postings += (weight - postings.short(*feature, *posting as usize)).abs() * strength;
+            by_postings += (weight - postings.quantised_weight(*feature, *posting as usize)).abs() * strength;
             *posting += 1;
         }
-        let steps = (range.len() + 4) as f64 * SHORT_STEP * size;
-        (SLACK_MIN + steps + f64::max(by_rows, by_postings)) as f32
+        let rounding_error = (range.len() + 4) as f64 * F32_ROUNDING_ERROR * magnitude;
+        (SLACK_MIN + rounding_error + f64::max(by_rows, by_postings)) as f32
     };
-    (0..rows.steps.len() as u32).map(of_offer).collect()
+    (0..rows.steps.len() as u32).map(offer_slack).collect()
 }
 
 #[cfg(test)]
@@ -323,7 +326,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Few tags and few numbers, so that offers share features and differ in little.
+    /// Uses few distinct tags and numbers, so that offers share features or have nearly equal ones.
     fn affinity() -> impl Strategy<Value = Affinity> {
         let (tag, weight) = (0..4u32, prop_oneof![Just(0.25), Just(-1.5), -3.0..3.0f64]);
         let number = prop_oneof![Just(0.5), Just(2.0), Just(-0.0), Just(0.0)];
@@ -344,7 +347,7 @@ mod tests {
         })
     }
 
-    fn written(affinities: &[Affinity]) -> String {
+    fn debug_string(affinities: &[Affinity]) -> String {
         format!("{affinities:?}")
     }
 
@@ -356,14 +359,16 @@ mod tests {
         terms: &[(u32, f64)],
         strengths: &[f64],
     ) -> [f64; 3] {
-        let added = |lists: &PostingLists, ix: u32, number: u32| {
+        let quantised_weight = |lists: &PostingLists, ix: u32, number: u32| {
             let PackedTerms { words, step } = lists.list(ix);
-            let found = words.iter().filter(|word| lists.cut.number(**word) == number);
-            found.map(|word| f64::from(lists.cut.steps(*word)) * f64::from(step)).sum::<f64>()
+            let found = words.iter().filter(|word| lists.split.index(**word) == number);
+            found.map(|word| f64::from(lists.split.steps(*word)) * f64::from(step)).sum::<f64>()
         };
         let features = (0..).zip(strengths);
-        let by_rows = features.clone().map(|(feature, strength)| added(rows, offer, feature) * strength);
-        let by_postings = features.map(|(feature, strength)| added(postings, feature, offer) * strength);
+        let by_rows =
+            features.clone().map(|(feature, strength)| quantised_weight(rows, offer, feature) * strength);
+        let by_postings =
+            features.map(|(feature, strength)| quantised_weight(postings, feature, offer) * strength);
         let exact =
             terms[rows.range(offer)].iter().map(|(feature, weight)| weight * strengths[*feature as usize]);
         [by_rows.sum(), by_postings.sum(), exact.sum()]
@@ -376,14 +381,14 @@ mod tests {
             offers in prop::collection::vec(prop::collection::vec((0..3u32, -1000.0..1000.0f64), 0..6), 1..20),
             shares in prop::collection::vec(-1.0..1.0f64, 3),
         ) {
-            let look = FeatureLookup::Curve { center: 0.0, scale: 1.0, mean_logit: 0.5 };
-            let features = [0, 1, 2].map(|tag| Feature { tag: TagNumber(tag), look: look.clone() });
+            let transform = FeatureTransform::Curve { center: 0.0, scale: 1.0, mean_logit: 0.5 };
+            let features = [0, 1, 2].map(|tag| Feature { tag: TagNumber(tag), transform: transform.clone() });
             let strengths: Vec<f64> = shares.iter().map(|share| share * features[0].strength_max()).collect();
             let terms = offers.concat();
             let starts = offers.iter().scan(0, |end, terms| { *end += terms.len() as u32; Some(*end) });
             let starts: Vec<u32> = std::iter::once(0).chain(starts).collect();
-            let (posting_starts, postings) = transposed(&starts, &terms, features.len());
-            let (rows, postings) = (PostingLists::of(1 << 24, starts, &terms), PostingLists::of(1 << 24, posting_starts, &postings));
+            let (posting_starts, postings) = transpose(&starts, &terms, features.len());
+            let (rows, postings) = (PostingLists::new(1 << 24, starts, &terms), PostingLists::new(1 << 24, posting_starts, &postings));
             let slack = slack(&features, &rows, &postings, &terms);
             for (offer, slack) in (0..).zip(&slack) {
                 let [by_rows, by_postings, exact] = sums(offer, &rows, &postings, &terms, &strengths);
@@ -392,18 +397,18 @@ mod tests {
             }
         }
 
-        /// Nothing but the index holds the affinities: each offer's are those that were written, bit for bit and in order.
+        /// The index holds the only copy of the affinities, so it must return them bit for bit and in order.
         #[test]
-        fn the_affinities_of_an_offer_are_those_that_were_written(
+        fn offer_affinities_round_trip(
             offers in prop::collection::vec(prop::collection::vec(affinity(), 0..6), 0..20)
         ) {
             let mut slots = TagSlots::default();
-            let index = AffinityIndex::of(&offers, &mut slots);
+            let index = AffinityIndex::new(&offers, &mut slots);
             let mut postings = vec![Vec::new(); index.features.len()];
             for (offer, affinities) in offers.iter().enumerate() {
                 let offer = offer as u32;
-                let found: Vec<Affinity> = index.of_offer(offer).collect();
-                prop_assert_eq!(written(&found), written(affinities));
+                let found: Vec<Affinity> = index.offer_affinities(offer).collect();
+                prop_assert_eq!(debug_string(&found), debug_string(affinities));
                 for (feature, weight) in index.exact_row(offer) {
                     postings[feature as usize].push((offer, weight));
                 }
@@ -412,14 +417,14 @@ mod tests {
                 let PackedTerms { words, step } = index.postings.list(feature as u32);
                 prop_assert_eq!(words.len(), expected.len());
                 for (word, (offer, weight)) in words.iter().zip(expected) {
-                    prop_assert_eq!(index.postings.cut.number(*word), *offer);
-                    prop_assert!((index.postings.cut.steps(*word) * step - *weight as f32).abs() <= step);
+                    prop_assert_eq!(index.postings.split.index(*word), *offer);
+                    prop_assert!((index.postings.split.steps(*word) * step - *weight as f32).abs() <= step);
                 }
             }
-            let mut told: Vec<String> = index.features.iter().map(|feature| format!("{feature:?}")).collect();
-            told.sort();
-            told.dedup();
-            prop_assert_eq!(told.len(), index.features.len(), "each feature once");
+            let mut descriptions: Vec<String> = index.features.iter().map(|feature| format!("{feature:?}")).collect();
+            descriptions.sort();
+            descriptions.dedup();
+            prop_assert_eq!(descriptions.len(), index.features.len(), "each feature once");
         }
     }
 }

@@ -5,34 +5,34 @@
 pub struct Bits(Vec<u64>);
 
 impl Bits {
-    /// None of so many offers.
-    pub fn none(offers: usize) -> Bits {
-        Bits(vec![0; offers.div_ceil(64)])
+    /// An empty set with room for `offer_count` offers.
+    pub fn empty(offer_count: usize) -> Bits {
+        Bits(vec![0; offer_count.div_ceil(64)])
     }
 
-    /// Becomes the empty set over so many offers. Allocates only when it grows.
+    /// Clears the set and resizes it. Allocates only when it grows.
     #[inline]
-    pub fn reset(&mut self, offers: usize) {
+    pub fn reset(&mut self, offer_count: usize) {
         self.0.clear();
-        self.0.resize(offers.div_ceil(64), 0);
+        self.0.resize(offer_count.div_ceil(64), 0);
     }
 
-    /// Becomes a copy of another set. Allocates only when it grows.
+    /// Overwrites the set with `other`. Allocates only when it grows.
     #[inline]
     pub fn copy_from(&mut self, other: &Bits) {
         self.0.clear();
         self.0.extend_from_slice(&other.0);
     }
 
-    /// Becomes the set of all of so many offers.
+    /// Resizes the set and inserts every offer.
     #[inline]
-    pub fn fill(&mut self, offers: usize) {
-        self.reset(offers);
+    pub fn fill(&mut self, offer_count: usize) {
+        self.reset(offer_count);
         self.0.fill(u64::MAX);
         if let Some(last) = self.0.last_mut()
-            && !offers.is_multiple_of(64)
+            && !offer_count.is_multiple_of(64)
         {
-            *last = (1 << (offers % 64)) - 1;
+            *last = (1 << (offer_count % 64)) - 1;
         }
     }
 
@@ -51,9 +51,8 @@ impl Bits {
         self.0[offer as usize / 64] & (1 << (offer % 64)) != 0
     }
 
-    /// Puts in all of another set.
     #[inline]
-    pub fn add(&mut self, other: &Bits) {
+    pub fn union_with(&mut self, other: &Bits) {
         for (word, other) in self.0.iter_mut().zip(&other.0) {
             *word |= other;
         }
@@ -62,15 +61,14 @@ impl Bits {
     /// Removes the members of `other`, and returns how many were removed.
     #[inline]
     pub fn subtract(&mut self, other: &Bits) -> usize {
-        let mut taken = 0;
+        let mut removed = 0;
         for (word, other) in self.0.iter_mut().zip(&other.0) {
-            taken += (*word & other).count_ones();
+            removed += (*word & other).count_ones();
             *word &= !other;
         }
-        taken as usize
+        removed as usize
     }
 
-    /// Keeps what is in both.
     #[inline]
     pub fn intersect(&mut self, other: &Bits) {
         for (word, other) in self.0.iter_mut().zip(&other.0) {
@@ -78,11 +76,11 @@ impl Bits {
         }
     }
 
-    /// Keeps what is in one or the other of two sets.
+    /// Intersects the set with the union of `left` and `right`.
     #[inline]
-    pub fn keep_either(&mut self, one: &Bits, other: &Bits) {
-        for ((word, one), other) in self.0.iter_mut().zip(&one.0).zip(&other.0) {
-            *word &= one | other;
+    pub fn intersect_with_union(&mut self, left: &Bits, right: &Bits) {
+        for ((word, left), right) in self.0.iter_mut().zip(&left.0).zip(&right.0) {
+            *word &= left | right;
         }
     }
 
@@ -98,12 +96,12 @@ impl Bits {
 
     /// The offers in the set, in the order of the playbook.
     pub fn iter(&self) -> impl Iterator<Item = u32> {
-        ones(self.0.iter().copied())
+        set_bits(self.0.iter().copied())
     }
 
     /// The offers that are in both sets, in the order of the playbook.
     pub fn iter_common(&self, other: &Bits) -> impl Iterator<Item = u32> {
-        ones(self.0.iter().zip(&other.0).map(|(word, other)| word & other))
+        set_bits(self.0.iter().zip(&other.0).map(|(word, other)| word & other))
     }
 
     /// The words, 64 offers each.
@@ -111,7 +109,7 @@ impl Bits {
         &self.0
     }
 
-    /// How many words it has room for.
+    /// The allocated capacity, in words.
     pub fn capacity(&self) -> usize {
         self.0.capacity()
     }
@@ -121,62 +119,62 @@ impl Bits {
     }
 }
 
-fn ones(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
-    words.enumerate().flat_map(|(place, mut left)| {
+fn set_bits(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
+    words.enumerate().flat_map(|(word_ix, mut remaining)| {
         std::iter::from_fn(move || {
-            let bit = (left != 0).then(|| left.trailing_zeros())?;
-            left &= left - 1;
-            Some(place as u32 * 64 + bit)
+            let bit = (remaining != 0).then(|| remaining.trailing_zeros())?;
+            remaining &= remaining - 1;
+            Some(word_ix as u32 * 64 + bit)
         })
     })
 }
 
 /// An immutable set of offers in its most compact representation.
 #[derive(Clone, Debug)]
-pub enum Members {
+pub enum OfferSet {
     /// Every offer.
     All,
-    Many(Bits),
-    /// Few, in the order of the playbook.
-    Few(Box<[u32]>),
+    Dense(Bits),
+    /// Sorted offer indices.
+    Sparse(Box<[u32]>),
 }
 
-impl Members {
-    /// The set of these offers, out of so many. The list is sorted.
-    pub fn of(list: Vec<u32>, offers: usize) -> Members {
+impl OfferSet {
+    /// Builds the set from sorted indices below `offer_count`.
+    pub fn from_sorted(list: Vec<u32>, offer_count: usize) -> OfferSet {
         debug_assert!(list.is_sorted());
-        if list.len() == offers {
-            return Members::All;
+        if list.len() == offer_count {
+            return OfferSet::All;
         }
-        if list.len() * 4 <= offers.div_ceil(64) * 8 {
-            return Members::Few(list.into());
+        if list.len() * 4 <= offer_count.div_ceil(64) * 8 {
+            return OfferSet::Sparse(list.into());
         }
-        let mut bits = Bits::none(offers);
+        let mut bits = Bits::empty(offer_count);
         list.iter().for_each(|offer| bits.insert(*offer));
-        Members::Many(bits)
+        OfferSet::Dense(bits)
     }
 
-    /// Puts all of them into a set.
+    /// Inserts all members into `set`.
     #[inline]
-    pub fn add_to(&self, set: &mut Bits, offers: usize) {
+    pub fn add_to(&self, set: &mut Bits, offer_count: usize) {
         match self {
-            Members::All => set.fill(offers),
-            Members::Many(bits) => set.add(bits),
-            Members::Few(list) => list.iter().for_each(|offer| set.insert(*offer)),
+            OfferSet::All => set.fill(offer_count),
+            OfferSet::Dense(bits) => set.union_with(bits),
+            OfferSet::Sparse(list) => list.iter().for_each(|offer| set.insert(*offer)),
         }
     }
 
-    /// Takes all of them out of a set; how many were in it.
+    /// Removes all members from `set`, and returns how many it contained.
     #[inline]
-    pub fn take_from(&self, set: &mut Bits) -> usize {
+    pub fn remove_from(&self, set: &mut Bits) -> usize {
         match self {
-            Members::All => {
-                let taken = set.len();
+            OfferSet::All => {
+                let removed = set.len();
                 set.0.fill(0);
-                taken
+                removed
             }
-            Members::Many(bits) => set.subtract(bits),
-            Members::Few(list) => list
+            OfferSet::Dense(bits) => set.subtract(bits),
+            OfferSet::Sparse(list) => list
                 .iter()
                 .filter(|offer| {
                     let inside = set.contains(**offer);
@@ -190,9 +188,9 @@ impl Members {
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
         match self {
-            Members::All => 0,
-            Members::Many(bits) => bits.bytes(),
-            Members::Few(list) => list.len() * 4,
+            OfferSet::All => 0,
+            OfferSet::Dense(bits) => bits.bytes(),
+            OfferSet::Sparse(list) => list.len() * 4,
         }
     }
 }
@@ -202,15 +200,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_holds_what_was_put_in_and_not_taken_out() {
-        let mut set = Bits::none(130);
+    fn bitset_tracks_inserts_and_removals() {
+        let mut set = Bits::empty(130);
         for offer in [0, 63, 64, 129] {
             set.insert(offer);
         }
         set.remove(64);
         assert_eq!(set.iter().collect::<Vec<_>>(), [0, 63, 129]);
         assert_eq!((set.len(), set.contains(129), set.contains(64)), (3, true, false));
-        let mut other = Bits::none(130);
+        let mut other = Bits::empty(130);
         other.insert(63);
         other.insert(5);
         assert_eq!(set.subtract(&other), 1);
@@ -220,11 +218,11 @@ mod tests {
     #[test]
     fn members_are_the_same_in_every_form() {
         for list in [vec![], vec![3, 64], (0..200).step_by(2).collect::<Vec<u32>>(), (0..200).collect()] {
-            let members = Members::of(list.clone(), 200);
-            let mut set = Bits::none(200);
+            let members = OfferSet::from_sorted(list.clone(), 200);
+            let mut set = Bits::empty(200);
             members.add_to(&mut set, 200);
             assert_eq!(set.iter().collect::<Vec<_>>(), list);
-            assert_eq!(members.take_from(&mut set), list.len());
+            assert_eq!(members.remove_from(&mut set), list.len());
             assert!(set.is_empty());
         }
     }

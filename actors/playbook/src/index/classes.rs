@@ -1,6 +1,6 @@
 //! Equivalence classes of offers, so that a stage evaluates one representative per class.
 
-use super::bits::{Bits, Members};
+use super::bits::{Bits, OfferSet};
 use crate::Rule;
 use crate::base::case_folding::fold_name;
 use crate::base::sort::SharedSort;
@@ -16,34 +16,34 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Debug, Default)]
 pub struct Classes(Box<[Class]>);
 
-/// Offers that are alike.
+/// A set of equivalent offers.
 #[derive(Debug)]
 pub struct Class {
     /// The index of a representative offer.
-    pub example: u32,
-    pub members: Members,
+    pub representative: u32,
+    pub members: OfferSet,
     pub size: usize,
 }
 
 impl Classes {
-    /// Offers with the same key are alike; some are left out.
-    pub fn by<K: Hash + Eq>(offers: &[Offer], left_out: &Bits, key: impl Fn(&Offer) -> K) -> Classes {
-        let mut number: HashMap<K, usize> = HashMap::new();
+    /// Groups the offers by key, skipping those in `excluded`.
+    pub fn from_key<K: Hash + Eq>(offers: &[Offer], excluded: &Bits, key: impl Fn(&Offer) -> K) -> Classes {
+        let mut class_by_key: HashMap<K, usize> = HashMap::new();
         let mut lists: Vec<Vec<u32>> = Vec::new();
         for (ix, offer) in offers.iter().enumerate() {
-            if left_out.contains(ix as u32) {
+            if excluded.contains(ix as u32) {
                 continue;
             }
-            let class = *number.entry(key(offer)).or_insert(lists.len());
+            let class = *class_by_key.entry(key(offer)).or_insert(lists.len());
             if class == lists.len() {
                 lists.push(Vec::new());
             }
             lists[class].push(ix as u32);
         }
         let class = |list: Vec<u32>| Class {
-            example: list[0],
+            representative: list[0],
             size: list.len(),
-            members: Members::of(list, offers.len()),
+            members: OfferSet::from_sorted(list, offers.len()),
         };
         Classes(lists.into_iter().map(class).collect())
     }
@@ -69,13 +69,13 @@ impl Classes {
     }
 }
 
-/// How closely some rules look at one field of an offer (`c.family`, `c.offer`, ...).
+/// How a set of rules uses one offer field, such as `c.family` or `c.offer`.
 #[derive(Debug, PartialEq)]
 enum FieldUse {
-    /// They only compare it with these words, given by the form that all spellings share: offers with any other are alike.
-    Among(BTreeSet<Name>),
-    /// They may do anything with it.
-    Whole,
+    /// The rules only compare the field with these case-folded names, so offers with any other value are equivalent.
+    ComparedWith(BTreeSet<Name>),
+    /// The rules may depend on the exact value.
+    Arbitrary,
 }
 
 /// The offer fields and values that a set of rules depends on.
@@ -83,21 +83,20 @@ enum FieldUse {
 pub struct OfferProjection([(&'static str, FieldUse); 5]);
 
 impl OfferProjection {
-    /// What these rules see.
     #[inline]
-    pub fn of(rules: &[&Rule]) -> OfferProjection {
+    pub fn from_rules(rules: &[&Rule]) -> OfferProjection {
         OfferProjection(["owner", "offer", "family", "group", "kind"].map(|path| {
-            let mut look = FieldUse::Among(BTreeSet::new());
+            let mut usage = FieldUse::ComparedWith(BTreeSet::new());
             for expr in rules.iter().filter_map(|rule| rule.rest()) {
-                record_field_use(expr, path, &mut look);
+                record_field_use(expr, path, &mut usage);
             }
-            (path, look)
+            (path, usage)
         }))
     }
 
-    /// Offers with the same key look the same to the rules. The purpose is always seen whole.
+    /// The rules cannot distinguish offers with the same key. The key always includes the purpose.
     pub fn key(&self, offer: &Offer) -> (Name, [Option<Name>; 5]) {
-        let seen = self.0.each_ref().map(|(path, look)| {
+        let projected = self.0.each_ref().map(|(path, usage)| {
             let text: Name = match *path {
                 "owner" => Name::clone(&offer.owner),
                 "offer" => Name::clone(&offer.id),
@@ -105,46 +104,46 @@ impl OfferProjection {
                 "group" => Name::clone(&offer.group),
                 _ => offer.kind.as_str().into(),
             };
-            match look {
-                FieldUse::Whole => Some(text),
-                FieldUse::Among(words) => words.contains(&*fold_name(&text)).then_some(text),
+            match usage {
+                FieldUse::Arbitrary => Some(text),
+                FieldUse::ComparedWith(names) => names.contains(&*fold_name(&text)).then_some(text),
             }
         });
-        (Name::clone(&offer.purpose), seen)
+        (Name::clone(&offer.purpose), projected)
     }
 }
 
-/// Notes how `expr` looks at `c.<path>`.
-fn record_field_use(expr: &Expr, path: &str, look: &mut FieldUse) {
-    let is_field = |part: &Expr| matches!(part, Expr::Context(seen) if **seen == *path);
-    let text = |part: &Expr| match part {
+/// Records how `expr` uses `c.<path>`.
+fn record_field_use(expr: &Expr, path: &str, usage: &mut FieldUse) {
+    let is_field = |child: &Expr| matches!(child, Expr::Context(field) if **field == *path);
+    let as_literal = |child: &Expr| match child {
         Expr::Literal(literal) => Some(literal.clone()),
         _ => None,
     };
     match expr {
         Expr::Compare(comparison, left, right) if comparison.is_equality() => {
             let literal = match (is_field(left), is_field(right)) {
-                (true, false) => text(right),
-                (false, true) => text(left),
+                (true, false) => as_literal(right),
+                (false, true) => as_literal(left),
                 _ => None,
             };
             if let Some(literal) = literal {
-                return note(look, &[literal]);
+                return record_literals(usage, &[literal]);
             }
         }
-        Expr::In(inner, literals) if is_field(inner) => return note(look, literals),
+        Expr::In(inner, literals) if is_field(inner) => return record_literals(usage, literals),
         // Every offer has every field.
-        Expr::HasContext(seen) if **seen == *path => return,
-        part if is_field(part) => *look = FieldUse::Whole,
+        Expr::HasContext(field) if **field == *path => return,
+        child if is_field(child) => *usage = FieldUse::Arbitrary,
         _ => {}
     }
-    for part in expr.parts() {
-        record_field_use(part, path, look);
+    for child in expr.parts() {
+        record_field_use(child, path, usage);
     }
 }
 
-fn note(look: &mut FieldUse, literals: &[Literal]) {
-    if let FieldUse::Among(texts) = look {
+fn record_literals(usage: &mut FieldUse, literals: &[Literal]) {
+    if let FieldUse::ComparedWith(texts) = usage {
         texts.extend(literals.iter().filter_map(|literal| match literal {
             Literal::Text(text) => Some(fold_name(text).into()),
             _ => None,
@@ -157,33 +156,33 @@ fn note(look: &mut FieldUse, literals: &[Literal]) {
 pub struct Scopes {
     /// By offer: its class. Empty when the playbook has no context weights.
     class_of: Box<[u32]>,
-    /// By class: the place in the playbook of one of its offers.
-    examples: Box<[u32]>,
+    /// Per class: the index of a representative offer.
+    representatives: Box<[u32]>,
 }
 
 impl Scopes {
     /// Partitions the offers by the groups, families and ids that weights refer to.
-    pub fn of(offers: &[Offer], weights: &[ContextWeight]) -> Scopes {
+    pub fn new(offers: &[Offer], weights: &[ContextWeight]) -> Scopes {
         if weights.is_empty() {
             return Scopes::default();
         }
-        let named = |part: fn(&OfferScope) -> Option<&Name>| -> HashSet<&Name> {
-            weights.iter().filter_map(|weight| part(&weight.scope)).collect()
+        let referenced = |field: fn(&OfferScope) -> Option<&Name>| -> HashSet<&Name> {
+            weights.iter().filter_map(|weight| field(&weight.scope)).collect()
         };
-        let groups = named(|scope| scope.group.as_ref());
-        let families = named(|scope| scope.family.as_ref());
-        let ids = named(|scope| scope.offer.as_ref());
+        let groups = referenced(|scope| scope.group.as_ref());
+        let families = referenced(|scope| scope.family.as_ref());
+        let ids = referenced(|scope| scope.offer.as_ref());
         let mut numbers = HashMap::new();
-        let mut examples = Vec::new();
+        let mut representatives = Vec::new();
         let mut class_of = Vec::with_capacity(offers.len());
         for (ix, offer) in offers.iter().enumerate() {
             let key = (groups.get(&offer.group), families.get(&offer.family), ids.get(&offer.id));
             class_of.push(*numbers.entry(key).or_insert_with(|| {
-                examples.push(ix as u32);
-                examples.len() as u32 - 1
+                representatives.push(ix as u32);
+                representatives.len() as u32 - 1
             }));
         }
-        Scopes { class_of: class_of.into(), examples: examples.into() }
+        Scopes { class_of: class_of.into(), representatives: representatives.into() }
     }
 
     /// The class of each offer.
@@ -192,13 +191,13 @@ impl Scopes {
     }
 
     /// One offer of each class.
-    pub fn examples(&self) -> &[u32] {
-        &self.examples
+    pub fn representatives(&self) -> &[u32] {
+        &self.representatives
     }
 
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
-        (self.class_of.len() + self.examples.len()) * 4
+        (self.class_of.len() + self.representatives.len()) * 4
     }
 }
 
@@ -207,16 +206,16 @@ impl Scopes {
 pub struct ById(HashTable<u32>);
 
 impl ById {
-    pub fn of(offers: &[Offer]) -> ById {
+    pub fn new(offers: &[Offer]) -> ById {
         let hash = |ix: &u32| xxh3_64(offers[*ix as usize].id.as_bytes());
-        let mut places = HashTable::with_capacity(offers.len());
+        let mut indices = HashTable::with_capacity(offers.len());
         for ix in 0..offers.len() as u32 {
-            places.insert_unique(hash(&ix), ix, hash);
+            indices.insert_unique(hash(&ix), ix, hash);
         }
-        ById(places)
+        ById(indices)
     }
 
-    /// The place of the offer with this id.
+    /// The index of the offer with this id.
     #[inline]
     pub fn find(&self, offers: &[Offer], id: &str) -> Option<usize> {
         self.0.find(xxh3_64(id.as_bytes()), |ix| *offers[*ix as usize].id == *id).map(|ix| *ix as usize)
@@ -228,23 +227,23 @@ impl ById {
     }
 }
 
-/// Offers in the order of one of their names, for finding all that share it.
+/// Offer indices sorted by a name field, for finding all offers with the same value.
 #[derive(Debug, Default)]
 pub struct ByName(Box<[u32]>);
 
 impl ByName {
     /// Sorts offers by a name.
-    pub fn of(offers: &[Offer], name: impl Fn(&Offer) -> &Name) -> ByName {
+    pub fn new(offers: &[Offer], name: impl Fn(&Offer) -> &Name) -> ByName {
         let mut order: Vec<u32> = (0..offers.len() as u32).collect();
         order.shared_sort_by(|a, b| name(&offers[*a as usize]).cmp(name(&offers[*b as usize])));
         ByName(order.into())
     }
 
-    /// The offers with this name, by place in the playbook.
-    pub fn all<'a>(&'a self, offers: &[Offer], name: impl Fn(&Offer) -> &Name, wanted: &str) -> &'a [u32] {
+    /// The indices of the offers with this name.
+    pub fn find_all<'a>(&'a self, offers: &[Offer], name: impl Fn(&Offer) -> &Name, key: &str) -> &'a [u32] {
         let text = |ix: &u32| &**name(&offers[*ix as usize]);
-        let from = self.0.partition_point(|ix| text(ix) < wanted);
-        let length = self.0[from..].partition_point(|ix| text(ix) == wanted);
+        let from = self.0.partition_point(|ix| text(ix) < key);
+        let length = self.0[from..].partition_point(|ix| text(ix) == key);
         &self.0[from..from + length]
     }
 
@@ -260,25 +259,27 @@ mod tests {
     use crate::Dictionary;
     use crate::rules::Scope;
 
-    fn sees(text: &str, path: &str) -> FieldUse {
+    fn field_use(text: &str, path: &str) -> FieldUse {
         let rule = Rule::compile(text, &Scope::new(&Dictionary::default())).expect("a rule");
-        let OfferProjection(looks) = OfferProjection::of(&[&rule]);
-        looks.into_iter().find(|(seen, _)| *seen == path).expect("a field").1
+        let OfferProjection(field_uses) = OfferProjection::from_rules(&[&rule]);
+        field_uses.into_iter().find(|(field, _)| *field == path).expect("a field").1
     }
 
     #[test]
-    fn rules_that_compare_with_texts_see_only_these_texts() {
-        let among = |texts: &[&str]| FieldUse::Among(texts.iter().map(|text| Name::from(*text)).collect());
-        let check =
-            |text: &str, path: &str, expected: FieldUse| assert_eq!(sees(text, path), expected, "{text}");
-        check("c.purpose == 'marketing'", "family", among(&[]));
-        check("c.family == 'tv' || 'radio' != c.family", "family", among(&["radio", "tv"]));
-        check("!(c.group in ['a', 'b']) && c.channel == 'sms'", "group", among(&["a", "b"]));
-        check("has(c.offer)", "offer", among(&[]));
-        check("c.family == c.group", "family", FieldUse::Whole);
-        check("c.family == c.group", "group", FieldUse::Whole);
-        check("c.family == c.group", "kind", among(&[]));
-        check("c.offer < 'm'", "offer", FieldUse::Whole);
-        check("c.family == c.place || c.family == 'tv'", "family", FieldUse::Whole);
+    fn equality_rules_depend_only_on_their_literals() {
+        let compared_with =
+            |texts: &[&str]| FieldUse::ComparedWith(texts.iter().map(|text| Name::from(*text)).collect());
+        let check = |text: &str, path: &str, expected: FieldUse| {
+            assert_eq!(field_use(text, path), expected, "{text}")
+        };
+        check("c.purpose == 'marketing'", "family", compared_with(&[]));
+        check("c.family == 'tv' || 'radio' != c.family", "family", compared_with(&["radio", "tv"]));
+        check("!(c.group in ['a', 'b']) && c.channel == 'sms'", "group", compared_with(&["a", "b"]));
+        check("has(c.offer)", "offer", compared_with(&[]));
+        check("c.family == c.group", "family", FieldUse::Arbitrary);
+        check("c.family == c.group", "group", FieldUse::Arbitrary);
+        check("c.family == c.group", "kind", compared_with(&[]));
+        check("c.offer < 'm'", "offer", FieldUse::Arbitrary);
+        check("c.family == c.place || c.family == 'tv'", "family", FieldUse::Arbitrary);
     }
 }

@@ -4,13 +4,13 @@
 //! many offers. An offer is evaluated individually if its rules read the offer itself, or if it has relations, a location, a
 //! trigger or a volume fit.
 
-use super::bits::{Bits, Members};
-use super::limits::Limits;
+use super::bits::{Bits, OfferSet};
+use super::limits::RangeIndex;
 use super::slots::TagSlots;
 use crate::affinity::tag_as_f64;
 use crate::base::sort::SharedSort;
 use crate::base::value::Name;
-use crate::fields::OF_THE_OFFER;
+use crate::fields::OFFER_FIELDS;
 use crate::layers::Layer;
 use crate::offer::Offer;
 use crate::rules::expr::{Comparison, Expr, Literal};
@@ -22,45 +22,45 @@ use std::collections::HashMap;
 #[derive(Debug, Default)]
 pub struct RuleIndex {
     /// Predicates over one tag in one layer, by number.
-    pub groups: Box<[Group]>,
+    pub groups: Box<[PredicateGroup]>,
     /// Offers that fail in a layer when the customer owns the product (`!owns('x')`).
-    owned: HashMap<Name, [Members; 3]>,
+    owned: HashMap<Name, [OfferSet; 3]>,
     /// Expressions that are evaluated once for all offers.
     pub shared: Box<[SharedExpr]>,
     /// By layer: whether some rule is indexed here. No offer fails in the others.
-    pub asked: [bool; 3],
+    pub used_layers: [bool; 3],
     /// Offers evaluated individually up to and including their rules, because these read the offer itself or it has extras.
     pub unindexed: Bits,
 }
 
-/// An expression that rules of one layer have as a part.
+/// A conjunct that rules of one layer share.
 #[derive(Debug)]
 pub struct SharedExpr {
     pub layer: Layer,
     pub expr: Expr,
-    /// Whose rules.
-    pub offers: Members,
+    /// The offers whose rules contain the expression.
+    pub offers: OfferSet,
 }
 
 /// All predicates over one tag in the rules of one layer.
 #[derive(Debug)]
-pub struct Group {
+pub struct PredicateGroup {
     pub layer: Layer,
-    /// Offers whose answer is unknown without the tag.
-    pub need: Members,
-    /// Offers that fail without the tag: they ask for it.
-    pub ask: Members,
-    /// `t < x`, `t <= x`: failed by what is too large. `t > x`, `t >= x`: failed by what is too small.
-    limits: Limits,
-    /// Everything else, each test once.
-    others: Box<[(Test, Members)]>,
+    /// Offers whose rule cannot be evaluated without the tag.
+    pub unknown_if_missing: OfferSet,
+    /// Offers whose rule tests for the tag's presence.
+    pub fail_if_missing: OfferSet,
+    /// The range predicates: `<`, `<=`, `>` and `>=`.
+    limits: RangeIndex,
+    /// All other predicates, deduplicated.
+    others: Box<[(Test, OfferSet)]>,
 }
 
-impl Group {
+impl PredicateGroup {
     /// Adds offers whose predicates are false for this value to `fail`, and those with an unknown result to `unknown`.
     pub fn apply(&self, value: &TagValue, fail: &mut Bits, unknown: &mut Bits, offers: usize) {
         if !self.limits.is_empty() {
-            // Whole numbers beyond 2^53 are rounded, which no limit notices: limits lie below.
+            // Rounding integers beyond 2^53 is harmless, since all indexed limits are smaller.
             match tag_as_f64(value) {
                 Some(number) => self.limits.add_failing(number, fail),
                 None => self.limits.add_all(unknown),
@@ -78,102 +78,104 @@ impl Group {
 
 impl RuleIndex {
     /// Indexes the offers, and registers each tag's groups in `slots`.
-    pub fn of(offers: &[Offer], slots: &mut TagSlots) -> RuleIndex {
-        let mut draft = Draft::default();
-        let mut unindexed = Bits::none(offers.len());
+    pub fn new(offers: &[Offer], slots: &mut TagSlots) -> RuleIndex {
+        let mut builder = RuleIndexBuilder::default();
+        let mut unindexed = Bits::empty(offers.len());
         for (ix, offer) in offers.iter().enumerate() {
             let rules = || Layer::ALL.into_iter().filter_map(|layer| Some((layer, layer.rule(offer)?)));
-            let asked = offer.extras.as_ref().is_some_and(|extras| extras.need_screening());
-            if asked || rules().any(|(_, rule)| reads_the_offer(rule.reads_context())) {
+            let has_extras = offer.extras.as_ref().is_some_and(|extras| extras.need_screening());
+            if has_extras || rules().any(|(_, rule)| reads_offer_fields(rule.reads_context())) {
                 unindexed.insert(ix as u32);
                 continue;
             }
             for (layer, rule) in rules() {
                 for predicate in rule.predicates() {
-                    draft.predicate(layer, predicate, ix as u32);
+                    builder.add_predicate(layer, predicate, ix as u32);
                 }
                 match rule.rest() {
-                    Some(Expr::All(parts)) => {
-                        parts.iter().for_each(|part| draft.part(layer, part, ix as u32));
+                    Some(Expr::All(conjuncts)) => {
+                        conjuncts
+                            .iter()
+                            .for_each(|conjunct| builder.add_conjunct(layer, conjunct, ix as u32));
                     }
-                    Some(part) => draft.part(layer, part, ix as u32),
+                    Some(conjunct) => builder.add_conjunct(layer, conjunct, ix as u32),
                     None => {}
                 }
             }
         }
-        draft.finish(offers.len(), slots, unindexed)
+        builder.finish(offers.len(), slots, unindexed)
     }
 
     /// Offers that fail in each layer because the customer owns the product.
-    pub fn failed_by_owning(&self, product: &str) -> Option<&[Members; 3]> {
+    pub fn failed_by_owning(&self, product: &str) -> Option<&[OfferSet; 3]> {
         self.owned.get(product)
     }
 
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
-        let group = |group: &Group| {
+        let group = |group: &PredicateGroup| {
             let others =
-                group.others.iter().map(|(_, members)| members.bytes() + size_of::<(Test, Members)>());
-            size_of::<Group>()
-                + group.need.bytes()
-                + group.ask.bytes()
+                group.others.iter().map(|(_, members)| members.bytes() + size_of::<(Test, OfferSet)>());
+            size_of::<PredicateGroup>()
+                + group.unknown_if_missing.bytes()
+                + group.fail_if_missing.bytes()
                 + group.limits.bytes()
                 + others.sum::<usize>()
         };
-        let owned = self.owned.values().flatten().map(|members| members.bytes() + size_of::<Members>());
+        let owned = self.owned.values().flatten().map(|members| members.bytes() + size_of::<OfferSet>());
         let shared = self.shared.iter().map(|shared| shared.offers.bytes() + size_of::<SharedExpr>());
         self.groups.iter().map(group).sum::<usize>() + owned.sum::<usize>() + shared.sum::<usize>()
     }
 }
 
-/// Whether what reads these fields of `c.*` can differ from offer to offer.
-pub fn reads_the_offer(paths: &[Name]) -> bool {
-    paths.iter().any(|path| OF_THE_OFFER.contains(&&**path))
+/// Whether any of these `c.*` fields depends on the offer.
+pub fn reads_offer_fields(paths: &[Name]) -> bool {
+    paths.iter().any(|path| OFFER_FIELDS.contains(&&**path))
 }
 
 /// The index under construction.
 #[derive(Default)]
-struct Draft {
-    groups: HashMap<(TagNumber, Layer), DraftGroup>,
+struct RuleIndexBuilder {
+    groups: HashMap<(TagNumber, Layer), GroupBuilder>,
     owned: HashMap<Name, [Vec<u32>; 3]>,
     shared: HashMap<(Layer, String), (Expr, Vec<u32>)>,
 }
 
 #[derive(Default)]
-struct DraftGroup {
-    need: Vec<u32>,
-    ask: Vec<u32>,
-    below: Vec<(f64, u32)>,
-    above: Vec<(f64, u32)>,
+struct GroupBuilder {
+    unknown_if_missing: Vec<u32>,
+    fail_if_missing: Vec<u32>,
+    upper: Vec<(f64, u32)>,
+    lower: Vec<(f64, u32)>,
     others: HashMap<String, (Test, Vec<u32>)>,
 }
 
-impl Draft {
-    fn predicate(&mut self, layer: Layer, predicate: &Predicate, offer: u32) {
+impl RuleIndexBuilder {
+    fn add_predicate(&mut self, layer: Layer, predicate: &Predicate, offer: u32) {
         let group = self.groups.entry((predicate.tag, layer)).or_default();
-        let present = match &predicate.test {
+        let value_test = match &predicate.test {
             Test::Present => {
-                group.ask.push(offer);
+                group.fail_if_missing.push(offer);
                 return;
             }
             Test::AbsentOr(test) => test,
             test => {
-                group.need.push(offer);
+                group.unknown_if_missing.push(offer);
                 test
             }
         };
-        match limit(present) {
-            Some(Limit::Below(limit)) => group.below.push((limit, offer)),
-            Some(Limit::Above(limit)) => group.above.push((limit, offer)),
+        match limit(value_test) {
+            Some(Limit::Upper(limit)) => group.upper.push((limit, offer)),
+            Some(Limit::Lower(limit)) => group.lower.push((limit, offer)),
             None => {
-                let known = group.others.entry(format!("{present:?}"));
-                known.or_insert_with(|| (present.clone(), Vec::new())).1.push(offer);
+                let entry = group.others.entry(format!("{value_test:?}"));
+                entry.or_insert_with(|| (value_test.clone(), Vec::new())).1.push(offer);
             }
         }
     }
 
-    fn part(&mut self, layer: Layer, part: &Expr, offer: u32) {
-        if let Expr::Not(inner) = part
+    fn add_conjunct(&mut self, layer: Layer, conjunct: &Expr, offer: u32) {
+        if let Expr::Not(inner) = conjunct
             && let Expr::Owns(product) = &**inner
             && let Expr::Literal(Literal::Text(product)) = &**product
         {
@@ -181,37 +183,37 @@ impl Draft {
             lists[layer as usize].push(offer);
             return;
         }
-        let known = self.shared.entry((layer, format!("{part:?}")));
-        known.or_insert_with(|| (part.clone(), Vec::new())).1.push(offer);
+        let entry = self.shared.entry((layer, format!("{conjunct:?}")));
+        entry.or_insert_with(|| (conjunct.clone(), Vec::new())).1.push(offer);
     }
 
     fn finish(self, offers: usize, slots: &mut TagSlots, unindexed: Bits) -> RuleIndex {
         let members = |mut list: Vec<u32>| {
             list.sort_unstable();
             list.dedup();
-            Members::of(list, offers)
+            OfferSet::from_sorted(list, offers)
         };
-        let mut drafts: Vec<_> = self.groups.into_iter().collect();
-        drafts.shared_sort_by_key(|(key, _)| *key);
-        let mut groups = Vec::with_capacity(drafts.len());
-        for ((tag, layer), draft) in drafts {
+        let mut builders: Vec<_> = self.groups.into_iter().collect();
+        builders.shared_sort_by_key(|(key, _)| *key);
+        let mut groups = Vec::with_capacity(builders.len());
+        for ((tag, layer), builder) in builders {
             slots.add_group(tag, groups.len() as u32);
-            let mut others: Vec<_> = draft.others.into_iter().collect();
+            let mut others: Vec<_> = builder.others.into_iter().collect();
             others.shared_sort_by(|(a, _), (b, _)| a.cmp(b));
-            groups.push(Group {
+            groups.push(PredicateGroup {
                 layer,
-                need: members(draft.need),
-                ask: members(draft.ask),
-                limits: Limits::of(draft.below, draft.above, offers),
+                unknown_if_missing: members(builder.unknown_if_missing),
+                fail_if_missing: members(builder.fail_if_missing),
+                limits: RangeIndex::new(builder.upper, builder.lower, offers),
                 others: others.into_iter().map(|(_, (test, list))| (test, members(list))).collect(),
             });
         }
         let owned = |layer: usize| self.owned.values().any(|lists| !lists[layer].is_empty());
-        let asked = Layer::ALL.map(|layer| {
-            let is_here = |other: Layer| other == layer;
-            groups.iter().any(|group| is_here(group.layer))
+        let used_layers = Layer::ALL.map(|layer| {
+            let is_this_layer = |other: Layer| other == layer;
+            groups.iter().any(|group| is_this_layer(group.layer))
                 || owned(layer as usize)
-                || self.shared.keys().any(|(other, _)| is_here(*other))
+                || self.shared.keys().any(|(other, _)| is_this_layer(*other))
         });
         let mut shared: Vec<_> = self.shared.into_iter().collect();
         shared.shared_sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -222,7 +224,7 @@ impl Draft {
         });
         RuleIndex {
             groups: groups.into(),
-            asked,
+            used_layers,
             owned: self.owned.into_iter().map(|(product, lists)| (product, lists.map(members))).collect(),
             shared: shared.collect(),
             unindexed,
@@ -232,11 +234,11 @@ impl Draft {
 
 /// A comparison as a limit that a number must not exceed.
 enum Limit {
-    Below(f64),
-    Above(f64),
+    Upper(f64),
+    Lower(f64),
 }
 
-/// `None`: no order of numbers, or a limit so large that whole numbers and others compare differently.
+/// Returns `None` unless the test is a numeric inequality with a limit small enough for integers and floats to compare alike.
 fn limit(test: &Test) -> Option<Limit> {
     let Test::Compare(comparison, literal) = test else { return None };
     let limit = match literal {
@@ -249,10 +251,10 @@ fn limit(test: &Test) -> Option<Limit> {
     }
     // `< x` is `<=` the float just below x, so one kind of bound suffices.
     Some(match comparison {
-        Comparison::LessOrEqual => Limit::Below(limit),
-        Comparison::Less => Limit::Below(limit.next_down()),
-        Comparison::GreaterOrEqual => Limit::Above(-limit),
-        Comparison::Greater => Limit::Above((-limit).next_down()),
+        Comparison::LessOrEqual => Limit::Upper(limit),
+        Comparison::Less => Limit::Upper(limit.next_down()),
+        Comparison::GreaterOrEqual => Limit::Lower(-limit),
+        Comparison::Greater => Limit::Lower((-limit).next_down()),
         Comparison::Equal | Comparison::NotEqual => return None,
     })
 }
@@ -260,17 +262,17 @@ fn limit(test: &Test) -> Option<Limit> {
 /// Evaluates every shared expression once.
 pub fn apply_shared(
     shared: &[SharedExpr],
-    facts: &impl Facts,
+    inputs: &impl Facts,
     fail: &mut [Bits; 3],
     unknown: &mut [Bits; 3],
     offers: usize,
 ) {
-    for part in shared {
-        let layer = part.layer as usize;
-        match part.expr.holds(facts) {
+    for conjunct in shared {
+        let layer = conjunct.layer as usize;
+        match conjunct.expr.holds(inputs) {
             Some(true) => {}
-            Some(false) => part.offers.add_to(&mut fail[layer], offers),
-            None => part.offers.add_to(&mut unknown[layer], offers),
+            Some(false) => conjunct.offers.add_to(&mut fail[layer], offers),
+            None => conjunct.offers.add_to(&mut unknown[layer], offers),
         }
     }
 }

@@ -6,20 +6,20 @@ use crate::{Tag, TagNumber};
 use std::collections::HashMap;
 use std::ops::Range;
 
-/// What offers read, by tag number.
+/// The predicates and features of each tag, by tag number.
 #[derive(Debug, Default)]
 pub struct TagSlots {
     slots: Vec<TagSlot>,
-    /// By tag number: older values count as missing. Empty where no tag that offers read has such an age.
+    /// Maximum ages by tag number; older values count as missing. Empty if no tag that offers read has one.
     ages_max_ms: Vec<Option<i64>>,
 }
 
-/// What offers read of a tag.
+/// The predicates and features that read one tag.
 #[derive(Clone, Debug, Default)]
 pub struct TagSlot {
-    /// Groups of predicates over it: these numbers.
+    /// The indices of the tag's predicate groups.
     pub groups: Range<u32>,
-    /// Features over it: these numbers.
+    /// The indices of the tag's features.
     pub features: Range<u32>,
 }
 
@@ -31,32 +31,32 @@ impl TagSlot {
 }
 
 impl TagSlots {
-    /// What offers read of a tag, if any does.
+    /// Returns `None` if no offer reads the tag.
     #[inline]
-    pub fn of(&self, tag: TagNumber) -> Option<&TagSlot> {
+    pub fn get(&self, tag: TagNumber) -> Option<&TagSlot> {
         self.slots.get(tag.0 as usize).filter(|slot| !slot.is_empty())
     }
 
-    /// How old a value of a tag may be; `None`: as old as it likes.
+    /// The maximum age of the tag's values, if limited.
     #[inline]
     pub fn age_max_ms(&self, tag: TagNumber) -> Option<i64> {
         self.ages_max_ms.get(tag.0 as usize).copied().flatten()
     }
 
-    /// Notes that a group of predicates is about a tag. Groups of one tag come one after the other.
+    /// Registers a predicate group. A tag's groups must be numbered consecutively.
     pub fn add_group(&mut self, tag: TagNumber, group: u32) {
         append(&mut self.slot_mut(tag).groups, group);
     }
 
-    /// Notes that a feature is about a tag. Features of one tag come one after the other.
+    /// Registers a feature. A tag's features must be numbered consecutively.
     pub fn add_feature(&mut self, tag: TagNumber, feature: u32) {
         append(&mut self.slot_mut(tag).features, feature);
     }
 
-    /// Copies from the declared tags how old values may be.
-    pub fn learn_ages(&mut self, tags: &HashMap<TagNumber, Tag>) {
+    /// Copies the maximum ages from the tag declarations.
+    pub fn load_max_ages(&mut self, tags: &HashMap<TagNumber, Tag>) {
         for tag in tags.values().filter(|tag| tag.age_max_ms.is_some()) {
-            if self.of(tag.number).is_some() {
+            if self.get(tag.number).is_some() {
                 self.ages_max_ms.resize(self.slots.len(), None);
                 self.ages_max_ms[tag.number.0 as usize] = tag.age_max_ms;
             }
@@ -69,11 +69,11 @@ impl TagSlots {
     }
 
     fn slot_mut(&mut self, tag: TagNumber) -> &mut TagSlot {
-        let place = tag.0 as usize;
-        if place >= self.slots.len() {
-            self.slots.resize(place + 1, TagSlot::default());
+        let ix = tag.0 as usize;
+        if ix >= self.slots.len() {
+            self.slots.resize(ix + 1, TagSlot::default());
         }
-        &mut self.slots[place]
+        &mut self.slots[ix]
     }
 }
 

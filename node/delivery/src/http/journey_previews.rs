@@ -39,7 +39,7 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
-use playbook::journeys::{Action, Awaits, OfferStep, Wait};
+use playbook::journeys::{Action, OfferStep, Wait, WaitCondition};
 use playbook::vocabulary::PURPOSES;
 use playbook::{Journey, Name, Playbook, TagKind, Timestamp, Value};
 use std::collections::{BTreeMap, VecDeque};
@@ -101,7 +101,7 @@ pub async fn preview(
 fn test_customer(playbook: &Playbook, journey: &Journey) -> Customer {
     let id = |number| CustomerId::new(&format!("preview-{number}")).expect("a valid id");
     let is_treated = |id: &CustomerId| {
-        journey.lets_in(id.as_str())
+        journey.is_rolled_out_to(id.as_str())
             && !playbook.holdouts.iter().any(|group| is_in_holdout(group, id.as_str()))
     };
     Customer::new(&(0..1_000).map(id).find(is_treated).unwrap_or_else(|| id(0)))
@@ -203,7 +203,7 @@ impl DryRun {
                     code: None,
                 }))
             }
-            Action::Wait(Wait { awaits: Awaits::Event { kind, .. }, .. }) if is_new => {
+            Action::Wait(Wait { condition: WaitCondition::Event { kind, .. }, .. }) if is_new => {
                 self.asked.events_arrive.then(|| self.event(kind))
             }
             _ => None,

@@ -95,13 +95,13 @@ async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
     let behind_ms = waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
     Ok(FeedAnswer {
         id: feed.id.to_string(),
-        kind: match feed.reach {
+        kind: match feed.destination {
             Destination::File { .. } if feed.parquet_every_ms.is_some() => FeedKind::Parquet,
             Destination::File { .. } => FeedKind::File,
             Destination::Kafka { .. } => FeedKind::Kafka,
             _ => FeedKind::Webhook,
         },
-        address: address(&feed.reach),
+        address: address(&feed.destination),
         position: state.after,
         behind_seconds: behind_ms as f64 / 1_000.0,
         stopped: state.trouble.as_ref().is_some_and(|trouble| trouble.is_stopped),

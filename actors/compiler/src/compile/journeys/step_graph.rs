@@ -3,7 +3,7 @@
 use super::place_of;
 use crate::compile::look_up::LookUp;
 use crate::source::journeys as written;
-use playbook::journeys::{Action, Awaits, Journey, JourneyStep, StepTarget};
+use playbook::journeys::{Action, Journey, JourneyStep, StepTarget, WaitCondition};
 use std::collections::BTreeSet;
 
 /// Reports unreachable steps, and cycles without a wait.
@@ -63,10 +63,10 @@ fn all_transitions(step: &JourneyStep) -> Vec<StepTarget> {
 /// already be refused, an order may complete or fail.
 fn immediate_transitions(step: &JourneyStep) -> Vec<StepTarget> {
     match &step.action {
-        Action::Wait(wait) => match wait.awaits {
-            Awaits::MomentIn(_) => vec![wait.then, wait.otherwise],
-            Awaits::Moment(_) | Awaits::Condition(_) => vec![wait.then],
-            Awaits::Length { .. } | Awaits::Event { .. } => Vec::new(),
+        Action::Wait(wait) => match wait.condition {
+            WaitCondition::TimeInTag(_) => vec![wait.then, wait.otherwise],
+            WaitCondition::Time(_) | WaitCondition::Condition(_) => vec![wait.then],
+            WaitCondition::Duration { .. } | WaitCondition::Event { .. } => Vec::new(),
         },
         Action::Offer(offer) => vec![offer.reject],
         Action::Message(message) => vec![message.then, message.otherwise],

@@ -109,7 +109,7 @@ impl Customer {
         let key = instance_key(journey, &inputs).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
         let is_control =
             |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
-        if journey.is_archived || !journey.lets_in(self.id()) {
+        if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
             Err(NOT_ROLLED_OUT)
         } else if !self.may_enter(journey, key.as_ref(), turn) {
             Err("entered_before")
@@ -139,7 +139,7 @@ impl Customer {
     ) {
         let subscribed = turn.active.playbook.journeys.on_event(kind);
         let journeys: Vec<&Arc<Journey>> =
-            subscribed.filter(|journey| !journey.entry.is_history(applied_event.at, turn.now)).collect();
+            subscribed.filter(|journey| !journey.entry.is_historical(applied_event.at, turn.now)).collect();
         if journeys.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
             return;
         }
@@ -181,7 +181,7 @@ impl Customer {
             else {
                 continue;
             };
-            let worth = journey.worth.as_ref().and_then(|worth| worth.value(&inputs)).unwrap_or(0.0);
+            let worth = journey.expected_value.as_ref().and_then(|worth| worth.value(&inputs)).unwrap_or(0.0);
             match candidates
                 .iter_mut()
                 .find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
@@ -216,7 +216,7 @@ impl Customer {
         let last = journeys.last_entry(&journey.id, key);
         !is_running
             && !journey.is_archived
-            && journey.lets_in(self.id())
+            && journey.is_rolled_out_to(self.id())
             && last.is_none_or(|last| match journey.entry.reentry {
                 Reentry::Never | Reentry::PerKey(_) => false,
                 Reentry::After { ms } => turn.now.since_ms(last) >= ms,

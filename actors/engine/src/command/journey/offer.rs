@@ -39,7 +39,7 @@ impl Customer {
             let step = journey.as_ref().and_then(|journey| journey.step(&instance.step));
             // The steps come from the customer's version, but the active playbook decides whether they send.
             let active_journey = turn.active.playbook.journeys.get(&instance.journey);
-            let may_send = active_journey.is_some_and(|journey| journey.lets_in(self.id()));
+            let may_send = active_journey.is_some_and(|journey| journey.is_rolled_out_to(self.id()));
             let next = match step.map(|step| &step.action) {
                 Some(Action::Offer(step)) => {
                     let instance = instance.clone();

@@ -8,7 +8,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::journeys::{Action, Awaits, Reentry, Wait};
+use playbook::journeys::{Action, Reentry, Wait, WaitCondition};
 use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
 
 impl Customer {
@@ -20,7 +20,9 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
-            Action::Wait(wait) if instance.key.is_some() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
+            Action::Wait(wait)
+                if instance.key.is_some() && matches!(wait.condition, WaitCondition::TimeInTag(_)) =>
+            {
                 // The tag holds a single date, so ignore events with another instance's key.
                 let key = instance_key(journey, &JourneyInputs::new(customer, journey, Some(event), turn));
                 match key.is_none_or(|key| key == instance.key) {
@@ -28,9 +30,9 @@ impl Customer {
                     false => NextStep::Stay,
                 }
             }
-            Action::Wait(Wait { awaits: Awaits::Event { kind, when }, then, .. })
+            Action::Wait(Wait { condition: WaitCondition::Event { kind, when }, then, .. })
                 if **kind == *event.kind
-                    && (event.at >= instance.since || !journey.entry.is_history(event.at, turn.now)) =>
+                    && (event.at >= instance.since || !journey.entry.is_historical(event.at, turn.now)) =>
             {
                 let inputs = JourneyInputs::new(customer, journey, Some(event), turn);
                 let is_match = !is_for_other_instance(journey, instance, &inputs)
@@ -53,10 +55,12 @@ impl Customer {
     /// After a change, resumes the waits whose condition now holds, and reschedules the waits for a date.
     pub(super) fn resume_on_change(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
-            Action::Wait(wait) if instance.key.is_none() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
+            Action::Wait(wait)
+                if instance.key.is_none() && matches!(wait.condition, WaitCondition::TimeInTag(_)) =>
+            {
                 customer.evaluate_wait(instance, journey, wait, turn)
             }
-            Action::Wait(Wait { awaits: Awaits::Condition(rule), then, .. }) => {
+            Action::Wait(Wait { condition: WaitCondition::Condition(rule), then, .. }) => {
                 let inputs = JourneyInputs::new(customer, journey, None, turn);
                 if rule.holds(&inputs) == Some(true) { NextStep::To(*then) } else { NextStep::Stay }
             }
@@ -72,7 +76,9 @@ impl Customer {
         self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
             let siblings = customer.journeys.running().filter(|other| other.journey == instance.journey);
             match action {
-                Action::Wait(wait) if matches!(wait.awaits, Awaits::MomentIn(_)) && siblings.count() == 1 => {
+                Action::Wait(wait)
+                    if matches!(wait.condition, WaitCondition::TimeInTag(_)) && siblings.count() == 1 =>
+                {
                     customer.evaluate_wait(instance, journey, wait, turn)
                 }
                 _ => NextStep::Stay,
@@ -89,15 +95,15 @@ impl Customer {
         turn: Turn<'_>,
     ) -> NextStep {
         let timeout = wait.timeout_ms.map(|ms| instance.since.plus_ms(ms));
-        let (ends_at, target) = match &wait.awaits {
-            Awaits::Length { ms } => (Some(instance.since.plus_ms(*ms)), wait.then),
-            Awaits::Moment(at) => (Some(*at), wait.then),
-            Awaits::MomentIn(tag) => match self.awaited_date(*tag, instance, turn) {
+        let (ends_at, target) = match &wait.condition {
+            WaitCondition::Duration { ms } => (Some(instance.since.plus_ms(*ms)), wait.then),
+            WaitCondition::Time(at) => (Some(*at), wait.then),
+            WaitCondition::TimeInTag(tag) => match self.awaited_date(*tag, instance, turn) {
                 Some(at) => (Some(at), wait.then),
                 None => return NextStep::To(wait.otherwise),
             },
-            Awaits::Event { .. } => (timeout, wait.otherwise),
-            Awaits::Condition(rule) => {
+            WaitCondition::Event { .. } => (timeout, wait.otherwise),
+            WaitCondition::Condition(rule) => {
                 if rule.holds(&JourneyInputs::new(self, journey, None, turn)) == Some(true) {
                     return NextStep::To(wait.then);
                 }
@@ -107,8 +113,8 @@ impl Customer {
         if ends_at.is_some_and(|ends_at| ends_at <= turn.now) {
             return NextStep::To(target);
         }
-        instance.due_at = match &wait.awaits {
-            Awaits::Condition(rule) => next_evaluation_at(rule, ends_at, turn),
+        instance.due_at = match &wait.condition {
+            WaitCondition::Condition(rule) => next_evaluation_at(rule, ends_at, turn),
             _ => ends_at,
         };
         NextStep::Stay

@@ -15,7 +15,7 @@ use crate::decision::withheld::WithheldCounts;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
-use playbook::index::worth::Factor;
+use playbook::index::values::Factor;
 use playbook::offer::{ContextWeight, Offer};
 use smallvec::SmallVec;
 
@@ -38,9 +38,9 @@ pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scra
     if weights.is_empty() {
         return;
     }
-    for representative in index.scopes.examples() {
+    for representative in index.scopes.representatives() {
         let offer = &cx.inputs.playbook.offers[*representative as usize];
-        scratch.context.push(Factor::of(context_weight(offer, &weights)).ceiling());
+        scratch.context.push(Factor::classify(context_weight(offer, &weights)).ceiling());
     }
 }
 
@@ -51,10 +51,10 @@ pub fn drop_not_finite(
     scratch: &mut Scratch,
     withheld: &mut WithheldCounts,
 ) {
-    scratch.marked.copy_from(&index.worth.odd);
-    if !index.worth.varying.is_empty() {
-        for offer in index.worth.varying.iter() {
-            if scratch.values[index.worth.formula_of[&offer] as usize].is_extreme() {
+    scratch.marked.copy_from(&index.values.extreme);
+    if !index.values.varying.is_empty() {
+        for offer in index.values.varying.iter() {
+            if scratch.values[index.values.formula_of[&offer] as usize].is_extreme() {
                 scratch.marked.insert(offer);
             }
         }
@@ -155,12 +155,12 @@ fn find_candidates(
 ) -> bool {
     let priors = cx.priors();
     let are_factors_static =
-        scratch.context.is_empty() && cx.levers().is_empty() && index.worth.formulas == 0;
+        scratch.context.is_empty() && cx.levers().is_empty() && index.values.formulas == 0;
     scratch.candidates.clear();
     scratch.floors.clear();
     let mut floor = f32::NEG_INFINITY;
     let mut batch = SmallVec::<[(u32, f32, f32); ROW_BATCH_SIZE]>::new();
-    for band in &index.worth.bands {
+    for band in &index.values.bands {
         if are_factors_static && band.ceiling < floor {
             break;
         }
@@ -202,15 +202,15 @@ fn find_candidates(
 /// Upper bound of the logarithm of C x V x L.
 fn factor_ceiling(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
     let ix = offer as usize;
-    let mut factor = index.worth.ceilings[ix];
+    let mut factor = index.values.ceilings[ix];
     if !scratch.context.is_empty() {
         factor += scratch.context[index.scopes.class_of()[ix] as usize];
     }
     if !cx.levers().is_empty() {
         factor += lever_shift(cx, &cx.inputs.playbook.offers[ix]);
     }
-    if index.worth.formulas > 0 && index.worth.varying.contains(offer) {
-        factor += scratch.values[index.worth.formula_of[&offer] as usize].ceiling();
+    if index.values.formulas > 0 && index.values.varying.contains(offer) {
+        factor += scratch.values[index.values.formula_of[&offer] as usize].ceiling();
     }
     factor
 }
@@ -231,7 +231,7 @@ fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
     if base == effective {
         return 0.0;
     }
-    match (Factor::of(base), Factor::of(effective)) {
+    match (Factor::classify(base), Factor::classify(effective)) {
         (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
         (_, Factor::NotPositive) => f32::NEG_INFINITY,
         _ => f32::INFINITY,
@@ -248,16 +248,16 @@ fn drop_blocked(
 ) {
     let offers = &cx.inputs.playbook.offers;
     let silences: SmallVec<[u32; 4]> =
-        index.silences.iter().filter(|offer| remaining.contains(*offer)).collect();
+        index.nothing_offers.iter().filter(|offer| remaining.contains(*offer)).collect();
     for family in builder.full_families(cx.inputs.playbook.family_max) {
-        for offer in index.families.all(offers, |offer| &offer.family, family) {
+        for offer in index.families.find_all(offers, |offer| &offer.family, family) {
             remaining.remove(*offer);
         }
     }
     if builder.has_full_caps() {
-        for class in index.contacts.iter() {
-            if !builder.has_room(cx, &offers[class.example as usize]) {
-                class.members.take_from(remaining);
+        for class in index.contact_classes.iter() {
+            if !builder.has_room(cx, &offers[class.representative as usize]) {
+                class.members.remove_from(remaining);
             }
         }
     }

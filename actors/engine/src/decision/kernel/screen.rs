@@ -18,18 +18,18 @@ pub fn screen(
     withheld: &mut WithheldCounts,
 ) {
     let offers = &cx.inputs.playbook.offers;
-    for class in index.frames.iter() {
-        let representative = &offers[class.example as usize];
+    for class in index.validity_classes.iter() {
+        let representative = &offers[class.representative as usize];
         match cx.passes_validity_and_consent(representative) {
-            Ok(()) => class.members.add_to(&mut scratch.survivors, index.offers),
+            Ok(()) => class.members.add_to(&mut scratch.survivors, index.offer_count),
             Err(reason) => withheld.record(cx, representative, reason, class.size),
         }
     }
     if cx.inputs.request.offer_filter.is_some() {
-        scratch.marked.fill(index.offers);
+        scratch.marked.fill(index.offer_count);
         check_marked(cx, scratch, withheld, |offer| cx.passes_request_filter(offer).err());
     }
-    for layer in Layer::ALL.into_iter().filter(|layer| index.rules.asked[*layer as usize]) {
+    for layer in Layer::ALL.into_iter().filter(|layer| index.rules.used_layers[*layer as usize]) {
         let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
         withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
         let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
@@ -45,8 +45,8 @@ pub fn screen(
     }
     if cx.inputs.request.delivery.uses_outbox() {
         for class in index.plain_texts.iter() {
-            if let Err(reason) = cx.passes_text(&offers[class.example as usize]) {
-                withheld.record_indefinite(reason, class.members.take_from(&mut scratch.survivors));
+            if let Err(reason) = cx.passes_text(&offers[class.representative as usize]) {
+                withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
             }
         }
     }
@@ -55,10 +55,10 @@ pub fn screen(
     mark_refused(cx, index, scratch);
     check_marked(cx, scratch, withheld, |offer| cx.find_refusal_or_block(offer));
     if cx.has_contact_limits() {
-        for class in index.contacts.iter() {
-            let representative = &offers[class.example as usize];
+        for class in index.contact_classes.iter() {
+            let representative = &offers[class.representative as usize];
             if let Some(reason) = cx.find_full_cap_or_quiet_hours(representative) {
-                let excluded = class.members.take_from(&mut scratch.survivors);
+                let excluded = class.members.remove_from(&mut scratch.survivors);
                 if excluded > 0 {
                     withheld.record(cx, representative, reason, excluded);
                 }
@@ -68,9 +68,9 @@ pub fn screen(
     if cx.is_in_control() {
         scratch.held_out.copy_from(&scratch.survivors);
         let mut excluded = 0;
-        for class in index.contacts.iter() {
-            if cx.is_held_out(&offers[class.example as usize]) {
-                excluded += class.members.take_from(&mut scratch.survivors);
+        for class in index.contact_classes.iter() {
+            if cx.is_held_out(&offers[class.representative as usize]) {
+                excluded += class.members.remove_from(&mut scratch.survivors);
             }
         }
         withheld.record_indefinite(ExclusionReason::Holdout, excluded);
@@ -85,14 +85,14 @@ pub fn drop_without_value(
     scratch: &mut Scratch,
     withheld: &mut WithheldCounts,
 ) {
-    let dropped = scratch.survivors.subtract(&index.worth.worthless);
+    let dropped = scratch.survivors.subtract(&index.values.non_positive);
     withheld.record_indefinite(ExclusionReason::NoValue, dropped);
-    scratch.held_out.subtract(&index.worth.worthless);
-    if !index.worth.varying.is_empty() {
-        scratch.marked.copy_from(&index.worth.varying);
-        scratch.marked.keep_either(&scratch.survivors, &scratch.held_out);
+    scratch.held_out.subtract(&index.values.non_positive);
+    if !index.values.varying.is_empty() {
+        scratch.marked.copy_from(&index.values.varying);
+        scratch.marked.intersect_with_union(&scratch.survivors, &scratch.held_out);
         for offer in scratch.marked.iter() {
-            let bound = &mut scratch.values[index.worth.formula_of[&offer] as usize];
+            let bound = &mut scratch.values[index.values.formula_of[&offer] as usize];
             if *bound == ValueBound::Unevaluated {
                 *bound = ValueBound::from_result(value(cx, &cx.inputs.playbook.offers[offer as usize]));
             }
@@ -128,7 +128,7 @@ fn check_marked(
 fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     let inputs = &cx.inputs;
     let offers = &inputs.playbook.offers;
-    scratch.marked.reset(index.offers);
+    scratch.marked.reset(index.offer_count);
     for offer in cx.blocked_offers().filter_map(|id| inputs.playbook.offer_ix(id)) {
         scratch.marked.insert(offer as u32);
     }
@@ -146,14 +146,14 @@ fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scra
                 continue;
             }
             SuppressScope::All => {
-                scratch.marked.fill(index.offers);
+                scratch.marked.fill(index.offer_count);
                 continue;
             }
-            SuppressScope::Family => index.families.all(offers, |offer| &offer.family, id),
-            SuppressScope::Group => index.groups.all(offers, |offer| &offer.group, id),
+            SuppressScope::Family => index.families.find_all(offers, |offer| &offer.family, id),
+            SuppressScope::Group => index.groups.find_all(offers, |offer| &offer.group, id),
             SuppressScope::Partner => {
                 let owner = inputs.playbook.vocabulary.owners.find(id).map_or(id, |owner| &**owner);
-                index.owners.all(offers, |offer| &offer.owner, owner)
+                index.owners.find_all(offers, |offer| &offer.owner, owner)
             }
         };
         matching.iter().for_each(|ix| scratch.marked.insert(*ix));

@@ -21,25 +21,25 @@ const CLEAR_COST: f64 = 0.03;
 
 /// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`sum_rows`].
 pub fn prepare(index: &OfferIndex, scratch: &mut Scratch, strategy: SumStrategy, is_control: bool) {
-    scratch.sums.resize(index.offers, 0.0);
+    scratch.sums.resize(index.offer_count, 0.0);
     if strategy == SumStrategy::Rows
         || strategy == SumStrategy::Cheaper && is_cheaper_by_rows(index, scratch, is_control)
     {
-        scratch.summed.reset(index.offers);
+        scratch.summed.reset(index.offer_count);
         for ActiveFeature { feature, strength } in &scratch.active {
             scratch.strengths_f32[*feature as usize] = *strength;
         }
     } else {
-        scratch.summed.fill(index.offers);
+        scratch.summed.fill(index.offer_count);
         sum_postings(index, scratch);
     }
 }
 
 fn is_cheaper_by_rows(index: &OfferIndex, scratch: &Scratch, is_control: bool) -> bool {
     let row_count = if is_control { scratch.held_out.len() } else { scratch.survivors.len() };
-    let row_length = index.affinity.rows.term_count() as f64 / index.offers.max(1) as f64;
+    let row_length = index.affinity.rows.term_count() as f64 / index.offer_count.max(1) as f64;
     let by_rows = row_count as f64 * row_length * ROW_TERM_COST;
-    let mut by_postings = index.offers as f64 * CLEAR_COST;
+    let mut by_postings = index.offer_count as f64 * CLEAR_COST;
     // Stop early: a few common features usually decide the comparison, and each further one is a cache miss.
     by_rows <= by_postings
         || scratch.active.iter().any(|active| {
@@ -55,7 +55,7 @@ pub fn sum_rows(index: &OfferIndex, scratch: &mut Scratch, offers: impl Iterator
         offers.filter(|offer| !scratch.summed.contains(*offer)).collect();
     prefetch_rows(rows, &missing);
     for &offer in &missing {
-        scratch.sums[offer as usize] = sum_row(rows.list(offer), rows.cut, &scratch.strengths_f32);
+        scratch.sums[offer as usize] = sum_row(rows.list(offer), rows.split, &scratch.strengths_f32);
         scratch.summed.insert(offer);
     }
 }
@@ -73,7 +73,7 @@ fn prefetch_rows(rows: &PostingLists, offers: &[u32]) {
 /// Uses several accumulators to hide the latency of additions.
 fn sum_row(row: PackedTerms<'_>, split: BitSplit, strengths: &[f32]) -> f32 {
     // One bounds check for the row instead of one for each term.
-    let strengths = &strengths[..split.numbers()];
+    let strengths = &strengths[..split.index_count()];
     let term = |word: &u32| split.steps(*word) * strengths[*word as usize & (strengths.len() - 1)];
     let (blocks, rest) = row.words.as_chunks::<LANES>();
     let mut sums = [0.0; LANES];
@@ -92,7 +92,7 @@ fn sum_postings(index: &OfferIndex, scratch: &mut Scratch) {
         let PackedTerms { words, step } = postings.list(*feature);
         let strength = strength * step;
         for word in words {
-            scratch.sums[postings.cut.number(*word) as usize] += postings.cut.steps(*word) * strength;
+            scratch.sums[postings.split.index(*word) as usize] += postings.split.steps(*word) * strength;
         }
     }
 }

@@ -13,7 +13,7 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
     let inputs = &cx.inputs;
     if inputs.basis == Basis::Full {
         inputs.customer.tags.for_each(|entry| {
-            let Some(slot) = index.slots.of(entry.number) else { return };
+            let Some(slot) = index.slots.get(entry.number) else { return };
             let age_max_ms = index.slots.age_max_ms(entry.number);
             if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.lacks_lawful_basis(entry.number) {
                 return;
@@ -26,7 +26,7 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
                     &entry.value,
                     &mut scratch.fail[layer],
                     &mut scratch.unknown[layer],
-                    index.offers,
+                    index.offer_count,
                 );
             }
             for feature in slot.features.clone() {
@@ -39,13 +39,13 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
     }
     for (group, _) in index.rules.groups.iter().zip(&scratch.has_value).filter(|(_, has_value)| !**has_value)
     {
-        group.need.add_to(&mut scratch.unknown[group.layer as usize], index.offers);
-        group.ask.add_to(&mut scratch.fail[group.layer as usize], index.offers);
+        group.unknown_if_missing.add_to(&mut scratch.unknown[group.layer as usize], index.offer_count);
+        group.fail_if_missing.add_to(&mut scratch.fail[group.layer as usize], index.offer_count);
     }
     for product in inputs.customer.products.iter() {
         for (layer, members) in index.rules.failed_by_owning(product).into_iter().flatten().enumerate() {
-            members.add_to(&mut scratch.fail[layer], index.offers);
+            members.add_to(&mut scratch.fail[layer], index.offer_count);
         }
     }
-    apply_shared(&index.rules.shared, inputs, &mut scratch.fail, &mut scratch.unknown, index.offers);
+    apply_shared(&index.rules.shared, inputs, &mut scratch.fail, &mut scratch.unknown, index.offer_count);
 }

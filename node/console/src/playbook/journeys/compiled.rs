@@ -4,7 +4,7 @@ use super::duration::written;
 use super::steps::END;
 use crate::playbook::inputs::set;
 use node_api::value::to_json;
-use playbook::journeys::{Action, Awaits, JourneyStep, LaterStep, StepTarget};
+use playbook::journeys::{Action, DelayedTransition, JourneyStep, StepTarget, WaitCondition};
 use playbook::{Journey, Playbook, Rule, TagNumber};
 use serde_json::{Value as Json, json};
 
@@ -12,23 +12,25 @@ pub(super) fn item(playbook: &Playbook, journey: &Journey) -> Json {
     let to = |target: StepTarget| target.and_then(|at| journey.steps.get(at)).map_or(END, |step| &*step.id);
     let rule = |rule: &Option<Rule>| rule.as_ref().map(|rule| rule.public_text().to_owned());
     let tag = |number: &TagNumber| playbook.tags.get(number).map_or("", |tag| &*tag.id);
-    let later =
-        |step: Option<LaterStep>| step.map(|it| json!({"after": written(it.after_ms), "then": to(it.then)}));
+    let later = |step: Option<DelayedTransition>| {
+        step.map(|it| json!({"after": written(it.after_ms), "then": to(it.then)}))
+    };
     let step = |step: &JourneyStep| {
         let mut fields = match &step.action {
             Action::Wait(wait) => {
-                let mut awaited = match &wait.awaits {
-                    Awaits::Length { ms } => json!({"for": written(*ms)}),
-                    Awaits::Moment(at) => {
+                let mut awaited = match &wait.condition {
+                    WaitCondition::Duration { ms } => json!({"for": written(*ms)}),
+                    WaitCondition::Time(at) => {
                         let at = at.to_jiff().to_zoned(playbook.tenant.zone.clone());
                         json!({"until": at.strftime("%Y-%m-%d %H:%M").to_string()})
                     }
-                    Awaits::MomentIn(number) => json!({"until": format!("t.{}", tag(number))}),
-                    Awaits::Condition(rule) => json!({"until": rule.public_text()}),
-                    Awaits::Event { kind, when } => json!({"event": kind, "when": rule(when)}),
+                    WaitCondition::TimeInTag(number) => json!({"until": format!("t.{}", tag(number))}),
+                    WaitCondition::Condition(rule) => json!({"until": rule.public_text()}),
+                    WaitCondition::Event { kind, when } => json!({"event": kind, "when": rule(when)}),
                 };
                 set(&mut awaited, &["timeout"], wait.timeout_ms.map(written).into());
-                let has_else = wait.timeout_ms.is_some() || matches!(wait.awaits, Awaits::MomentIn(_));
+                let has_else =
+                    wait.timeout_ms.is_some() || matches!(wait.condition, WaitCondition::TimeInTag(_));
                 json!({"wait": awaited, "then": to(wait.then), "else": has_else.then(|| to(wait.otherwise))})
             }
             Action::Branch(ways) => {
