@@ -35,7 +35,7 @@ fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange
     let is_open = |channel: &&_| offer.channels.is_empty() || offer.channels.contains(channel);
     let channels: Vec<_> = playbook.channels.keys().filter(is_open).collect();
     let channel = channels[drawn((number, 1)) as usize % channels.len()].clone();
-    let silent_at = offer.answer_within_ms(&channel).map(|within_ms| Impression::silent_at(now, within_ms));
+    let silent_at = offer.response_window_ms(&channel).map(|within_ms| Impression::silent_at(now, within_ms));
     let answer = drawn((number, 2)) % 100;
     OutcomeChange {
         offer: offer.id.clone(),

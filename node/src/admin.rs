@@ -97,7 +97,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     let clocks = Clocks { uptime_ms: node.uptime_ms(), now: (core.clock)() };
     let readiness = node.check_ready();
     let playbook = node.playbook().map(|active| active.playbook);
-    let misspelt = playbook.iter().flat_map(|playbook| &playbook.misspelt);
+    let misspelt = playbook.iter().flat_map(|playbook| &playbook.unknown_name_warnings);
     let sends = |name: &Name| playbook.as_ref().is_some_and(|playbook| playbook.adapter(name).is_some());
     let gateways = Gateway::statuses(&core).into_iter().filter(|(name, _)| sends(name));
     let gateways = gateways.map(gateway_answer).collect();

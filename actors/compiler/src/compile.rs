@@ -348,7 +348,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         tag_numbers,
         events,
         offers,
-        added: playbook::AddedOffers::default(),
+        catalogue_offers: playbook::AddedOffers::default(),
         context_weights,
         caps,
         suppress,
@@ -383,11 +383,11 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         pauses,
         journeys,
         fences,
-        goes_by_calendar: false,
+        has_calendar_tags: false,
         consent_tags: Vec::new(),
         read_tags: HashSet::new(),
-        placed,
-        content_places,
+        located_offers: placed,
+        content_placements: content_places,
         partners,
         languages,
         conditions,
@@ -396,11 +396,11 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         layouts: source.layouts.iter().map(|layout| layout.id.value.as_str().into()).collect(),
         replies,
         vocabulary,
-        misspelt: std::mem::take(&mut findings.tolerated),
+        unknown_name_warnings: std::mem::take(&mut findings.tolerated),
         best_hour,
         index: OfferIndex::default(),
     };
-    playbook.goes_by_calendar = playbook.tags.values().any(|tag| {
+    playbook.has_calendar_tags = playbook.tags.values().any(|tag| {
         matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. }))
     });
     let on_consent = |tag: &&playbook::Tag| tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some());

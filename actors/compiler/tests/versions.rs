@@ -84,7 +84,7 @@ fn check_gated(feature: &str, since: ClusterVersion) {
     assert!(errors.contains(&expected), "{feature}: {errors}");
     assert!(compile_stored(&files(feature), &Dictionary::default()).is_err(), "{feature}");
     let stored = from_canonical(&canonical(feature), &Dictionary::default()).expect(feature);
-    assert_eq!(stored.misspelt, []);
+    assert_eq!(stored.unknown_name_warnings, []);
 }
 
 fn check_warnings_become_errors() {
@@ -127,9 +127,10 @@ fn check_catalogue_offers_keep_their_version() {
         AddedOffer { id: id.into(), node: node(NodeKind::Map(keys)), version }
     };
     let offers = vec![offer(0, "early", ClusterVersion::V2), offer(1, "late", ClusterVersion::TEST)];
-    let added = compile_with_added(stored_source(""), offers, &Dictionary::default()).unwrap().added;
-    assert!(added.left_out["early"].contains("needs cluster version"));
-    assert_eq!(Vec::from_iter(added.taken.iter().map(|id| &**id)), ["late"]);
+    let added =
+        compile_with_added(stored_source(""), offers, &Dictionary::default()).unwrap().catalogue_offers;
+    assert!(added.rejected["early"].contains("needs cluster version"));
+    assert_eq!(Vec::from_iter(added.accepted.iter().map(|id| &**id)), ["late"]);
 }
 
 fn propose() -> Result<proposal::ValidProposal, Vec<Diagnostic>> {

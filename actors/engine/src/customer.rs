@@ -287,7 +287,7 @@ impl Customer {
 
     /// `now` with the customer's calendar, which is looked up only if a derived tag needs it.
     pub(crate) fn local_now(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
-        if !playbook.goes_by_calendar {
+        if !playbook.has_calendar_tags {
             return LocalNow { now, calendar: Calendar::default() };
         }
         LocalNow { now, calendar: self.calendar(playbook, now) }

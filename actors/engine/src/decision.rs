@@ -324,7 +324,7 @@ fn decision_expiry(cx: &DecisionContext<'_>, choice: &Choice, items: &[Item]) ->
     let listed = choice.list.iter().take(count).map(|listed| &inputs.playbook.offers[listed.scored.ix]);
     let is_inbound = inputs.request.direction == Direction::Inbound;
     let response_deadline = |offer: &Offer| {
-        let within_ms = offer.answer_within_ms(&inputs.request.channel).filter(|_| is_inbound)?;
+        let within_ms = offer.response_window_ms(&inputs.request.channel).filter(|_| is_inbound)?;
         Some(inputs.now.plus_ms(within_ms))
     };
     let offers_end = listed.flat_map(|offer| [ends_at(cx, offer), response_deadline(offer)]).flatten();
@@ -335,7 +335,7 @@ fn decision_expiry(cx: &DecisionContext<'_>, choice: &Choice, items: &[Item]) ->
 /// The end of an outbound offer's response window, if the playbook sets one.
 fn presented_until(cx: &DecisionContext<'_>, offer: &Offer, decision: &Decision) -> Option<Timestamp> {
     let presented = decision.items.first().filter(|_| decision.direction == Direction::Outbound)?;
-    let response_deadline = decision.at.plus_ms(offer.answer_within_ms(&decision.channel)?);
+    let response_deadline = decision.at.plus_ms(offer.response_window_ms(&decision.channel)?);
     let plan_ends = presented.plan.as_ref().map(|plan| plan.accept_until);
     let pin_ends = decision.pinned.as_ref().map(|pin| pin.expires_at);
     let ends = [ends_at(cx, offer), plan_ends, pin_ends].into_iter().flatten();

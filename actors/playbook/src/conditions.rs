@@ -23,7 +23,7 @@ pub enum Token<'a> {
 pub fn tokens(text: &str) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     for piece in pieces(text) {
-        let Piece::Words(literal) = piece else {
+        let Piece::Literal(literal) = piece else {
             tokens.push(Token::Piece(piece));
             continue;
         };
@@ -33,10 +33,10 @@ pub fn tokens(text: &str) -> Vec<Token<'_>> {
             let (before, after) = (&literal[copied..start], &literal[start + source.len()..]);
             let before = if source.starts_with("{%-") { before.trim_end() } else { before };
             let after = if source.ends_with("-%}") { after.trim_start() } else { after };
-            tokens.extend([Token::Piece(Piece::Words(before)), tag]);
+            tokens.extend([Token::Piece(Piece::Literal(before)), tag]);
             copied = literal.len() - after.len();
         }
-        tokens.push(Token::Piece(Piece::Words(&literal[copied..])));
+        tokens.push(Token::Piece(Piece::Literal(&literal[copied..])));
     }
     tokens
 }

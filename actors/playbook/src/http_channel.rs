@@ -202,7 +202,7 @@ impl Template {
     pub fn parse(text: &str, syntax: Syntax) -> Option<Template> {
         let mut before = String::new();
         let segment = |piece| match piece {
-            Piece::Words(literal) => {
+            Piece::Literal(literal) => {
                 before.push_str(literal);
                 Some(Segment::Literal(literal.into()))
             }

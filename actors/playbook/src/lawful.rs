@@ -8,18 +8,18 @@ use crate::base::value::Name;
 use std::fmt;
 
 crate::word_enum! {
-    /// Why a tag may be kept.
+    /// The legal grounds for storing a tag.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub enum Ground {
+    pub enum LawfulBasisKind {
         /// The customer consented, and may withdraw.
         Consent = "consent",
-        /// The contract with the customer needs it.
+        /// Necessary to perform a contract with the customer.
         Contract = "contract",
-        /// A law demands it.
+        /// Required by law.
         LegalObligation = "legal_obligation",
-        /// Somebody's life is at stake.
+        /// Necessary to protect somebody's life.
         VitalInterests = "vital_interests",
-        /// It serves the public.
+        /// Necessary for a task in the public interest.
         PublicTask = "public_task",
         /// Our interest outweighs the customer's.
         LegitimateInterest = "legitimate_interest",
@@ -29,37 +29,36 @@ crate::word_enum! {
 /// The lawful basis of a tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LawfulBasis {
-    /// Why it may be kept.
-    pub ground: Ground,
-    /// What the customer has to have consented to; with [`Ground::Consent`] alone.
+    pub kind: LawfulBasisKind,
+    /// The purpose that needs the customer's consent. Set only for [`LawfulBasisKind::Consent`].
     pub consent: Option<Name>,
-    /// The purposes of the offers that may read it; empty: all.
+    /// The purposes of the offers that may read the tag; empty for all.
     pub purposes: Vec<Name>,
 }
 
 impl LawfulBasis {
     /// Whether an offer of this purpose may read the tag.
-    pub fn serves(&self, purpose: &str) -> bool {
-        self.purposes.is_empty() || self.purposes.iter().any(|one| **one == *purpose)
+    pub fn permits(&self, purpose: &str) -> bool {
+        self.purposes.is_empty() || self.purposes.iter().any(|permitted| **permitted == *purpose)
     }
 }
 
 /// `contract`, or `consent to enrichment`.
 impl fmt::Display for LawfulBasis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.ground.as_str())?;
+        f.write_str(self.kind.as_str())?;
         self.consent.iter().try_for_each(|purpose| write!(f, " to {purpose}"))
     }
 }
 
 /// The purposes that a tenant in an opt-out market pursues without consent, each with its lawful basis.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DefaultBases(pub Vec<(Name, Ground)>);
+pub struct DefaultBases(pub Vec<(Name, LawfulBasisKind)>);
 
 impl DefaultBases {
-    /// The basis of a purpose; `None`: it needs consent.
-    pub fn of(&self, purpose: &str) -> Option<Ground> {
-        self.0.iter().find(|(known, _)| is_same_name(known, purpose)).map(|(_, ground)| *ground)
+    /// The basis of a purpose; `None` if it needs consent.
+    pub fn get(&self, purpose: &str) -> Option<LawfulBasisKind> {
+        self.0.iter().find(|(declared, _)| is_same_name(declared, purpose)).map(|(_, kind)| *kind)
     }
 }
 

@@ -3,19 +3,19 @@
 use crate::Rule;
 use crate::offer::Offer;
 
-/// The three layers of eligibility.
+/// One of an offer's three rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Layer {
-    /// May have it.
+    /// Whether the customer may have the offer.
     Eligible,
-    /// Makes sense now.
+    /// Whether the offer is relevant now.
     Applicable,
-    /// Right for them.
+    /// Whether the offer is in the customer's interest.
     Suitable,
 }
 
 impl Layer {
-    /// In the order in which they are asked.
+    /// All layers, in evaluation order.
     pub const ALL: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable];
 
     #[inline]

@@ -55,7 +55,7 @@ pub mod vocabulary;
 pub mod index;
 
 pub use crate::diagnostic::{Diagnostic, Severity};
-pub use crate::life_cycle::{LifeCycle, LifeStage, Move, Pause};
+pub use crate::life_cycle::{LifeCycle, LifeStage, Pause, StageTransition};
 pub use affinity::Affinity;
 pub use alias_kinds::AliasKind;
 pub use base::timestamp::Timestamp;
@@ -68,7 +68,7 @@ pub use feeds::Feed;
 pub use fences::{Fence, Fences};
 pub use governance::{TagGovernance, ValueRange};
 pub use journeys::{Journey, JourneyCatalogue};
-pub use lawful::{Ground, LawfulBasis};
+pub use lawful::{LawfulBasis, LawfulBasisKind};
 pub use orders::OrderTemplate;
 pub use replies::Replies;
 pub use rules::{Facts, Formula, Rule, Scalar, Verdict};
@@ -89,7 +89,7 @@ use std::sync::Arc;
 /// One version of all configuration, compiled.
 #[derive(Debug)]
 pub struct Playbook {
-    /// SHA-256 of the canonical form, hexadecimal. With added offers, a point and the number of their edition follow.
+    /// The SHA-256 of the canonical form, in hexadecimal. With catalogue offers, a dot and the catalogue version follow.
     pub id: Name,
     pub tenant: Tenant,
     /// The KPI in whose units values are given.
@@ -106,37 +106,36 @@ pub struct Playbook {
     pub events: HashMap<Name, EventType>,
     /// All offers, sorted by id.
     pub offers: Vec<Offer>,
-    /// Which of them another system has added.
-    pub added: AddedOffers,
+    /// The offers supplied by an external catalogue.
+    pub catalogue_offers: AddedOffers,
     /// Context weights (C), in the order of the files.
     pub context_weights: Vec<ContextWeight>,
     pub caps: Vec<Cap>,
-    /// What a response suppresses.
+    /// Rules that suppress offers after responses.
     pub suppress: Vec<SuppressionRule>,
-    /// When not to contact.
     pub quiet_hours: Vec<QuietHours>,
     pub calendar: Vec<CalendarEntry>,
     /// Control groups.
     pub holdouts: Vec<Holdout>,
     /// In file order: a customer takes part in the first that enrols them.
     pub experiments: Vec<Experiment>,
-    /// What counts as a result.
+    /// Outcome definitions and report groupings.
     pub results: ResultRules,
     /// Offers that are rolled out together, sorted by id.
     pub use_cases: Vec<UseCase>,
-    /// Kinds of ids that have several spellings, each once.
+    /// The distinct kinds of ids that are normalised.
     pub aliases: Vec<AliasKind>,
     /// Lists of addresses that must not be contacted, sorted by id.
     pub blocklists: Vec<addresses::Blocklist>,
     /// Purposes that are permitted until the customer objects.
     pub default_bases: lawful::DefaultBases,
-    /// What a token of the role `web` may write.
+    /// The data that a token with the `web` role may write.
     pub web: web::WebAccess,
     /// Exploration schedule.
     pub explore: Explore,
     /// Whether evidence from responses moves the priors.
     pub learning: Learning,
-    /// What offers are ranked by.
+    /// The ranking objective.
     pub objective: Objective,
     /// Models that were trained elsewhere, sorted by the id of their tag.
     pub models: Vec<models::ImportedModel>,
@@ -152,13 +151,13 @@ pub struct Playbook {
     pub orders: BTreeMap<Name, OrderTemplate>,
     /// Pools of codes, by id.
     pub vouchers: BTreeMap<Name, VoucherPool>,
-    /// Where events are read from, sorted by id.
+    /// The event sources, sorted by id.
     pub sources: Vec<EventSource>,
     /// Folders whose files are events, sorted by id.
     pub folders: Vec<sources::FolderSource>,
     /// Named sets of customers.
     pub audiences: audiences::Audiences,
-    /// A label for each of them.
+    /// The console label of each audience.
     pub audience_labels: BTreeMap<Name, audiences::AudienceLabel>,
     /// Subscribers to facts, sorted by id.
     pub feeds: Vec<Feed>,
@@ -171,16 +170,16 @@ pub struct Playbook {
     pub pauses: Vec<Pause>,
     pub journeys: JourneyCatalogue,
     pub fences: Fences,
-    /// Some tag is derived by months or other periods of the customer's calendar.
-    pub goes_by_calendar: bool,
-    /// Tags that rest on a consent of their own, by number.
+    /// Whether any tag is derived over months or other periods of the customer's calendar.
+    pub has_calendar_tags: bool,
+    /// Tags whose lawful basis is a specific consent, by number.
     pub consent_tags: Vec<TagNumber>,
     /// Tags read by any rule, value, weight or affinity. Changing one can change a decision.
     pub read_tags: HashSet<TagNumber>,
     /// Indices of the offers that have a location or opening hours.
-    pub placed: Vec<usize>,
+    pub located_offers: Vec<usize>,
     /// Placements for which some offer has a content of its own: `web:home_banner`.
-    pub content_places: BTreeSet<Name>,
+    pub content_placements: BTreeSet<Name>,
     /// Partners whose offers may read some tags only, sorted by id.
     pub partners: Vec<Partner>,
     pub languages: Languages,
@@ -192,25 +191,25 @@ pub struct Playbook {
     pub has_unsubscribe_links: bool,
     /// The ids of the declared e-mail layouts.
     pub layouts: Vec<Name>,
-    /// Which messages wait for a customer's best hour.
+    /// Send-time optimisation.
     pub best_hour: Option<BestHour>,
     /// Reply keywords.
     pub replies: Replies,
-    /// Its channels, purposes and owners, for what comes from outside.
+    /// The declared channels, purposes and owners, for normalising external input.
     pub vocabulary: Vocabulary,
     /// Rules with unknown names, which may protect nobody. Only playbooks stored before these became errors have any.
-    pub misspelt: Vec<Diagnostic>,
+    pub unknown_name_warnings: Vec<Diagnostic>,
     /// The inverted index of the offers.
     pub index: OfferIndex,
 }
 
-/// What became of the offers that another system wants added (`compiler::compile::added_offers`).
+/// The result of adding an external catalogue's offers (`compiler::compile::added_offers`).
 #[derive(Debug, Default)]
 pub struct AddedOffers {
-    /// These are among the offers.
-    pub taken: HashSet<Name>,
-    /// These are not, and why.
-    pub left_out: BTreeMap<Name, String>,
+    /// The ids of the offers that were added.
+    pub accepted: HashSet<Name>,
+    /// The ids of the offers that were not added, with the reasons.
+    pub rejected: BTreeMap<Name, String>,
 }
 
 /// Tenant-wide settings.
@@ -228,30 +227,29 @@ pub struct Tenant {
 
 #[derive(Debug)]
 pub struct Tag {
-    /// Its id in the playbook.
     pub id: Name,
-    /// Its number in the dictionary.
+    /// The tag's number in the dictionary.
     pub number: TagNumber,
     pub kind: TagKind,
     /// Never named in a reason or a script.
     pub private: bool,
-    /// False: no model reads it.
+    /// Whether models may use the tag.
     pub learn: bool,
     /// An amount in the tenant's currency, formatted with that currency's decimals.
     pub money: bool,
     /// Older values count as missing.
     pub age_max_ms: Option<i64>,
-    /// On what ground it is kept and used; `None`: consent to profiling covers it.
+    /// The basis for storing and using the tag; `None` if consent to profiling covers it.
     pub basis: Option<Box<LawfulBasis>>,
-    /// Its range, group and owner; `None`: the playbook names none of them.
+    /// The valid range, group and owner, if any is declared.
     pub governance: Option<Box<TagGovernance>>,
-    /// What it is, in plain words.
+    /// A human-readable label.
     pub text: Name,
-    /// The template for citing it as a reason, with `{{ value }}`; `None`: its text and value.
+    /// The template for citing the tag as a reason, with `{{ value }}`. Defaults to the label and the value.
     pub reason: Option<Name>,
     /// Text and reason in other languages.
-    pub translations: BTreeMap<Name, TagWords>,
-    /// How events derive it, if its value is made of more than its last change.
+    pub translations: BTreeMap<Name, TagTranslation>,
+    /// How events derive the tag, if its value depends on more than the last change.
     pub derived: Option<Derived>,
     /// Events accumulate into it (`add`, `max`, `min`), and nothing in the playbook sets it.
     pub is_accumulated: bool,
@@ -263,22 +261,22 @@ impl Tag {
         self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
     }
 
-    /// The purposes that alone may read it; empty: all may.
+    /// The purposes that may read the tag; empty for all.
     pub fn purposes(&self) -> &[Name] {
         self.basis.as_ref().map_or(&[], |basis| &basis.purposes)
     }
 
-    /// Which values it may have; `None`: all of its type.
+    /// The range of valid values, if restricted.
     #[inline]
     pub fn range(&self) -> Option<ValueRange> {
         self.governance.as_ref()?.range
     }
 }
 
-/// A tag's words in one language.
+/// A tag's texts in one language.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TagWords {
-    /// What it is, in plain words.
+pub struct TagTranslation {
+    /// A human-readable label.
     pub text: Option<Name>,
     /// The template for citing it as a reason, with `{{ value }}`.
     pub reason: Option<Name>,
@@ -287,9 +285,9 @@ pub struct TagWords {
 /// Whether and how evidence from responses moves the priors.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Learning {
-    /// Priors stay as they are written.
+    /// Priors keep their declared values.
     Frozen,
-    /// Priors move.
+    /// Priors are updated from observed responses.
     Smoothed {
         /// The prior's weight in pseudo-impressions, at least 1. Larger values adapt more slowly.
         strength: f64,
@@ -297,7 +295,7 @@ pub enum Learning {
     },
 }
 
-/// What offers are ranked by.
+/// The quantity that offers are ranked by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Objective {
     /// The probability of an acceptance, times its value.
@@ -341,7 +339,7 @@ crate::word_enum! {
 }
 
 impl Learning {
-    /// The strength of a prior; `None` when priors stay.
+    /// The prior's weight; `None` if priors are frozen.
     pub fn strength(self) -> Option<f64> {
         match self {
             Learning::Frozen => None,
@@ -372,9 +370,9 @@ impl Playbook {
         })
     }
 
-    /// Whether its author wrote an offer with this id.
-    pub fn writes_offer(&self, id: &str) -> bool {
-        self.offer(id).is_some() && !self.added.taken.contains(id)
+    /// Whether the playbook's files declare this offer, as opposed to an external catalogue.
+    pub fn declares_offer(&self, id: &str) -> bool {
+        self.offer(id).is_some() && !self.catalogue_offers.accepted.contains(id)
     }
 
     /// The index of the offer with this id.
@@ -383,7 +381,7 @@ impl Playbook {
         self.index.ids.find(&self.offers, id)
     }
 
-    /// Who carries the messages of a channel, where the playbook says so.
+    /// The channel's provider, if one is declared.
     #[inline]
     pub fn provider(&self, channel: &str) -> Option<&Name> {
         self.channels.get(channel)?.provider.as_ref()
@@ -401,7 +399,7 @@ impl Playbook {
         }
     }
 
-    /// The channels that send, and billing, each with how it does.
+    /// The adapters of all sending channels and of billing, by name.
     pub fn adapters(&self) -> impl Iterator<Item = (&str, &Adapter)> {
         let names = self.channels.keys().map(|name| &**name).filter(|name| *name != channels::BILLING);
         names.chain([channels::BILLING]).filter_map(|name| Some((name, self.adapter(name)?)))
@@ -412,7 +410,7 @@ impl Playbook {
         self.tags.get(&tag).is_some_and(Tag::is_learnable)
     }
 
-    /// What a rule that is compiled later, such as a run's segment, may name.
+    /// The names available to a rule that is compiled later, such as a run's segment.
     pub fn scope(&self) -> rules::Scope<'_> {
         let mut scope = rules::Scope::of_tags(&self.dictionary, self.tags.values());
         self.audiences.iter().for_each(|(id, audience)| scope.add_audience(id, audience));

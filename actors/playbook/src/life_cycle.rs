@@ -3,35 +3,33 @@
 use super::{Rule, TagNumber};
 use crate::base::value::Name;
 
-/// The stages of a customer's life and the moves between them.
+/// The life-cycle stages and the transitions between them.
 #[derive(Debug)]
 pub struct LifeCycle {
-    /// The enum tag that holds the stage, as of when it began.
+    /// The enum tag that holds the stage. Its timestamp is when the stage began.
     pub tag: TagNumber,
     /// The stages; a customer begins in the first.
     pub stages: Vec<LifeStage>,
-    /// Moves, in the order in which they are tried.
-    pub moves: Vec<Move>,
+    /// In evaluation order.
+    pub transitions: Vec<StageTransition>,
 }
 
-/// A stage: its name, and its value of the tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifeStage {
     pub name: Name,
-    /// Its value of the tag.
+    /// The enum value that represents this stage in the tag.
     pub value: u16,
 }
 
-/// A move from one stage to another.
 #[derive(Debug)]
-pub struct Move {
-    /// From these stages, by place; empty: from any.
+pub struct StageTransition {
+    /// The indices of the source stages; empty for any.
     pub from: Vec<usize>,
-    /// To this stage.
+    /// The index of the target stage.
     pub to: usize,
-    /// Only with an event of this type; `None`: with any, and when tags are loaded.
+    /// The triggering event type. If `None`, any event or tag import triggers the transition.
     pub on: Option<Name>,
-    /// Only when this holds.
+    /// A rule that must be true.
     pub when: Option<Rule>,
 }
 
@@ -47,10 +45,10 @@ pub struct Pause {
 
 impl Pause {
     /// Whether the pause suspends offers of this purpose.
-    pub fn rests(&self, purpose: &str) -> bool {
+    pub fn suspends(&self, purpose: &str) -> bool {
         match self.purposes.is_empty() {
             true => !matches!(purpose, "service" | "regulatory"),
-            false => self.purposes.iter().any(|one| **one == *purpose),
+            false => self.purposes.iter().any(|suspended| **suspended == *purpose),
         }
     }
 }

@@ -13,14 +13,16 @@ const OTHER_CURRENCY: &str = "XTS";
 /// Beyond this, an `f64` has no exact last digit.
 const SCALED_MAX: f64 = 1e15;
 
-/// English is the first.
+/// The built-in locales, starting with English.
 static LOCALES: LazyLock<Vec<(&str, Locale<'static>)>> =
     LazyLock::new(|| include_str!("locale/locales.tsv").lines().skip(1).map(Locale::from_row).collect());
 
 /// Whether a text in `offered` suits a reader of `wanted`: `de` suits `de`, `DE` and `de_AT`.
 pub fn matches_language(wanted: &str, offered: &str) -> bool {
     let mut wanted = wanted.trim().split(['-', '_']);
-    offered.split(['-', '_']).all(|subtag| wanted.next().is_some_and(|own| own.eq_ignore_ascii_case(subtag)))
+    offered
+        .split(['-', '_'])
+        .all(|subtag| wanted.next().is_some_and(|wanted_subtag| wanted_subtag.eq_ignore_ascii_case(subtag)))
 }
 
 /// The entry with the most specific matching language (RFC 4647, section 3.4).
@@ -52,7 +54,7 @@ pub struct Locale<'a> {
     /// The default date format.
     pub date: &'a str,
     money: Option<&'a str>,
-    /// Here and below, entries are separated by `|`.
+    /// Money patterns by currency. In this and the following fields, entries are separated by `|`.
     money_by_currency: &'a str,
     /// Long and short names.
     months: [&'a str; 2],
@@ -61,7 +63,7 @@ pub struct Locale<'a> {
 
 impl<'a> Locale<'a> {
     /// `None` is English. An unknown language has English numbers and ISO 8601 dates.
-    pub fn of(language: Option<&str>, overrides: &'a FormatOverrides) -> Self {
+    pub fn new(language: Option<&str>, overrides: &'a FormatOverrides) -> Self {
         let english: Locale<'a> = LOCALES[0].1;
         let found: Option<Locale<'a>> = look_up_language(language, LOCALES.iter().copied());
         let base =
@@ -75,7 +77,7 @@ impl<'a> Locale<'a> {
         }
     }
 
-    /// Rounds to at most so many decimals.
+    /// Formats a number with at most `decimals` decimals.
     pub fn number(&self, number: f64, mut decimals: u8) -> String {
         let Some(mut scaled) = scale(number, decimals) else {
             return decimals
@@ -94,7 +96,7 @@ impl<'a> Locale<'a> {
         Some(self.fixed_point(scale(amount, decimals)?, decimals))
     }
 
-    /// The same with the currency's symbol or code.
+    /// Like `amount`, with the currency's symbol or code.
     pub fn money(&self, amount: f64, currency: &str) -> Option<String> {
         let pattern_of = |code: &str| {
             self.money_by_currency.split('|').find_map(|entry| entry.strip_prefix(code)?.strip_prefix('='))
@@ -111,11 +113,11 @@ impl<'a> Locale<'a> {
         let (whole, fraction) = digits.split_at(digits.len() - usize::from(decimals));
         let mut text = String::from(if scaled < 0 { "-" } else { "" });
         for (index, digit) in whole.char_indices() {
-            let left = whole.len() - index;
+            let remaining = whole.len() - index;
             let starts_group = match self.grouping {
-                "indian" => left >= 3 && !left.is_multiple_of(2),
+                "indian" => remaining >= 3 && !remaining.is_multiple_of(2),
                 "from_10000" if whole.len() == 4 => false,
-                _ => left.is_multiple_of(3),
+                _ => remaining.is_multiple_of(3),
             };
             if index > 0 && starts_group {
                 text.push_str(self.thousands);
@@ -155,9 +157,9 @@ impl<'a> Locale<'a> {
     }
 }
 
-/// Whether a date format has no other directives than these. Each may have the flag `-`.
+/// Whether a date format uses only the allowed directives. Each may have the `-` flag.
 pub fn has_only_directives(format: &str, allowed: &[&str]) -> bool {
-    let is_allowed = |letter: char| allowed.iter().any(|letters| letters.contains(letter));
+    let is_allowed = |ch: char| allowed.iter().any(|directives| directives.contains(ch));
     format
         .replace("%%", "")
         .split('%')
@@ -204,7 +206,7 @@ mod tests {
             (1e300, ["1e300", "1e300"]),
         ] {
             assert_eq!(
-                [None, Some("de")].map(|language| Locale::of(language, &overrides).number(number, 2)),
+                [None, Some("de")].map(|language| Locale::new(language, &overrides).number(number, 2)),
                 expected
             );
         }

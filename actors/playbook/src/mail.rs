@@ -1,4 +1,4 @@
-//! What the compiler and the senders of e-mail share. For layouts, see `compiler::compile::mails`.
+//! E-mail helpers shared by the compiler and the senders. For layouts, see `compiler::compile::mails`.
 
 use crate::Value;
 

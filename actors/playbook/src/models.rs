@@ -11,10 +11,10 @@ use crate::{Dictionary, Tag, TagKind, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::fmt;
 
-/// Numbers nearer to zero are zero, where that counts as missing.
+/// For splits that treat zero as missing, smaller magnitudes count as zero.
 const ZERO_MAX: f64 = 1e-35_f32 as f64;
 
-/// The [levels](ModelTree::depth) of all trees of all models, with their leaves: every turn pays for them.
+/// The limit on the total [depth](ModelTree::depth) of all trees of all models, including leaves, since every turn evaluates them.
 pub const LEVELS_MAX: usize = 50_000;
 /// Testing this many categories costs about as much as one level.
 const CATEGORIES_PER_LEVEL: usize = 32;
@@ -23,25 +23,25 @@ const CATEGORIES_PER_LEVEL: usize = 32;
 pub struct ImportedModel {
     /// The tag that holds the score.
     pub tag: TagNumber,
-    /// The offer whose propensity that is.
+    /// The offer whose propensity the score is, if any.
     pub offer: Option<Name>,
-    /// When it was imported.
+    /// When the model was imported.
     pub since: Option<Timestamp>,
     /// The features, by index.
     pub inputs: Vec<ModelInput>,
     pub base: f64,
     /// Scales the sum to log-odds; `None`: the sum is the score.
     pub sigmoid: Option<f64>,
-    /// Whether it computes in `f32`.
-    pub is_short: bool,
+    /// Whether the model computes in `f32`.
+    pub uses_f32: bool,
     pub trees: Vec<ModelTree>,
 }
 
-/// A number that is made of a tag.
+/// A numeric feature derived from a tag.
 #[derive(Debug)]
 pub struct ModelInput {
     pub tag: TagNumber,
-    /// 1 where the tag has this value, else 0; `None`: the tag's own number.
+    /// One-hot encodes this value. If `None`, the tag's numeric value is used.
     pub equals: Option<TagValue>,
 }
 
@@ -52,14 +52,14 @@ pub struct ModelTree(Vec<(ModelTreeNode, usize)>);
 /// A tree node. Written `0.25`, `3<=78.5:l` or `3|4|7=1:r`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ModelTreeNode {
-    /// This is added.
+    /// The value added to the model's sum.
     Leaf(f64),
-    /// Leads left or right.
+    /// A numeric split.
     Split {
-        /// By which input.
+        /// The index of the input to test.
         input: usize,
         /// Values up to this threshold go left.
-        most: f64,
+        threshold: f64,
         /// Where a missing input leads: `l` or `r`.
         missing_left: bool,
         /// Whether zero counts as missing: `z`.
@@ -67,7 +67,7 @@ pub enum ModelTreeNode {
     },
     /// A categorical split: leads left if any of these inputs is 1. They are values of one tag.
     AnyOf {
-        /// At least one.
+        /// Never empty.
         inputs: Box<[u32]>,
         /// Where a missing tag leads: `l` or `r`.
         missing_left: bool,
@@ -75,7 +75,7 @@ pub enum ModelTreeNode {
 }
 
 impl ModelInput {
-    /// The input `TAG`, or `TAG=VALUE`; `None` if that gives no number.
+    /// The input `TAG` or `TAG=VALUE`; `None` if it cannot be made numeric.
     pub fn new(tag: &Tag, value: Option<&str>, dictionary: &Dictionary) -> Option<ModelInput> {
         let equals = match (tag.kind, value) {
             (TagKind::Int | TagKind::Number, None) => None,
@@ -98,77 +98,82 @@ impl ModelInput {
 
 impl ImportedModel {
     /// The score; `None` if all inputs are missing.
-    pub fn answer<'a>(&self, tag: impl Fn(TagNumber) -> Option<&'a TagValue>) -> Option<f64> {
-        let cut = |number: f64| if self.is_short { f64::from(number as f32) } else { number };
+    pub fn predict<'a>(&self, tag: impl Fn(TagNumber) -> Option<&'a TagValue>) -> Option<f64> {
+        let to_precision = |number: f64| if self.uses_f32 { f64::from(number as f32) } else { number };
         let read = |input: &ModelInput| match (tag(input.tag)?, &input.equals) {
-            (value, Some(wanted)) => Some(f64::from(value == wanted)),
-            (value, None) => tag_as_f64(value).map(cut),
+            (value, Some(expected)) => Some(f64::from(value == expected)),
+            (value, None) => tag_as_f64(value).map(to_precision),
         };
         let inputs: SmallVec<[Option<f64>; 32]> = self.inputs.iter().map(read).collect();
         inputs.iter().flatten().next()?;
-        let sum = self.trees.iter().fold(self.base, |sum, tree| cut(sum + tree.value(&inputs)));
-        let answer = match self.sigmoid {
+        let sum = self.trees.iter().fold(self.base, |sum, tree| to_precision(sum + tree.value(&inputs)));
+        let score = match self.sigmoid {
             None => sum,
-            Some(slope) if self.is_short => f64::from(1.0 / (1.0 + (-(slope * sum) as f32).exp())),
+            Some(slope) if self.uses_f32 => f64::from(1.0 / (1.0 + (-(slope * sum) as f32).exp())),
             Some(slope) => 1.0 / (1.0 + (-slope * sum).exp()),
         };
-        answer.is_finite().then_some(answer)
+        score.is_finite().then_some(score)
     }
 }
 
 impl ModelTree {
     /// Parses whitespace-separated nodes. `inputs` is the model's feature count.
-    pub fn read(text: &str, inputs: usize) -> Result<ModelTree, String> {
-        let mut points: Vec<(ModelTreeNode, usize)> = Vec::new();
+    pub fn parse(text: &str, inputs: usize) -> Result<ModelTree, String> {
+        let mut nodes: Vec<(ModelTreeNode, usize)> = Vec::new();
         let mut without_right: Vec<usize> = Vec::new();
-        for word in text.split_whitespace() {
-            if let Some((ModelTreeNode::Leaf(_), _)) = points.last() {
+        for token in text.split_whitespace() {
+            if let Some((ModelTreeNode::Leaf(_), _)) = nodes.last() {
                 let split = without_right.pop().ok_or("it continues after its last leaf")?;
-                points[split].1 = points.len();
+                nodes[split].1 = nodes.len();
             }
-            let point = ModelTreeNode::read(word)
-                .ok_or_else(|| format!("{word:.40} is neither a leaf nor a split"))?;
-            let last_input = match &point {
+            let node = ModelTreeNode::parse(token)
+                .ok_or_else(|| format!("{token:.40} is neither a leaf nor a split"))?;
+            let last_input = match &node {
                 ModelTreeNode::Split { input, .. } => Some(*input),
                 ModelTreeNode::AnyOf { inputs, .. } => inputs.iter().max().map(|input| *input as usize),
                 ModelTreeNode::Leaf(_) => None,
             };
             match last_input {
                 Some(input) if input >= inputs => return Err(format!("there is no input {input}")),
-                Some(_) => without_right.push(points.len()),
+                Some(_) => without_right.push(nodes.len()),
                 None => {}
             }
-            points.push((point, 0));
+            nodes.push((node, 0));
         }
-        match without_right.is_empty() && !points.is_empty() {
-            true => Ok(ModelTree(points)),
+        match without_right.is_empty() && !nodes.is_empty() {
+            true => Ok(ModelTree(nodes)),
             false => Err("it lacks a leaf".to_owned()),
         }
     }
 
-    /// Splits on the longest way to a leaf. One with many categories counts as several.
+    /// The number of splits on the longest path to a leaf. A split with many categories counts as several.
     pub fn depth(&self) -> usize {
         let mut depths = vec![0; self.0.len()];
-        for (at, (point, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {
-            let categories = if let ModelTreeNode::AnyOf { inputs, .. } = point { inputs.len() } else { 0 };
-            let below = depths[at] + 1 + categories / CATEGORIES_PER_LEVEL;
-            (depths[at + 1], depths[*right]) = (below, below);
+        for (ix, (node, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {
+            let categories = if let ModelTreeNode::AnyOf { inputs, .. } = node { inputs.len() } else { 0 };
+            let child_depth = depths[ix] + 1 + categories / CATEGORIES_PER_LEVEL;
+            (depths[ix + 1], depths[*right]) = (child_depth, child_depth);
         }
         depths.into_iter().max().unwrap_or_default()
     }
 
     fn value(&self, inputs: &[Option<f64>]) -> f64 {
-        let mut at = 0;
+        let mut ix = 0;
         loop {
-            match self.0[at] {
+            match self.0[ix] {
                 (ModelTreeNode::Leaf(value), _) => return value,
-                (ModelTreeNode::Split { input, most, missing_left, zero_missing }, right) => {
-                    let known = inputs[input].filter(|number| !zero_missing || number.abs() > ZERO_MAX);
-                    at = if known.map_or(missing_left, |number| number <= most) { at + 1 } else { right };
+                (ModelTreeNode::Split { input, threshold, missing_left, zero_missing }, right) => {
+                    let present = inputs[input].filter(|number| !zero_missing || number.abs() > ZERO_MAX);
+                    ix = if present.map_or(missing_left, |number| number <= threshold) {
+                        ix + 1
+                    } else {
+                        right
+                    };
                 }
-                (ModelTreeNode::AnyOf { inputs: ref any, missing_left }, right) => {
-                    let is_left = |input: &u32| inputs[*input as usize].map_or(missing_left, |it| it == 1.0);
-                    at = if any.iter().any(is_left) { at + 1 } else { right };
+                (ModelTreeNode::AnyOf { inputs: ref categories, missing_left }, right) => {
+                    let is_left =
+                        |input: &u32| inputs[*input as usize].map_or(missing_left, |flag| flag == 1.0);
+                    ix = if categories.iter().any(is_left) { ix + 1 } else { right };
                 }
             }
         }
@@ -176,18 +181,19 @@ impl ModelTree {
 }
 
 impl ModelTreeNode {
-    fn read(word: &str) -> Option<ModelTreeNode> {
-        let Some((input, rest)) = word.split_once("<=") else {
-            if let Some((inputs, way @ ("l" | "r"))) = word.split_once("=1:") {
+    fn parse(token: &str) -> Option<ModelTreeNode> {
+        let Some((input, rest)) = token.split_once("<=") else {
+            if let Some((inputs, side @ ("l" | "r"))) = token.split_once("=1:") {
                 let inputs = inputs.split('|').map(|input| input.parse().ok()).collect::<Option<_>>()?;
-                return Some(ModelTreeNode::AnyOf { inputs, missing_left: way == "l" });
+                return Some(ModelTreeNode::AnyOf { inputs, missing_left: side == "l" });
             }
-            return word.parse().ok().filter(|value: &f64| value.is_finite()).map(ModelTreeNode::Leaf);
+            return token.parse().ok().filter(|value: &f64| value.is_finite()).map(ModelTreeNode::Leaf);
         };
-        let (most, missing) = rest.split_once(':').filter(|(_, way)| ["l", "r", "lz", "rz"].contains(way))?;
+        let (threshold, missing) =
+            rest.split_once(':').filter(|(_, side)| ["l", "r", "lz", "rz"].contains(side))?;
         Some(ModelTreeNode::Split {
             input: input.parse().ok()?,
-            most: most.parse().ok().filter(|most: &f64| !most.is_nan())?,
+            threshold: threshold.parse().ok().filter(|threshold: &f64| !threshold.is_nan())?,
             missing_left: missing.starts_with('l'),
             zero_missing: missing.ends_with('z'),
         })
@@ -198,10 +204,10 @@ impl fmt::Display for ModelTreeNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             ModelTreeNode::Leaf(value) => write!(f, "{value:?}"),
-            ModelTreeNode::Split { input, most, missing_left, zero_missing } => {
+            ModelTreeNode::Split { input, threshold, missing_left, zero_missing } => {
                 let (side, zero) =
                     (if missing_left { "l" } else { "r" }, if zero_missing { "z" } else { "" });
-                write!(f, "{input}<={most:?}:{side}{zero}")
+                write!(f, "{input}<={threshold:?}:{side}{zero}")
             }
             ModelTreeNode::AnyOf { ref inputs, missing_left } => {
                 let inputs: Vec<String> = inputs.iter().map(u32::to_string).collect();
@@ -216,8 +222,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tree_leads_known_missing_and_zero_inputs_their_ways() {
-        let tree = ModelTree::read("0<=5:l 1<=2:rz 10 20 30", 2).unwrap();
+    fn tree_routes_present_missing_and_zero_inputs() {
+        let tree = ModelTree::parse("0<=5:l 1<=2:rz 10 20 30", 2).unwrap();
         let check = |inputs: [Option<f64>; 2], expected: f64| assert_eq!(tree.value(&inputs), expected);
         check([Some(5.0), Some(2.0)], 10.0);
         check([None, Some(0.0)], 20.0);
@@ -227,8 +233,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_tree_is_refused() {
-        let check = |text: &str, expected: &str| assert_eq!(ModelTree::read(text, 1).unwrap_err(), expected);
+    fn malformed_trees_are_rejected() {
+        let check = |text: &str, expected: &str| assert_eq!(ModelTree::parse(text, 1).unwrap_err(), expected);
         check("", "it lacks a leaf");
         check("0<=1:l 1", "it lacks a leaf");
         check("1 2", "it continues after its last leaf");

@@ -9,26 +9,24 @@ use crate::rules::{Formula, Rule};
 use crate::use_cases::UseCase;
 use std::sync::{Arc, LazyLock};
 
-/// Which messages wait for a customer's best hour.
+/// Send-time optimisation: defers matching messages to the customer's best hour.
 #[derive(Debug)]
 pub struct BestHour {
     pub matches: Rule,
     /// Minimum observations needed to choose a customer's hour.
-    pub looks_min: u32,
+    pub observations_min: u32,
     /// A message does not wait longer than this.
     pub within_ms: i64,
-    /// The hour for those of whom less is known; `None`: they don't wait.
+    /// The hour for customers with too few observations; `None` sends immediately.
     pub otherwise: Option<u8>,
 }
 
 crate::word_enum! {
-    /// What kind of action an offer is.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum OfferKind {
         /// Something to buy.
         Offer = "offer",
         Service = "service",
-        /// Keeping a customer.
         Retention = "retention",
         Info = "info",
         /// A question to the customer.
@@ -39,7 +37,7 @@ crate::word_enum! {
 }
 
 impl OfferKind {
-    /// The same word as a name that is made once.
+    /// The kind's name as a shared `Name`, allocated once.
     #[inline]
     pub fn name(self) -> Name {
         static NAMES: LazyLock<[Name; 6]> = LazyLock::new(|| OfferKind::ALL.map(|kind| kind.as_str().into()));
@@ -47,13 +45,12 @@ impl OfferKind {
     }
 }
 
-/// An offer or action that can be chosen. Its affinities stand in the index of all offers
-/// ([`AffinityIndex`](crate::index::affinity::AffinityIndex)).
+/// An action that a decision can select. Its affinities are stored in the [`AffinityIndex`](crate::index::affinity::AffinityIndex).
 #[derive(Clone, Debug)]
 pub struct Offer {
     /// Unique in the playbook.
     pub id: Name,
-    /// Short plain name.
+    /// A short display name.
     pub title: Name,
     /// `own` or `partner:NAME`.
     pub owner: Name,
@@ -62,12 +59,12 @@ pub struct Offer {
     /// Group for context weights.
     pub group: Name,
     pub kind: OfferKind,
-    /// Purpose of a contact with it: marketing, service, regulatory, telesales...
+    /// The purpose of contacts for this offer, such as marketing, service, regulatory or telesales.
     pub purpose: Name,
     pub valid: Validity,
     /// Price in the tenant's currency.
     pub price: Option<f64>,
-    /// Value formula for the ACTIVE KPI; `None`: the offer gives none and counts as worth 0.
+    /// The value formula for the active KPI. Without one, the value is 0.
     pub value: Option<Formula>,
     /// Prior probability where a channel has none of its own, within [1e-6, 1 - 1e-6].
     pub prior_default: f64,
@@ -75,13 +72,13 @@ pub struct Offer {
     pub prior: Box<[(Name, f64)]>,
     /// Lever in percent: L = 1 + lever / 100.
     pub lever: f64,
-    /// May have it.
+    /// Whether the customer may have the offer.
     pub eligible: Option<Rule>,
-    /// Makes sense now.
+    /// Whether the offer is relevant now.
     pub applicable: Option<Rule>,
-    /// Right for them.
+    /// Whether the offer is in the customer's interest.
     pub suitable: Option<Rule>,
-    /// Channels it may be shown in; empty: all. Offers with the same ones share them.
+    /// The permitted channels; empty for all. Offers with equal lists share the allocation.
     pub channels: Arc<[Name]>,
     /// Content by channel.
     pub content: Contents,
@@ -101,13 +98,13 @@ impl Validity {
         Validity { from: from.unwrap_or(Timestamp::MIN), to: to.unwrap_or(Timestamp::MAX) }
     }
 
-    /// Its first moment, if it has one.
+    /// The inclusive start, if bounded.
     #[inline]
     pub fn from(self) -> Option<Timestamp> {
         Some(self.from).filter(|from| *from != Timestamp::MIN)
     }
 
-    /// The first moment after it, if it ends.
+    /// The exclusive end, if bounded.
     #[inline]
     pub fn to(self) -> Option<Timestamp> {
         Some(self.to).filter(|to| *to != Timestamp::MAX)
@@ -115,64 +112,63 @@ impl Validity {
 }
 
 impl Offer {
-    /// Its texts for other languages and tones.
+    /// The offer's texts for other languages and tones.
     #[inline]
     pub fn variants(&self) -> &[crate::extras::Variant] {
         self.extras.as_ref().map_or(&[], |extras| &extras.variants)
     }
 
-    /// The exclusive calendar entry it belongs to.
+    /// The exclusive calendar entry that the offer belongs to.
     #[inline]
     pub fn campaign(&self) -> Option<&Name> {
         self.extras.as_ref()?.campaign.as_ref()
     }
 
-    /// The partner that it is of; `None`: it is our own.
+    /// The owning partner; `None` for the tenant's own offers.
     #[inline]
     pub fn partner(&self) -> Option<&str> {
         self.owner.strip_prefix("partner:")
     }
 
-    /// The plan that it makes for each customer.
     #[inline]
     pub fn price_plan(&self) -> Option<&Arc<PricePlan>> {
         self.extras.as_ref()?.price_plan.as_ref()
     }
 
-    /// The use case it is rolled out with.
+    /// The use case that limits the offer's rollout.
     #[inline]
     pub fn use_case(&self) -> Option<&UseCase> {
         self.extras.as_ref()?.use_case.as_ref()
     }
 
-    /// The order that leaves when it is accepted.
+    /// The order to place on acceptance.
     #[inline]
     pub fn order(&self) -> Option<&Name> {
         self.extras.as_ref()?.order.as_ref()
     }
 
-    /// The events that accept it; `None`: a reply does.
+    /// The events that accept the offer; `None` if a reply accepts it.
     pub fn accepted_by(&self) -> Option<&crate::extras::AcceptedBy> {
         self.extras.as_ref()?.accepted_by.as_deref()
     }
 
-    /// Whether both make a customer the same plan.
-    pub fn makes_same_plan(&self, other: &Offer) -> bool {
+    /// Whether both offers use the same price plan.
+    pub fn shares_price_plan(&self, other: &Offer) -> bool {
         let plans = self.price_plan().zip(other.price_plan());
-        plans.is_some_and(|(one, other)| one.id == other.id)
+        plans.is_some_and(|(plan, other_plan)| plan.id == other_plan.id)
     }
 
-    /// How long it can be answered in a channel; `None`: the playbook does not say.
+    /// The response window in a channel, if the playbook sets one.
     #[inline]
-    pub fn answer_within_ms(&self, channel: &str) -> Option<i64> {
+    pub fn response_window_ms(&self, channel: &str) -> Option<i64> {
         self.extras.as_ref()?.response_windows.in_channel(channel)
     }
 
-    /// The prior as written for a channel, else for any.
+    /// The declared prior for a channel, or else the default prior.
     #[inline]
     pub fn prior_in(&self, channel: &str) -> f64 {
-        let own = self.prior.iter().find(|(name, _)| **name == *channel);
-        own.map_or(self.prior_default, |(_, prior)| *prior)
+        let specific = self.prior.iter().find(|(name, _)| **name == *channel);
+        specific.map_or(self.prior_default, |(_, prior)| *prior)
     }
 
     /// L = 1 + lever / 100.
@@ -184,21 +180,17 @@ impl Offer {
 /// A weight that a context gives to some offers: C = 1 + sum / 100.
 #[derive(Debug)]
 pub struct ContextWeight {
-    /// When it counts. May read `c.*` and `t.*`.
+    /// The condition under which the weight applies. May read `c.*` and `t.*`.
     pub when: Rule,
-    /// Which offers: all that match every given part.
     pub scope: OfferScope,
     /// Percent.
     pub weight: f64,
 }
 
-/// Which offers are meant; a part left out means any.
+/// Selects the offers that match all fields that are set.
 #[derive(Debug, Default)]
 pub struct OfferScope {
-    /// Only this group.
     pub group: Option<Name>,
-    /// Only this family.
     pub family: Option<Name>,
-    /// Only this offer.
     pub offer: Option<Name>,
 }

@@ -8,7 +8,7 @@ use crate::base::value::Name;
 /// An order as the playbook declares it.
 #[derive(Clone, Debug)]
 pub struct OrderTemplate {
-    /// The channel that leads to the system.
+    /// The channel of the fulfilment system.
     pub to: Name,
     /// Payload fields in addition to the standard ones.
     pub data: Vec<(Name, Formula)>,
@@ -17,17 +17,17 @@ pub struct OrderTemplate {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DoneWhen {
-    /// The system has taken the order.
-    Taken,
+    /// The system has accepted the order.
+    Accepted,
     /// The system reports that it is done.
     Reported {
-        /// From the moment at which it took the order, this long at most.
+        /// The timeout, counted from when the system accepted the order.
         within_ms: i64,
     },
 }
 
 impl OrderTemplate {
-    /// Fields of events that its data names.
+    /// The event fields that the payload reads.
     pub fn event_fields(&self) -> impl Iterator<Item = Name> {
         self.data.iter().flat_map(|(_, formula)| formula.reads_data())
     }

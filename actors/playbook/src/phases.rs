@@ -1,6 +1,6 @@
 //! The phases of experiments. A phase is a period in which an experiment's definition stays the same, and has its own counts.
 //!
-//! Phases follow from the sequence of activations alone, so all nodes number them alike. Leaves out how they are stored.
+//! Phases depend only on the sequence of activations, so all nodes number them identically. Storage is handled elsewhere.
 
 use crate::base::hold::Hold;
 use crate::base::msgpack;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Phases kept of one experiment, at about 300 bytes each.
+/// The phases kept per experiment, at about 300 bytes each.
 const PHASES_MAX: usize = 20;
 /// Beyond this many phases in total, the experiments that were removed first are forgotten.
 const PHASES_TOTAL_MAX: usize = 2_000;
@@ -57,7 +57,7 @@ pub enum PhaseCause {
     OfferContent,
 }
 
-/// What the counts depend on, as hashes. They are stored, so their inputs must stay the same in later releases.
+/// Hashes of the settings that a phase's counts depend on. They are stored, so their inputs must not change in later releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Definition {
     salt: u64,
@@ -65,11 +65,11 @@ struct Definition {
     segment: u64,
     ramp_buckets: u64,
     treatment: u64,
-    /// The content of the tested offers, which arms without their own present.
+    /// The content of the tested offers, which is shown in arms that do not override it.
     offer_content: u64,
 }
 
-/// The id under which a phase is counted. That of the first is the experiment's own.
+/// The id under which a phase is counted. The first phase uses the experiment's id.
 pub fn report_id(experiment: &Name, number: u32) -> Name {
     if number == 1 { Name::clone(experiment) } else { format!("{experiment}{SEPARATOR}{number}").into() }
 }
@@ -85,25 +85,25 @@ impl Phases {
         self.0.is_empty()
     }
 
-    pub fn of(&self, experiment: &str) -> &[Phase] {
+    pub fn for_experiment(&self, experiment: &str) -> &[Phase] {
         self.0.get(experiment).map_or(&[], Vec::as_slice)
     }
 
     /// The [`report_id`] of the latest phase.
     pub fn report_id(&self, experiment: &Name) -> Name {
-        report_id(experiment, self.of(experiment).last().map_or(1, |phase| phase.number))
+        report_id(experiment, self.for_experiment(experiment).last().map_or(1, |phase| phase.number))
     }
 
     /// Whether a moment belongs to the phase with this [`report_id`]. Once the next phase starts, its customers get another treatment.
     pub fn includes(&self, report_id: &str, at: Timestamp) -> bool {
         let (experiment, number) = parse_report_id(report_id);
-        let mut phases = self.of(experiment).iter().rev();
+        let mut phases = self.for_experiment(experiment).iter().rev();
         phases.find(|phase| phase.started_at <= at).map_or(1, |phase| phase.number) == number
     }
 
     /// The author of the hold with which the experiment's rule would stop it now.
     pub fn stop_author(&self, experiment: &str) -> Name {
-        match self.of(experiment).last().map_or(1, |phase| phase.stop_phase) {
+        match self.for_experiment(experiment).last().map_or(1, |phase| phase.stop_phase) {
             1 => STOP_RULE.into(),
             number => format!("{STOP_RULE} of phase {number}").into(),
         }
@@ -116,13 +116,13 @@ impl Phases {
 
     /// Applies an activation of the playbook stored as `id`. Repeating it changes nothing.
     pub fn activate(&mut self, id: &str, playbook: &Playbook, at: Timestamp) {
-        let is_removed = |name: &Name| playbook.experiments.iter().all(|one| one.id != *name);
+        let is_removed = |name: &Name| playbook.experiments.iter().all(|experiment| experiment.id != *name);
         let removed = self.0.iter_mut().filter(|(name, _)| is_removed(name));
         for last in removed.filter_map(|(_, phases)| phases.last_mut()) {
             last.ended_at.get_or_insert(at);
         }
         for experiment in &playbook.experiments {
-            let first = Phase { definition: Definition::of(experiment, playbook), ..Phase::first(id, at) };
+            let first = Phase { definition: Definition::new(experiment, playbook), ..Phase::first(id, at) };
             let is_running = experiment.enabled && experiment.until.is_none_or(|until| at < until);
             let phases = self.0.entry(Name::clone(&experiment.id)).or_default();
             let Some(last) = phases.last_mut() else {
@@ -130,7 +130,7 @@ impl Phases {
                 continue;
             };
             // Adopting the winner changes the offer's content and stops the experiment. The result must remain.
-            let cause = last.change_to(&first.definition);
+            let cause = last.detect_change(&first.definition);
             match cause.filter(|cause| is_running || *cause != PhaseCause::OfferContent) {
                 Some(cause) => {
                     last.ended_at.get_or_insert(at);
@@ -144,7 +144,7 @@ impl Phases {
                 }
             }
         }
-        self.forget_oldest();
+        self.evict_oldest();
     }
 
     /// Records that an experiment was in a playbook from before phases were kept. Call it for the latest playbook first.
@@ -153,7 +153,7 @@ impl Phases {
         self.0.entry(experiment).or_insert_with(ended)[0].started_at = from;
     }
 
-    fn forget_oldest(&mut self) {
+    fn evict_oldest(&mut self) {
         while self.0.values().map(Vec::len).sum::<usize>() > PHASES_TOTAL_MAX {
             let removed = self.0.iter().filter_map(|(name, phases)| Some((phases.last()?.ended_at?, name)));
             let Some(oldest) = removed.min().map(|(_, name)| Name::clone(name)) else { return };
@@ -176,17 +176,17 @@ impl Phase {
         }
     }
 
-    fn change_to(&self, next: &Definition) -> Option<PhaseCause> {
-        let own = &self.definition;
+    fn detect_change(&self, next: &Definition) -> Option<PhaseCause> {
+        let current = &self.definition;
         // A larger ramp moves nobody, and a ramp of 0 is a stop.
-        let loses_participants = (1..own.ramp_buckets).contains(&next.ramp_buckets);
+        let loses_participants = (1..current.ramp_buckets).contains(&next.ramp_buckets);
         let changes = [
             (self.ended_at.is_some(), PhaseCause::Reused),
-            (own.salt != next.salt, PhaseCause::Salt),
-            (own.shares != next.shares, PhaseCause::Shares),
-            (own.segment != next.segment || loses_participants, PhaseCause::Participants),
-            (own.treatment != next.treatment, PhaseCause::Treatment),
-            (own.offer_content != next.offer_content, PhaseCause::OfferContent),
+            (current.salt != next.salt, PhaseCause::Salt),
+            (current.shares != next.shares, PhaseCause::Shares),
+            (current.segment != next.segment || loses_participants, PhaseCause::Participants),
+            (current.treatment != next.treatment, PhaseCause::Treatment),
+            (current.offer_content != next.offer_content, PhaseCause::OfferContent),
         ];
         changes.into_iter().find_map(|(has_changed, cause)| has_changed.then_some(cause))
     }
@@ -215,7 +215,7 @@ impl PhaseCause {
 }
 
 impl Definition {
-    fn of(experiment: &Experiment, playbook: &Playbook) -> Self {
+    fn new(experiment: &Experiment, playbook: &Playbook) -> Self {
         let (mut shares, mut treatment, mut offer_content) = (Vec::new(), Vec::new(), Vec::new());
         for arm in &experiment.arms {
             msgpack::write(&mut shares, &(&arm.id, arm.upto_bucket));
@@ -238,8 +238,8 @@ impl Definition {
                 for variant in arm.variants.get(id).into_iter().flatten() {
                     msgpack::write(&mut treatment, &variant.language);
                     write_contents(&mut treatment, &variant.content, &|_| true);
-                    for own in translations.iter().filter(|own| own.language == variant.language) {
-                        write_contents(&mut offer_content, &own.content, &|key| {
+                    for base in translations.iter().filter(|base| base.language == variant.language) {
+                        write_contents(&mut offer_content, &base.content, &|key| {
                             is_replaced(key, &variant.content)
                         });
                     }
@@ -259,7 +259,9 @@ impl Definition {
 
 /// Whether an arm's content may be presented instead of the offer's content for a channel or placement.
 fn is_replaced(key: &str, by: &Contents) -> bool {
-    by.keys().any(|own| [own, key].contains(&ANY_CHANNEL) || own.split(':').next() == key.split(':').next())
+    by.keys().any(|arm_key| {
+        [arm_key, key].contains(&ANY_CHANNEL) || arm_key.split(':').next() == key.split(':').next()
+    })
 }
 
 fn write_contents(out: &mut Vec<u8>, contents: &Contents, is_included: &dyn Fn(&str) -> bool) {

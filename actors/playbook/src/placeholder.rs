@@ -26,32 +26,31 @@ const DECIMALS_MAX: u8 = 6;
 /// A part of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Piece<'a> {
-    /// Words that stay as they are.
-    Words(&'a str),
+    Literal(&'a str),
     Placeholder(Placeholder<'a>),
-    /// `{{` that nothing closes; the text ends with it.
+    /// An unclosed `{{`, which ends the text.
     Unclosed,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placeholder<'a> {
-    /// What it stands for: `t.first_name`.
+    /// The referenced value, such as `t.first_name`.
     pub name: &'a str,
-    /// What is said where that is not known.
+    /// The text to use if the value is missing.
     pub default: Option<&'a str>,
-    /// As it is written, with its braces.
+    /// The source text, including the braces.
     pub source: &'a str,
     filters: &'a str,
 }
 
-/// A step from a value to its text, named as in Liquid.
+/// A transformation of a placeholder's value, named as in Liquid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Filter<'a> {
     Default(&'a str),
-    /// With a `strftime` format, or else in the language's.
+    /// Formats with a `strftime` pattern, or else with the language's default.
     Date(Option<&'a str>),
     Money,
-    /// To so many decimals.
+    /// Rounds to this many decimals.
     Round(u8),
     Upcase,
     Downcase,
@@ -68,9 +67,9 @@ pub fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
             return None;
         }
         let Some(inner) = rest.strip_prefix("{{") else {
-            let (words, after) = rest.split_at(rest.find("{{").unwrap_or(rest.len()));
+            let (literal, after) = rest.split_at(rest.find("{{").unwrap_or(rest.len()));
             rest = after;
-            return Some(Piece::Words(words));
+            return Some(Piece::Literal(literal));
         };
         let Some(end) = find_unquoted(inner, "}}") else {
             rest = "";
@@ -78,14 +77,14 @@ pub fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
         };
         let (source, after) = rest.split_at(end + 4);
         rest = after;
-        Some(Piece::Placeholder(Placeholder::read(source)))
+        Some(Piece::Placeholder(Placeholder::parse(source)))
     })
 }
 
 pub fn placeholders(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
     pieces(text).filter_map(|piece| match piece {
         Piece::Placeholder(placeholder) => Some(placeholder),
-        Piece::Words(_) | Piece::Unclosed => None,
+        Piece::Literal(_) | Piece::Unclosed => None,
     })
 }
 
@@ -104,10 +103,10 @@ pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), Fault> {
 }
 
 impl<'a> Piece<'a> {
-    /// As it is written.
+    /// The piece's source text.
     pub fn source(self) -> &'a str {
         match self {
-            Piece::Words(words) => words,
+            Piece::Literal(literal) => literal,
             Piece::Placeholder(placeholder) => placeholder.source,
             Piece::Unclosed => "{{",
         }
@@ -115,33 +114,36 @@ impl<'a> Piece<'a> {
 }
 
 impl<'a> Placeholder<'a> {
-    /// Its filters, in order.
     pub fn filters(self) -> impl Iterator<Item = Filter<'a>> {
         let only_default = self.default.filter(|_| self.filters.is_empty()).map(Filter::Default);
-        only_default.into_iter().chain(read_filters(self.filters).flatten())
+        only_default.into_iter().chain(parse_filters(self.filters).flatten())
     }
 
     /// Invalid filters become part of the name, which then fails to resolve.
-    fn read(source: &'a str) -> Self {
+    fn parse(source: &'a str) -> Self {
         let inner = &source[2..source.len() - 2];
-        let whole = Placeholder { name: inner.trim(), default: None, source, filters: "" };
-        let Some((name, filters)) = inner.split_once('|') else { return whole };
+        let unfiltered = Placeholder { name: inner.trim(), default: None, source, filters: "" };
+        let Some((name, filters)) = inner.split_once('|') else { return unfiltered };
         let name = name.trim();
-        if read_filters(filters).enumerate().all(|(index, filter)| filter.is_some() && index < FILTERS_MAX) {
-            let default = read_filters(filters).find_map(|filter| match filter? {
+        if parse_filters(filters).enumerate().all(|(index, filter)| filter.is_some() && index < FILTERS_MAX) {
+            let default = parse_filters(filters).find_map(|filter| match filter? {
                 Filter::Default(text) => Some(text),
                 _ => None,
             });
             return Placeholder { name, default, source, filters };
         }
         // A lone default may contain its own kind of quotes.
-        unquote(filters.trim()).map_or(whole, |default| Placeholder { name, default: Some(default), ..whole })
+        unquote(filters.trim()).map_or(unfiltered, |default| Placeholder {
+            name,
+            default: Some(default),
+            ..unfiltered
+        })
     }
 }
 
 impl<'a> Filter<'a> {
     /// A quoted text alone is short for `default`.
-    fn read(text: &'a str) -> Option<Self> {
+    fn parse(text: &'a str) -> Option<Self> {
         if let Some(default) = unquote(text) {
             return Some(Filter::Default(default));
         }
@@ -169,9 +171,9 @@ impl<'a> Filter<'a> {
     }
 }
 
-/// `None` for each that is not valid.
-fn read_filters(text: &str) -> impl Iterator<Item = Option<Filter<'_>>> {
-    split_filters(text).map(Filter::read)
+/// Yields `None` for each invalid filter.
+fn parse_filters(text: &str) -> impl Iterator<Item = Option<Filter<'_>>> {
+    split_filters(text).map(Filter::parse)
 }
 
 fn split_argument(filter: &str) -> (&str, Option<&str>) {
@@ -192,14 +194,14 @@ fn unquote(text: &str) -> Option<&str> {
     ['\'', '"'].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
 }
 
-fn find_unquoted(text: &str, wanted: &str) -> Option<usize> {
+fn find_unquoted(text: &str, needle: &str) -> Option<usize> {
     let bytes = text.as_bytes();
     let mut quote = None;
     for (ix, byte) in bytes.iter().enumerate() {
         match (quote, byte) {
             (Some(open), _) => quote = quote.filter(|_| open != byte),
             (None, b'\'' | b'"') => quote = Some(byte),
-            (None, _) if bytes[ix..].starts_with(wanted.as_bytes()) => return Some(ix),
+            (None, _) if bytes[ix..].starts_with(needle.as_bytes()) => return Some(ix),
             (None, _) => {}
         }
     }
@@ -213,7 +215,10 @@ mod tests {
     #[test]
     fn a_placeholder_has_a_name_and_perhaps_a_default() {
         let check = |text: &str, name: &str, default: Option<&str>| {
-            let found = Vec::from_iter(placeholders(text).map(|one| (one.source, one.name, one.default)));
+            let found = Vec::from_iter(
+                placeholders(text)
+                    .map(|placeholder| (placeholder.source, placeholder.name, placeholder.default)),
+            );
             assert_eq!(found, [(text, name, default)]);
         };
         check("{{ t.first_name }}", "t.first_name", None);
@@ -226,9 +231,9 @@ mod tests {
     }
 
     #[test]
-    fn words_around_placeholders_stay_and_one_that_is_not_closed_is_seen() {
+    fn literals_are_preserved_and_unclosed_placeholders_detected() {
         let found: Vec<Piece<'_>> = pieces("Hi {{ t.a }}, مرحبا {x} }} {{ t.b").collect();
-        let a = Piece::Placeholder(Placeholder::read("{{ t.a }}"));
-        assert_eq!(found, [Piece::Words("Hi "), a, Piece::Words(", مرحبا {x} }} "), Piece::Unclosed]);
+        let a = Piece::Placeholder(Placeholder::parse("{{ t.a }}"));
+        assert_eq!(found, [Piece::Literal("Hi "), a, Piece::Literal(", مرحبا {x} }} "), Piece::Unclosed]);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::base::value::Name;
 
-/// Bytes in the value of an optional SMPP parameter, at most.
+/// The maximum length of an optional SMPP parameter's value.
 pub const TLV_BYTES_MAX: usize = 1_024;
 
 /// A channel that submits texts to an SMSC.
@@ -20,14 +20,14 @@ pub struct Smpp {
     pub service_type: Name,
     /// The sender's type of number (TON) and numbering plan (NPI).
     pub source_type: [u8; 2],
-    /// The recipient's.
+    /// The recipient's TON and NPI.
     pub destination_type: [u8; 2],
     /// Whether texts have a `validity_period`.
     pub sends_validity: bool,
     pub concatenation: Concatenation,
-    /// False if one receipt stands for all parts of a text.
+    /// False if one receipt covers all parts of a text.
     pub has_receipt_per_part: bool,
-    /// Statuses that blame the recipient, besides the standard ones.
+    /// Additional statuses that mean a permanent failure for the recipient.
     pub permanent_statuses: Vec<u32>,
 }
 
@@ -47,7 +47,7 @@ pub enum Concatenation {
 pub struct SmppAccount {
     pub host: Name,
     pub port: u16,
-    /// The host and port that are tried when the first fail.
+    /// The host and port to try if the primary fails.
     pub failover: Option<(Name, u16)>,
     /// Whether each bind is a transmitter and a receiver, instead of a transceiver.
     pub has_separate_binds: bool,
@@ -61,7 +61,7 @@ pub struct SmppAccount {
 }
 
 impl SmppAccount {
-    /// Its hosts and ports, in order of preference.
+    /// The hosts and ports, in order of preference.
     pub fn servers(&self) -> impl Iterator<Item = (&str, u16)> {
         let failover = self.failover.as_ref().map(|(host, port)| (&**host, *port));
         [(&*self.host, self.port)].into_iter().chain(failover)
@@ -76,15 +76,13 @@ impl SmppAccount {
 /// The base in which an SMSC's receipts write message ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReceiptIds {
-    /// Either.
+    /// Accept either base.
     Auto,
-    /// 16.
     Hex,
-    /// 10.
     Decimal,
 }
 
-/// What an SMSC means by `data_coding` 0.
+/// The SMSC's default alphabet, for `data_coding` 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alphabet {
     /// GSM 03.38, one septet in each byte.
@@ -96,13 +94,13 @@ pub enum Alphabet {
 }
 
 /// The tag of an optional SMPP parameter, written as `0x1400` or `5120`.
-pub fn tlv_tag(written: &str) -> Option<u16> {
-    smpp_number(written)?.try_into().ok()
+pub fn tlv_tag(text: &str) -> Option<u16> {
+    smpp_number(text)?.try_into().ok()
 }
 
 /// A number in decimal, or in hexadecimal after `0x`.
-pub fn smpp_number(written: &str) -> Option<u32> {
-    written.strip_prefix("0x").map_or_else(|| written.parse(), |hex| u32::from_str_radix(hex, 16)).ok()
+pub fn smpp_number(text: &str) -> Option<u32> {
+    text.strip_prefix("0x").map_or_else(|| text.parse(), |hex| u32::from_str_radix(hex, 16)).ok()
 }
 
 /// A channel that sends mail through a relay.
@@ -120,7 +118,7 @@ pub struct Smtp {
 /// How the connection to a relay is encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SmtpTls {
-    /// Not at all.
+    /// Unencrypted.
     None,
     /// After the command `STARTTLS`, which the relay has to offer.
     StartTls,
@@ -139,15 +137,15 @@ pub struct Mailbox {
 
 impl Mailbox {
     /// Reads `news@telco.example` or `Telco <news@telco.example>`.
-    pub fn parse(written: &str) -> Option<Mailbox> {
-        let written = written.trim();
+    pub fn parse(text: &str) -> Option<Mailbox> {
+        let text = text.trim();
         let (name, address) =
-            written.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')).unwrap_or(("", written));
+            text.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')).unwrap_or(("", text));
         let is_part = |part: &str| {
             !part.is_empty() && !part.contains(|c: char| c.is_whitespace() || "<>()[]\\,;:@\"".contains(c))
         };
         let (local, domain) = address.split_once('@')?;
-        (is_part(local) && is_part(domain) && !written.contains(char::is_control))
+        (is_part(local) && is_part(domain) && !text.contains(char::is_control))
             .then(|| Mailbox { name: name.trim().trim_matches('"').into(), address: address.into() })
     }
 

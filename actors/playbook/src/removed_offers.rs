@@ -14,16 +14,16 @@ pub struct RemovedOffer {
 }
 
 impl Playbook {
-    /// Copies of the removed offers whose acceptance has any terms.
+    /// Copies the removed offers whose acceptance involves a cost, a partner payment, an order or qualifying events.
     pub fn removed_offers(&self, is_removed: &dyn Fn(&Name) -> bool) -> Vec<Arc<RemovedOffer>> {
         let copy = |offer: &Offer| {
             let extras = offer.extras.as_ref()?;
             let has_money = extras.cost.or(extras.partner_pays).is_some();
-            let has_terms = has_money || extras.order.is_some() || extras.accepted_by.is_some();
+            let has_acceptance_effects = has_money || extras.order.is_some() || extras.accepted_by.is_some();
             let reversal = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref());
             let names = extras.order.iter().chain(reversal);
             let orders = names.filter_map(|id| Some((Name::clone(id), self.orders.get(id)?.clone())));
-            (has_terms && is_removed(&offer.id))
+            (has_acceptance_effects && is_removed(&offer.id))
                 .then(|| Arc::new(RemovedOffer { offer: offer.clone(), orders: orders.collect() }))
         };
         self.offers.iter().filter_map(copy).collect()

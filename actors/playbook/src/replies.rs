@@ -1,9 +1,9 @@
 //! Reply keywords: STOP, START, YES and NO in each language.
 //!
 //! Declared keywords, and so every acceptance, must match the whole text, ignoring case, accents and surrounding punctuation.
-//! Opt-outs are also recognised in free text (`replies/usual_words.rs`). For their effects, see `engine::command::text_reply`.
+//! Opt-outs are also recognised in free text (`replies/builtin_phrases.rs`). For their effects, see `engine::command::text_reply`.
 
-mod usual_words;
+mod builtin_phrases;
 
 use crate::base::value::Name;
 use crate::locale::look_up_language;
@@ -12,34 +12,36 @@ use std::collections::BTreeMap;
 
 crate::word_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-    pub enum Meaning {
+    pub enum ReplyIntent {
         /// Opt out.
         Stop = "stop",
         /// Opt back in.
         Start = "start",
-        /// Yes to what was offered.
+        /// Accept the offer.
         Yes = "yes",
-        /// No to what was offered.
+        /// Reject the offer.
         No = "no",
-        /// None of these, or two languages mean different things by it.
+        /// Unrecognised, or ambiguous between languages.
         Unknown = "unknown",
     }
 }
 
-/// The declared words, as [`folded`] makes them, each with the languages in which it means something.
+/// The declared keywords, normalised by [`normalize_keyword`], each with its meaning per language.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replies {
-    words: BTreeMap<String, Vec<(Name, Meaning)>>,
+    keywords: BTreeMap<String, Vec<(Name, ReplyIntent)>>,
 }
 
 impl Replies {
-    /// Adds a word. Returns what it means already in this language, or that it stops in another one, where that differs.
-    pub fn add(&mut self, language: &Name, word: &str, meaning: Meaning) -> Option<Meaning> {
-        let meanings = self.words.entry(folded(word)).or_default();
-        let differs = |(known, other): &&(Name, Meaning)| {
-            *other != meaning && (known == language || *other == Meaning::Stop || meaning == Meaning::Stop)
+    /// Adds a keyword, or returns the conflicting meaning. Meanings conflict within a language, and across languages if one of them is
+    /// `Stop`.
+    pub fn add(&mut self, language: &Name, keyword: &str, meaning: ReplyIntent) -> Option<ReplyIntent> {
+        let meanings = self.keywords.entry(normalize_keyword(keyword)).or_default();
+        let conflicts = |(other_language, other): &&(Name, ReplyIntent)| {
+            *other != meaning
+                && (other_language == language || *other == ReplyIntent::Stop || meaning == ReplyIntent::Stop)
         };
-        if let Some((_, other)) = meanings.iter().find(differs) {
+        if let Some((_, other)) = meanings.iter().find(conflicts) {
             return Some(*other);
         }
         meanings.push((Name::clone(language), meaning));
@@ -47,47 +49,51 @@ impl Replies {
     }
 
     /// Classifies a reply by the declared keywords, then by the built-in opt-out and opt-in phrases.
-    pub fn meaning(&self, text: &str, language: Option<&str>) -> Meaning {
-        match self.declared(text, language) {
-            Meaning::Unknown if usual_words::asks_to_stop(text, |phrase| self.stops(phrase)) => Meaning::Stop,
-            Meaning::Unknown if usual_words::asks_to_start(text) => Meaning::Start,
+    pub fn classify(&self, text: &str, language: Option<&str>) -> ReplyIntent {
+        match self.declared_intent(text, language) {
+            ReplyIntent::Unknown
+                if builtin_phrases::is_opt_out(text, |phrase| self.is_stop_keyword(phrase)) =>
+            {
+                ReplyIntent::Stop
+            }
+            ReplyIntent::Unknown if builtin_phrases::is_opt_in(text) => ReplyIntent::Start,
             declared => declared,
         }
     }
 
     /// A stop keyword applies in every language. Other keywords from a different language apply if all languages that declare
     /// them agree.
-    fn declared(&self, text: &str, language: Option<&str>) -> Meaning {
-        let Some(meanings) = self.words.get(&folded(text)) else { return Meaning::Unknown };
-        if meanings.iter().any(|(_, meaning)| *meaning == Meaning::Stop) {
-            return Meaning::Stop;
+    fn declared_intent(&self, text: &str, language: Option<&str>) -> ReplyIntent {
+        let Some(meanings) = self.keywords.get(&normalize_keyword(text)) else { return ReplyIntent::Unknown };
+        if meanings.iter().any(|(_, meaning)| *meaning == ReplyIntent::Stop) {
+            return ReplyIntent::Stop;
         }
-        let own = look_up_language(language, meanings.iter().map(|entry| (&entry.0, entry)));
+        let in_language = look_up_language(language, meanings.iter().map(|entry| (&entry.0, entry)));
         let agree = || meanings.windows(2).all(|pair| pair[0].1 == pair[1].1);
-        match own.or_else(|| meanings.first().filter(|_| agree())) {
+        match in_language.or_else(|| meanings.first().filter(|_| agree())) {
             Some((_, meaning)) => *meaning,
-            None => Meaning::Unknown,
+            None => ReplyIntent::Unknown,
         }
     }
 
-    /// Whether the playbook declares that a phrase stops.
-    fn stops(&self, phrase: &str) -> bool {
-        let meanings = self.words.get(phrase).into_iter().flatten();
-        meanings.into_iter().any(|(_, meaning)| *meaning == Meaning::Stop)
+    /// Whether the playbook declares the phrase as an opt-out keyword.
+    fn is_stop_keyword(&self, phrase: &str) -> bool {
+        let meanings = self.keywords.get(phrase).into_iter().flatten();
+        meanings.into_iter().any(|(_, meaning)| *meaning == ReplyIntent::Stop)
     }
 }
 
-/// A text without case, accents, and whatever stands around its words: `« Arrêtez ! »` is `arretez`.
-pub fn folded(text: &str) -> String {
-    let bare: String = text.chars().flat_map(char::to_lowercase).flat_map(plain).collect();
+/// Removes case, accents and the punctuation around words: `« Arrêtez ! »` becomes `arretez`.
+pub fn normalize_keyword(text: &str) -> String {
+    let bare: String = text.chars().flat_map(char::to_lowercase).flat_map(strip_accent).collect();
     let words = bare.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// A small letter without its accent: those of the Latin alphabets in use in Europe, and marks that stand alone (U+0300 to
-/// U+036F). Letters of other scripts stay as they are.
-fn plain(letter: char) -> impl Iterator<Item = char> {
-    let plain = match letter {
+/// Strips the accent from a lower-case letter of a European Latin alphabet, and drops combining marks (U+0300 to U+036F). Other scripts are
+/// unchanged.
+fn strip_accent(ch: char) -> impl Iterator<Item = char> {
+    let replacement = match ch {
         '\u{300}'..='\u{36f}' => "",
         'à' | 'á' | 'â' | 'ã' | 'ä' | 'å' | 'ā' | 'ă' | 'ą' => "a",
         'æ' => "ae",
@@ -110,24 +116,24 @@ fn plain(letter: char) -> impl Iterator<Item = char> {
         'ù' | 'ú' | 'û' | 'ü' | 'ū' | 'ů' | 'ű' | 'ų' => "u",
         'ý' | 'ÿ' => "y",
         'ź' | 'ż' | 'ž' => "z",
-        _ => return LetterPattern::Same(Some(letter)),
+        _ => return FoldedChars::Unchanged(Some(ch)),
     };
-    LetterPattern::Other(plain.chars())
+    FoldedChars::Replaced(replacement.chars())
 }
 
-/// One letter as it is, or those that stand for it.
-enum LetterPattern {
-    Same(Option<char>),
-    Other(std::str::Chars<'static>),
+/// Yields an unchanged character, or its replacement.
+enum FoldedChars {
+    Unchanged(Option<char>),
+    Replaced(std::str::Chars<'static>),
 }
 
-impl Iterator for LetterPattern {
+impl Iterator for FoldedChars {
     type Item = char;
 
     fn next(&mut self) -> Option<char> {
         match self {
-            LetterPattern::Same(letter) => letter.take(),
-            LetterPattern::Other(letters) => letters.next(),
+            FoldedChars::Unchanged(ch) => ch.take(),
+            FoldedChars::Replaced(chars) => chars.next(),
         }
     }
 }
@@ -136,21 +142,21 @@ impl Iterator for LetterPattern {
 mod tests {
     use super::*;
 
-    fn declared() -> Replies {
+    fn test_replies() -> Replies {
         let mut replies = Replies::default();
         for (language, word, meaning) in [
-            ("de", "Stopp", Meaning::Stop),
-            ("de", "ja", Meaning::Yes),
-            ("de", "nein", Meaning::No),
-            ("en", "stop", Meaning::Stop),
-            ("en", "yes", Meaning::Yes),
-            ("en", "no", Meaning::No),
-            ("fr", "Arrêtez", Meaning::Stop),
-            ("tr", "hayır", Meaning::No),
-            ("tr", "nein danke", Meaning::Yes),
-            ("el", "ναι", Meaning::Yes),
-            ("bg", "не", Meaning::No),
-            ("xx", "ja", Meaning::No),
+            ("de", "Stopp", ReplyIntent::Stop),
+            ("de", "ja", ReplyIntent::Yes),
+            ("de", "nein", ReplyIntent::No),
+            ("en", "stop", ReplyIntent::Stop),
+            ("en", "yes", ReplyIntent::Yes),
+            ("en", "no", ReplyIntent::No),
+            ("fr", "Arrêtez", ReplyIntent::Stop),
+            ("tr", "hayır", ReplyIntent::No),
+            ("tr", "nein danke", ReplyIntent::Yes),
+            ("el", "ναι", ReplyIntent::Yes),
+            ("bg", "не", ReplyIntent::No),
+            ("xx", "ja", ReplyIntent::No),
         ] {
             assert_eq!(replies.add(&language.into(), word, meaning), None, "{word}");
         }
@@ -158,44 +164,44 @@ mod tests {
     }
 
     #[test]
-    fn case_accents_and_what_stands_around_play_no_part() {
-        let replies = declared();
-        let check = |text: &str, language: Option<&str>, expected: Meaning| {
-            assert_eq!(replies.meaning(text, language), expected, "{text:?} in {language:?}");
+    fn case_accents_and_punctuation_are_ignored() {
+        let replies = test_replies();
+        let check = |text: &str, language: Option<&str>, expected: ReplyIntent| {
+            assert_eq!(replies.classify(text, language), expected, "{text:?} in {language:?}");
         };
-        check("STOP", None, Meaning::Stop);
-        check("  stop. ", Some("de"), Meaning::Stop);
-        check("„Stopp!!!“", Some("de-AT"), Meaning::Stop);
-        check("ARRETEZ", Some("fr"), Meaning::Stop);
-        check("arre\u{302}tez !", None, Meaning::Stop);
-        check("Ja,", Some("de"), Meaning::Yes);
-        check("HAYIR", Some("tr"), Meaning::No);
-        check("hayır", None, Meaning::No);
-        check("Ναι;", Some("el"), Meaning::Yes);
-        check("НЕ", None, Meaning::No);
-        check("nein   danke", None, Meaning::Yes);
-        check("please stop by", None, Meaning::Unknown);
-        check("Arrêtez, merci", None, Meaning::Stop);
-        check("ja stopp", Some("de"), Meaning::Stop);
-        check("start", None, Meaning::Start);
-        check("", None, Meaning::Unknown);
-        check("?!", None, Meaning::Unknown);
+        check("STOP", None, ReplyIntent::Stop);
+        check("  stop. ", Some("de"), ReplyIntent::Stop);
+        check("„Stopp!!!“", Some("de-AT"), ReplyIntent::Stop);
+        check("ARRETEZ", Some("fr"), ReplyIntent::Stop);
+        check("arre\u{302}tez !", None, ReplyIntent::Stop);
+        check("Ja,", Some("de"), ReplyIntent::Yes);
+        check("HAYIR", Some("tr"), ReplyIntent::No);
+        check("hayır", None, ReplyIntent::No);
+        check("Ναι;", Some("el"), ReplyIntent::Yes);
+        check("НЕ", None, ReplyIntent::No);
+        check("nein   danke", None, ReplyIntent::Yes);
+        check("please stop by", None, ReplyIntent::Unknown);
+        check("Arrêtez, merci", None, ReplyIntent::Stop);
+        check("ja stopp", Some("de"), ReplyIntent::Stop);
+        check("start", None, ReplyIntent::Start);
+        check("", None, ReplyIntent::Unknown);
+        check("?!", None, ReplyIntent::Unknown);
     }
 
     #[test]
-    fn a_word_that_languages_differ_about_needs_its_language() {
-        let replies = declared();
-        assert_eq!(replies.meaning("ja", None), Meaning::Unknown);
-        assert_eq!(replies.meaning("ja", Some("xx")), Meaning::No);
-        assert_eq!(replies.meaning("ja", Some("en")), Meaning::Unknown);
+    fn ambiguous_keyword_needs_a_language() {
+        let replies = test_replies();
+        assert_eq!(replies.classify("ja", None), ReplyIntent::Unknown);
+        assert_eq!(replies.classify("ja", Some("xx")), ReplyIntent::No);
+        assert_eq!(replies.classify("ja", Some("en")), ReplyIntent::Unknown);
     }
 
     #[test]
-    fn a_word_means_one_thing_in_a_language_and_to_stop_one_thing_in_all() {
-        let mut replies = declared();
-        assert_eq!(replies.add(&"de".into(), "JA!", Meaning::No), Some(Meaning::Yes));
-        assert_eq!(replies.add(&"da".into(), "stop", Meaning::Yes), Some(Meaning::Stop));
-        assert_eq!(replies.add(&"da".into(), "no", Meaning::Stop), Some(Meaning::No));
-        assert_eq!(replies.add(&"de".into(), "ja", Meaning::Yes), None);
+    fn keywords_conflict_within_a_language_and_stop_across_languages() {
+        let mut replies = test_replies();
+        assert_eq!(replies.add(&"de".into(), "JA!", ReplyIntent::No), Some(ReplyIntent::Yes));
+        assert_eq!(replies.add(&"da".into(), "stop", ReplyIntent::Yes), Some(ReplyIntent::Stop));
+        assert_eq!(replies.add(&"da".into(), "no", ReplyIntent::Stop), Some(ReplyIntent::No));
+        assert_eq!(replies.add(&"de".into(), "ja", ReplyIntent::Yes), None);
     }
 }

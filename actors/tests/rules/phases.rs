@@ -41,7 +41,8 @@ fn phases_after(variants: &[&[(&str, &str)]]) -> Phases {
 fn only_a_change_of_the_definition_starts_a_phase() {
     use PhaseCause::{OfferContent, Participants, Reused, Salt, Shares, Treatment};
     let check = |variants: &[&[(&str, &str)]], expected: &[PhaseCause]| {
-        let causes = Vec::from_iter(phases_after(variants).of("test").iter().map(|phase| phase.cause));
+        let causes =
+            Vec::from_iter(phases_after(variants).for_experiment("test").iter().map(|phase| phase.cause));
         assert_eq!(&causes[1..], expected, "{variants:?}");
     };
     check(&[&[], &[("Banner", "Tile"), ("Other", "Else"), ("ramp: 100", "kpi: clicked")]], &[]);
@@ -67,7 +68,7 @@ fn a_late_event_counts_in_the_phase_of_its_own_time() {
 
 #[test]
 fn the_stored_definition_of_a_phase_never_changes() {
-    let text = format!("{:?}", phases_after(&[]).of("test")[0]);
+    let text = format!("{:?}", phases_after(&[]).for_experiment("test")[0]);
     // Other hashes would restart every experiment after an upgrade.
     let released = "salt: 10457265594366419360, shares: 8206903531999630220, segment: 3244421341483603138, \
                     ramp_buckets: 10000, treatment: 7496516736511158592, offer_content: 10580517957501998610";

@@ -11,7 +11,7 @@ use playbook::base::consent::ConsentState;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
 use playbook::lawful::DefaultBases;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 
 const REPLIES: &str = "family_max: 3\nlanguages: {tag: lang}\n\
     replies: {de: {stop: [stopp], \"yes\": [ja], \"no\": [nein]}, xx: {\"no\": [ja]}, en: {stop: [stop], \"yes\": [ok]}}";
@@ -67,19 +67,22 @@ fn yes_and_no_answer_the_last_offer_in_the_customers_language() {
     let unclear = writes(&mut ann, text("t0", "Ja")).expect("heard");
     assert_eq!(
         (unclear.meaning, unclear.applied),
-        (Meaning::Unknown, false),
+        (ReplyIntent::Unknown, false),
         "two languages differ about it"
     );
     ann.tag("lang", Value::Text("de".into()));
     let yes = writes(&mut ann, text("t1", " Ja! ")).expect("heard");
-    assert_eq!((yes.meaning, yes.applied, yes.contact_id.as_deref()), (Meaning::Yes, true, Some(&*contact)));
+    assert_eq!(
+        (yes.meaning, yes.applied, yes.contact_id.as_deref()),
+        (ReplyIntent::Yes, true, Some(&*contact))
+    );
     assert_eq!(ann.customer().contacts.get(&contact).map(|contact| contact.state(ann.now)), Some("clicked"));
     let again = writes(&mut ann, text("t1", " Ja! ")).expect("heard");
     assert_eq!((again.applied, again.detail.as_deref()), (false, Some("received before")));
     let spoken = TextReply { language: Some("xx-YY".into()), ..text("t2", "ja") };
     assert_eq!(
         writes(&mut ann, spoken).expect("heard").meaning,
-        Meaning::No,
+        ReplyIntent::No,
         "the text's own language goes first"
     );
     assert!(ann.customer().refusals.iter().any(|one| one.until.is_none()), "and no is no");
@@ -140,7 +143,7 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
 fn what_answers_nothing_is_kept_and_changes_nothing_else() {
     let mut ann = ann();
     let early = writes(&mut ann, text("t1", "ok")).expect("heard");
-    assert_eq!((early.meaning, early.applied, early.is_event_applied), (Meaning::Yes, false, true));
+    assert_eq!((early.meaning, early.applied, early.is_event_applied), (ReplyIntent::Yes, false, true));
     assert!(early.detail.expect("why").contains("no offer"));
     sent(&mut ann, "sms");
     let elsewhere = TextReply { channel: "push".into(), ..text("t2", "ok") };
@@ -153,7 +156,7 @@ fn what_answers_nothing_is_kept_and_changes_nothing_else() {
     let heard = writes(&mut silent, text("t5", "please stop texting me")).expect("heard");
     assert_eq!(
         (heard.meaning, heard.applied, heard.is_event_applied),
-        (Meaning::Stop, true, false),
+        (ReplyIntent::Stop, true, false),
         "nothing is declared"
     );
     assert!(!silent.customer().consents.permits("marketing", "sms", &DefaultBases::default(), silent.now));
@@ -177,7 +180,7 @@ fn start_gives_back_what_stop_took_and_nothing_else() {
     let given_back = |ann: &mut Subject, id: &str| {
         ann.wait(1_000);
         let heard = writes(ann, text(id, "START")).expect("heard");
-        assert_eq!(heard.meaning, Meaning::Start);
+        assert_eq!(heard.meaning, ReplyIntent::Start);
         heard.restored.expect("it is a START").len()
     };
     let permits = |ann: &Subject| {

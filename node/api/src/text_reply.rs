@@ -6,7 +6,7 @@ use crate::time::Time;
 use crate::words::{MeaningWord, NotAppliedWord, Word};
 use engine::command::text_reply::{TextOutcome, TextReply};
 use playbook::Name;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -117,7 +117,7 @@ impl From<TextOutcome> for ReplyAnswer {
             matched,
             ..
         } = heard;
-        let matched = (meaning == Meaning::Stop).then_some(matched);
+        let matched = (meaning == ReplyIntent::Stop).then_some(matched);
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
         let given_back = restored.into_iter().flatten().map(consent).collect();

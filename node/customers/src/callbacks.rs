@@ -23,7 +23,7 @@ use node_web::{Core, HeadRequest, path_parameter, request};
 use payload::Payload;
 use playbook::base::customer_id::CustomerId;
 use playbook::http_channel::{HttpChannel, ReceiptMapping, ReplyMapping};
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -72,7 +72,8 @@ pub async fn receipt(
 pub async fn reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     report.text.truncate(report.text.floor_char_boundary(TEXT_BYTES_MAX));
-    if sms_text::is_garbled(&report.text) && playbook.replies.meaning(&report.text, None) == Meaning::Unknown
+    if sms_text::is_garbled(&report.text)
+        && playbook.replies.classify(&report.text, None) == ReplyIntent::Unknown
     {
         return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }

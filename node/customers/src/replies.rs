@@ -21,7 +21,7 @@ use node_web::request::Body;
 use playbook::Playbook;
 use playbook::addresses::ADDRESS_BYTES_MAX;
 use playbook::base::customer_id::CustomerId;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 
 /// `POST /v1/customers/{id}/replies`. An id that is no customer's, but an address, is taken as that.
 pub async fn post_for_customer(
@@ -102,8 +102,8 @@ pub(crate) async fn from_address(
     text: TextReply,
 ) -> Result<(Option<Origin>, TextOutcome), Problem> {
     let customer = customer_at(core, address, playbook).await?;
-    let means = playbook.replies.meaning(&text.text, text.language.as_deref());
-    let stranger = || CustomerId::new(address).filter(|_| means == Meaning::Stop);
+    let means = playbook.replies.classify(&text.text, text.language.as_deref());
+    let stranger = || CustomerId::new(address).filter(|_| means == ReplyIntent::Stop);
     let text = TextReply { address: Some(address.to_owned()), ..text };
     if let Some(customer) = customer.or(named).or_else(stranger) {
         return apply_reply(core, playbook, &customer, text)
@@ -129,7 +129,7 @@ async fn apply_reply(
         Reply::TextReceived(heard) => heard,
         other => return Err(reply::problem_of(other)),
     };
-    if is_garbled && heard.meaning == Meaning::Unknown {
+    if is_garbled && heard.meaning == ReplyIntent::Unknown {
         heard.detail = Some(report_undecodable());
     }
     update_suppression(core, playbook, &mut heard).await?;
@@ -145,14 +145,14 @@ async fn update_suppression(
     let Some(address) = &heard.address else { return Ok(()) };
     let (addresses, is_repeated) = (Addresses::of(core), heard.code.is_some());
     heard.applied |= match heard.meaning {
-        Meaning::Stop
+        ReplyIntent::Stop
             if is_repeated
                 && addresses.look_up(address, playbook).await?.blocklist_status.stopped_at.is_some() =>
         {
             false
         }
-        Meaning::Stop => addresses.suppress(&core.router, address, Cause::Stopped).await?,
-        Meaning::Start => addresses.lift_stop(&core.router, address).await?,
+        ReplyIntent::Stop => addresses.suppress(&core.router, address, Cause::Stopped).await?,
+        ReplyIntent::Start => addresses.lift_stop(&core.router, address).await?,
         _ => false,
     };
     Ok(())

@@ -3,7 +3,7 @@
 use encoding_rs::{EUC_JP, EUC_KR, ISO_2022_JP, ISO_8859_5, ISO_8859_8, SHIFT_JIS, UTF_8, UTF_16BE};
 use node_api::text_reply::TEXT_BYTES_MAX;
 use playbook::protocols::Alphabet;
-use playbook::replies::{Meaning, Replies};
+use playbook::replies::{Replies, ReplyIntent};
 use playbook::text_message::{BASIC, DOUBLE};
 
 /// The GSM 03.38 escape to the extension table.
@@ -45,12 +45,12 @@ pub(crate) fn decode_forwarded(bytes: &[u8], data_coding: Option<u8>, keywords: 
     let utf8 = String::from_utf8_lossy(bytes).into_owned();
     // In UCS-2, Chinese and Devanagari can consist of printable ASCII bytes.
     let is_ucs2_keyword =
-        data_coding == Some(UCS2) && keywords.meaning(&read(UCS2), None) != Meaning::Unknown;
+        data_coding == Some(UCS2) && keywords.classify(&read(UCS2), None) != ReplyIntent::Unknown;
     if !is_garbled(&utf8) && !is_ucs2_keyword {
         return utf8;
     }
     let mut readings = data_coding.into_iter().chain([UCS2, LATIN1]).map(read);
-    let opt_out = readings.find(|text| keywords.meaning(text, None) == Meaning::Stop);
+    let opt_out = readings.find(|text| keywords.classify(text, None) == ReplyIntent::Stop);
     opt_out.or_else(|| data_coding.map(read)).unwrap_or(utf8)
 }
 

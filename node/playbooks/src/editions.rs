@@ -76,8 +76,8 @@ impl Playbooks {
             return self.by_id(&id).await;
         }
         let playbook = self.with_edition(&id, edition).await?;
-        if let Some((first, reason)) = playbook.added.left_out.first_key_value() {
-            let count = playbook.added.left_out.len();
+        if let Some((first, reason)) = playbook.catalogue_offers.rejected.first_key_value() {
+            let count = playbook.catalogue_offers.rejected.len();
             warn!(playbook = id, count, %first, reason, "offerings of the catalogue are skipped");
         }
         Ok(playbook)

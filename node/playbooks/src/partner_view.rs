@@ -21,7 +21,8 @@ impl PartnerView<'_> {
 
     /// Whether the playbook's files have this offer as the partner's.
     pub(crate) fn owns(self, id: &str) -> bool {
-        self.playbook.writes_offer(id) && self.playbook.offer(id).is_some_and(|it| *it.owner == *self.owner())
+        self.playbook.declares_offer(id)
+            && self.playbook.offer(id).is_some_and(|it| *it.owner == *self.owner())
     }
 
     /// Whether an offer's rules read a private tag. The partner then neither sees nor changes them.

@@ -34,8 +34,8 @@ struct Checkpoint {
 pub(crate) fn new_phases(current: &Phases, next: &Playbook, now: Timestamp) -> Vec<Breakage> {
     let phases = with_playbook(current.clone(), next, now);
     let started = |one: &Experiment| {
-        let before = current.of(&one.id).last()?;
-        let phase = phases.of(&one.id).last().filter(|phase| phase.number > before.number)?;
+        let before = current.for_experiment(&one.id).last()?;
+        let phase = phases.for_experiment(&one.id).last().filter(|phase| phase.number > before.number)?;
         let text = format!(
             "phase {} starts, because {}; it counts from zero, and earlier phases stay readable",
             phase.number,

@@ -132,7 +132,8 @@ pub(super) async fn terms(core: &Core) -> Result<ChangeTerms, Problem> {
 /// Applies a change, notifies the hubs, and returns the resulting resource.
 async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Result<Json, Problem> {
     let (kind, id, terms) = (change.kind, Name::clone(&change.id), terms(core).await?);
-    let is_small = terms.playbook.offers.len() + terms.playbook.added.left_out.len() <= AT_ONCE_OFFERS_MAX;
+    let is_small =
+        terms.playbook.offers.len() + terms.playbook.catalogue_offers.rejected.len() <= AT_ONCE_OFFERS_MAX;
     let outcome = core.state::<Playbooks>().catalogue().change(vec![change], terms).await?.remove(0);
     if is_small {
         // The change is stored. After a failure the catalogue job applies it, and the offering shows as pending.

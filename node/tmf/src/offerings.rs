@@ -76,13 +76,16 @@ impl CatalogueView {
     }
 
     fn sent(&self, id: &str) -> Option<&CatalogueEntry> {
-        let is_taken_over = self.kind == ResourceKind::Offering && self.playbook.writes_offer(id);
+        let is_taken_over = self.kind == ResourceKind::Offering && self.playbook.declares_offer(id);
         self.edition.entry(self.kind, id).filter(|entry| entry.body.is_some() && !is_taken_over)
     }
 
     fn written_ids(&self) -> impl Iterator<Item = &Name> {
-        let offers =
-            self.playbook.offers.iter().filter(|offer| !self.playbook.added.taken.contains(&offer.id));
+        let offers = self
+            .playbook
+            .offers
+            .iter()
+            .filter(|offer| !self.playbook.catalogue_offers.accepted.contains(&offer.id));
         let ids = offers.flat_map(|offer| match self.kind {
             ResourceKind::Offering => [Some(&offer.id), None],
             ResourceKind::Price => [offer.price.map(|_| &offer.id), None],
@@ -104,9 +107,10 @@ impl CatalogueView {
 
     /// What this node's decisions make of an offering.
     fn decisioning(&self, entry: &CatalogueEntry) -> Json {
-        let (added, is_known) = (&self.playbook.added, edition_in(&self.playbook.id) >= Some(entry.edition));
-        let (state, reason) = match added.left_out.get(&entry.id) {
-            _ if !entry.is_on_sale && !added.taken.contains(&entry.id) => ("notOnSale", None),
+        let (added, is_known) =
+            (&self.playbook.catalogue_offers, edition_in(&self.playbook.id) >= Some(entry.edition));
+        let (state, reason) = match added.rejected.get(&entry.id) {
+            _ if !entry.is_on_sale && !added.accepted.contains(&entry.id) => ("notOnSale", None),
             _ if !is_known => ("pending", None),
             Some(reason) => ("leftOut", Some(reason)),
             None => ("inForce", None),

@@ -50,7 +50,7 @@ pub fn compile_with_added(
     for round in 1..=ROUNDS_MAX {
         let (playbook, findings) = sieve.compile(&mut source, dictionary, Findings::of_stored());
         if let Some(playbook) = playbook.filter(|_| !findings.has_errors()) {
-            return Ok(Playbook { added: sieve.finish(), ..playbook });
+            return Ok(Playbook { catalogue_offers: sieve.finish(), ..playbook });
         }
         diagnostics = findings.diagnostics;
         sieve.note(&diagnostics);
@@ -115,7 +115,7 @@ impl OfferSieve {
 
     fn finish(self) -> AddedOffers {
         let taken = self.ids.into_iter().filter(|id| !self.left_out.contains_key(id)).collect();
-        AddedOffers { taken, left_out: self.left_out }
+        AddedOffers { accepted: taken, rejected: self.left_out }
     }
 }
 

@@ -7,7 +7,7 @@ use playbook::alias_kinds::is_country;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::value::Name;
 use playbook::lawful::{DefaultBases, needs_consent};
-use playbook::{Ground, TagKind};
+use playbook::{LawfulBasisKind, TagKind};
 
 /// Blocklists at most: a lookup reads the entries of all of them.
 const BLOCKLISTS_MAX: usize = 32;
@@ -96,7 +96,7 @@ pub fn default_bases(source: &Source, look_up: &mut LookUp<'_>) -> DefaultBases 
         if !needs_consent(&purpose) {
             look_up.error(ground.at, format!("{about} needs no consent"), "remove it from purposes");
         }
-        let without_consent = &Ground::NAMES[1..];
+        let without_consent = &LawfulBasisKind::NAMES[1..];
         Some((purpose, look_up.word(ground, &about, without_consent)?))
     };
     DefaultBases(source.default_bases.iter().filter_map(basis).collect())

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 use super::compile;
-use playbook::{Dictionary, Ground};
+use playbook::{Dictionary, LawfulBasisKind};
 
 /// A playbook with one more tag, and one more key of its offer.
 fn found(tag: &str, offer: &str) -> Vec<String> {
@@ -81,7 +81,7 @@ fn what_is_kept_for_one_purpose_is_read_for_no_other() {
 
 #[test]
 fn grounds_are_those_of_the_law_and_each_has_a_word_of_its_own() {
-    let mut words: Vec<&str> = Ground::NAMES.iter().map(|(word, _)| *word).collect();
+    let mut words: Vec<&str> = LawfulBasisKind::NAMES.iter().map(|(word, _)| *word).collect();
     words.sort_unstable();
     words.dedup();
     assert_eq!(words.len(), 6);

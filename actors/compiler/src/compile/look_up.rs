@@ -240,7 +240,7 @@ impl<'a> LookUp<'a> {
 
     /// The tag's lawful basis, if it excludes this purpose.
     pub fn forbidden(&self, tag: TagNumber, purpose: &str) -> Option<&'a LawfulBasis> {
-        self.bound.get(&tag).copied().filter(|basis| !basis.serves(purpose))
+        self.bound.get(&tag).copied().filter(|basis| !basis.permits(purpose))
     }
 
     /// Whether no tag is bound to purposes.

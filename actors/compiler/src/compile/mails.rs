@@ -216,7 +216,7 @@ fn escape_lines(template: &str) -> String {
 /// Leaves placeholders and conditions as they are.
 fn map_words(template: &str, map: fn(&str) -> String) -> String {
     let mapped = tokens(template).into_iter().map(|token| match token {
-        Token::Piece(Piece::Words(words)) => map(words),
+        Token::Piece(Piece::Literal(words)) => map(words),
         Token::Piece(piece) => piece.source().to_owned(),
         Token::Tag { source, .. } => source.to_owned(),
     });

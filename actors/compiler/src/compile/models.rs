@@ -68,7 +68,7 @@ fn model(written: &Model, source: &Source, look_up: &mut LookUp<'_>) -> Option<I
     }
     let inputs: Vec<_> = written.inputs.iter().map(|text| input(text, tag, source, look_up)).collect();
     let tree = |text: &Text| {
-        let read = ModelTree::read(&text.value, inputs.len());
+        let read = ModelTree::parse(&text.value, inputs.len());
         read.map_err(|why| look_up.error(text.at, format!("a tree of {about}: {why}"), "import it again"))
             .ok()
     };
@@ -78,7 +78,7 @@ fn model(written: &Model, source: &Source, look_up: &mut LookUp<'_>) -> Option<I
         since: since.flatten(),
         base: written.base.as_ref().map_or(0.0, |base| base.value),
         sigmoid: written.sigmoid.as_ref().map(|slope| slope.value),
-        is_short: bits == 32,
+        uses_f32: bits == 32,
         trees: written.trees.iter().map(tree).collect::<Option<_>>()?,
         inputs: inputs.into_iter().collect::<Option<_>>()?,
     })

@@ -110,7 +110,7 @@ fn done_when(order: &Written, about: &str, look_up: &mut LookUp<'_>) -> DoneWhen
             let fix = "remove it, or write done_when: reported";
             look_up.error(within.at, format!("{about}: report_within has no effect"), fix);
         }
-        return DoneWhen::Taken;
+        return DoneWhen::Accepted;
     }
     let within_ms = within.and_then(|text| look_up.duration(text, about)).unwrap_or(REPORT_WITHIN_MS);
     if let Some(within) = within.filter(|_| within_ms > REPORT_WITHIN_MS_MAX) {

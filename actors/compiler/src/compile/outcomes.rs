@@ -5,7 +5,9 @@ use super::look_up::{LookUp, optional};
 use crate::source::{Channel, Outcome as Written, Segment, Source, Text};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
-use playbook::outcomes::{CountedEvent, ReportedSegment, ResultRules, SEGMENTS_MAX, SurveyScore, WITHIN_MS};
+use playbook::outcomes::{
+    DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, ReportedSegment, ResultRules, SEGMENTS_MAX, SurveyScore,
+};
 use playbook::statistics::difference::Wanted;
 use playbook::{EventType, Formula};
 use std::collections::{BTreeMap, HashMap};
@@ -70,7 +72,7 @@ fn outcome(
     written: &Written,
     events: &HashMap<Name, EventType>,
     look_up: &mut LookUp<'_>,
-) -> Option<CountedEvent> {
+) -> Option<OutcomeDefinition> {
     let about = format!("outcome {}", written.id.value);
     let (on, kind) = event_type(&written.on, events, &about, look_up)?;
     let when = optional(&written.when, |text| look_up.rule_with_data(text, &kind.data, &about))?;
@@ -80,7 +82,8 @@ fn outcome(
         look_up.sound(compiled, text, &about).map(Some)
     };
     let (amount, worth) = (formula(&written.amount)?, formula(&written.worth)?);
-    let within_ms = optional(&written.within, |text| look_up.duration(text, &about))?.unwrap_or(WITHIN_MS);
+    let within_ms = optional(&written.within, |text| look_up.duration(text, &about))?
+        .unwrap_or(DEFAULT_OUTCOME_WINDOW_MS);
     if let Some(text) = written.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
         look_up.error(text.at, format!("{about}: within is {}", text.value), "give at most 366d");
     }
@@ -97,5 +100,5 @@ fn outcome(
         );
     }
     let (id, on) = (look_up.name(&written.id.value), Name::clone(on));
-    Some(CountedEvent { id, on, when, amount, worth, within_ms, wanted, score })
+    Some(OutcomeDefinition { id, on, when, amount, worth, within_ms, desired_direction: wanted, score })
 }

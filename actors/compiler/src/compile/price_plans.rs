@@ -6,8 +6,8 @@ use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::price_plans::{
-    BoundedNumber, OutOfBounds, PARTS_MAX, PricePlan, Rounding, currency_decimals, exact_parts,
-    parts_with_decimals,
+    BoundedNumber, MINOR_UNITS_MAX, OutOfBounds, PricePlan, Rounding, currency_decimals, exact_minor_units,
+    to_shortest_fixed_point,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -79,7 +79,7 @@ fn price_plan(written: &Written, currency: &Name, look_up: &mut LookUp<'_>) -> O
         volume: volume?,
         price: price?,
         currency: Name::clone(currency),
-        lasts_ms,
+        duration_ms: lasts_ms,
         accept_within_ms: accept_within_ms?.min(lasts_ms),
     })
 }
@@ -94,7 +94,7 @@ fn volume(written: &WrittenMeasure, about: &str, look_up: &mut LookUp<'_>) -> Op
         );
     };
     let Some((step_parts, decimals)) =
-        parts_with_decimals(step.value, DECIMALS_MAX).filter(|(parts, _)| *parts > 0)
+        to_shortest_fixed_point(step.value, DECIMALS_MAX).filter(|(parts, _)| *parts > 0)
     else {
         let what = format!("{about}: the step is {}", step.value);
         return look_up.fail(
@@ -105,7 +105,7 @@ fn volume(written: &WrittenMeasure, about: &str, look_up: &mut LookUp<'_>) -> Op
     };
     // Bounds may be finer than the step.
     let finest = [&written.min, &written.max].into_iter().flatten();
-    let finest = finest.filter_map(|bound| Some(parts_with_decimals(bound.value, DECIMALS_MAX)?.1)).max();
+    let finest = finest.filter_map(|bound| Some(to_shortest_fixed_point(bound.value, DECIMALS_MAX)?.1)).max();
     let finer = finest.unwrap_or(0).max(decimals);
     let step_parts = step_parts.saturating_mul(10i64.pow(u32::from(finer - decimals)));
     let measure = measure(written, (step_parts, finer), step_parts, about, look_up)?;
@@ -163,7 +163,7 @@ fn measure(
         None => Some(default),
         Some(number) => parts(number, decimals, which, about, look_up),
     };
-    let (min, max) = (bound(&written.min, min_default, "min")?, bound(&written.max, PARTS_MAX, "max")?);
+    let (min, max) = (bound(&written.min, min_default, "min")?, bound(&written.max, MINOR_UNITS_MAX, "max")?);
     if min > max {
         let at = written.min.as_ref().or(written.max.as_ref()).map_or(written.formula.at, |bound| bound.at);
         look_up.error(at, format!("{about}: min is above max"), "swap them");
@@ -175,7 +175,7 @@ fn measure(
         rounding: rounding?,
         min,
         max,
-        outside: outside?,
+        on_out_of_bounds: outside?,
     })
 }
 
@@ -187,7 +187,7 @@ fn parts(
     about: &str,
     look_up: &mut LookUp<'_>,
 ) -> Option<i64> {
-    let found = exact_parts(number.value, decimals);
+    let found = exact_minor_units(number.value, decimals);
     if found.is_none() {
         let what = format!("{about}: {which} is {}", number.value);
         look_up.error(number.at, what, format!("give a number with at most {decimals} decimals"));

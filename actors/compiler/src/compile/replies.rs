@@ -3,7 +3,7 @@
 use super::look_up::LookUp;
 use crate::source::Source;
 use playbook::base::value::Name;
-use playbook::replies::{Meaning, Replies, folded};
+use playbook::replies::{Replies, ReplyIntent, normalize_keyword};
 
 /// Words of one language and meaning at most.
 const WORDS_MAX: usize = 64;
@@ -14,10 +14,10 @@ pub fn replies(source: &Source, look_up: &mut LookUp<'_>) -> Replies {
     for (language, written) in &source.replies {
         let name: Name = language.as_str().into();
         let lists = [
-            (&written.stop, Meaning::Stop),
-            (&written.start, Meaning::Start),
-            (&written.yes, Meaning::Yes),
-            (&written.no, Meaning::No),
+            (&written.stop, ReplyIntent::Stop),
+            (&written.start, ReplyIntent::Start),
+            (&written.yes, ReplyIntent::Yes),
+            (&written.no, ReplyIntent::No),
         ];
         for (words, meaning) in lists {
             for word in words.iter().skip(WORDS_MAX).take(1) {
@@ -26,7 +26,7 @@ pub fn replies(source: &Source, look_up: &mut LookUp<'_>) -> Replies {
             }
             for word in words.iter().take(WORDS_MAX) {
                 let about = format!("replies, {language}: {}", word.value);
-                if folded(&word.value).is_empty() {
+                if normalize_keyword(&word.value).is_empty() {
                     look_up.error(word.at, format!("{about} contains no letter or digit"), "write a word");
                 } else if let Some(other) = replies.add(&name, &word.value, meaning) {
                     let what = format!("{about} already means {}", other.as_str());

@@ -253,9 +253,13 @@ mod tests {
         let opened = from_canonical(&stored.canonical, &Dictionary::default()).expect("it opens");
         assert_eq!(opened.id, stored.playbook.id);
         for playbook in [&stored.playbook, &opened] {
-            let [found] = &playbook.misspelt[..] else { panic!("{:?}", playbook.misspelt) };
+            let [found] = &playbook.unknown_name_warnings[..] else {
+                panic!("{:?}", playbook.unknown_name_warnings)
+            };
             assert_eq!(found.message, "cap month4: there is no c.purpos");
         }
-        assert!(compiled("c.purpose == 'marketing'").expect("sound").playbook.misspelt.is_empty());
+        assert!(
+            compiled("c.purpose == 'marketing'").expect("sound").playbook.unknown_name_warnings.is_empty()
+        );
     }
 }

@@ -7,7 +7,7 @@ use playbook::base::case_folding::fold_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
-use playbook::life_cycle::{LifeCycle, LifeStage, Move, Pause};
+use playbook::life_cycle::{LifeCycle, LifeStage, Pause, StageTransition};
 use playbook::{EventType, Tag, TagKind};
 use std::collections::{BTreeMap, HashMap};
 
@@ -41,15 +41,15 @@ pub fn life_cycle(
         }
     }
     let compiled = |one: &WrittenMove| one_move(one, &stages, events, look_up);
-    let moves: Vec<Option<Move>> = written.moves.iter().map(compiled).collect();
-    let moves: Vec<Move> = moves.into_iter().collect::<Option<_>>()?;
+    let moves: Vec<Option<StageTransition>> = written.moves.iter().map(compiled).collect();
+    let moves: Vec<StageTransition> = moves.into_iter().collect::<Option<_>>()?;
     for (ix, stage) in stages.iter().enumerate().skip(1) {
         if !moves.iter().any(|one| one.to == ix) {
             let what = format!("{ABOUT}: no move leads to {}", stage.name);
             look_up.warning(written.stages[ix].at, what, "add one, or have tag loads set it");
         }
     }
-    Some(LifeCycle { tag: tag.number, stages, moves })
+    Some(LifeCycle { tag: tag.number, stages, transitions: moves })
 }
 
 fn stages(written: &WrittenLifeCycle, tag: &Tag, look_up: &mut LookUp<'_>) -> Option<Vec<LifeStage>> {
@@ -83,7 +83,7 @@ fn one_move(
     stages: &[LifeStage],
     events: &HashMap<Name, EventType>,
     look_up: &mut LookUp<'_>,
-) -> Option<Move> {
+) -> Option<StageTransition> {
     let from: Vec<Option<usize>> = written
         .from
         .iter()
@@ -102,7 +102,7 @@ fn one_move(
     }
     let when = optional(&written.when, |text| look_up.rule_with_data(text, data.unwrap_or(&no_data), ABOUT))?;
     let on = written.on.as_ref().map(|on| Name::from(on.value.as_str()));
-    Some(Move { from: from.into_iter().collect::<Option<_>>()?, to: to?, on, when })
+    Some(StageTransition { from: from.into_iter().collect::<Option<_>>()?, to: to?, on, when })
 }
 
 fn stage(text: &Text, stages: &[LifeStage], look_up: &mut LookUp<'_>) -> Option<usize> {

@@ -11,7 +11,8 @@ use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::PURPOSES;
 use playbook::{
-    Dictionary, Ground, LawfulBasis, Tag, TagGovernance, TagKind, TagNumber, TagWords, ValueRange,
+    Dictionary, LawfulBasis, LawfulBasisKind, Tag, TagGovernance, TagKind, TagNumber, TagTranslation,
+    ValueRange,
 };
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -83,7 +84,7 @@ pub fn declared(
             let text = words.text.as_ref().map(|text| text.value.as_str().into());
             (
                 Name::from(language.as_str()),
-                TagWords { text, reason: reason_template(words.reason.as_ref(), &id, findings) },
+                TagTranslation { text, reason: reason_template(words.reason.as_ref(), &id, findings) },
             )
         });
         let translations = translated.collect();
@@ -134,24 +135,24 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
         }
         return None;
     };
-    let words = Ground::NAMES.map(|(word, _)| word);
-    let Some(ground) = Ground::from_name(&word.value) else {
+    let words = LawfulBasisKind::NAMES.map(|(word, _)| word);
+    let Some(ground) = LawfulBasisKind::from_name(&word.value) else {
         let fix = suggest(&word.value, words, &format!("use {}", words.join(", ")));
         findings.error(word.at, format!("{about}: {} is not a lawful basis", word.value), fix);
         return None;
     };
     match (ground, &written.consent) {
-        (Ground::Consent, None) => findings.error(
+        (LawfulBasisKind::Consent, None) => findings.error(
             word.at,
             format!("{about} is based on consent, but names no purpose"),
             "add consent: PURPOSE, which customers grant for channel any",
         ),
-        (Ground::Consent, Some(purpose)) if !needs_consent(&purpose.value) => {
+        (LawfulBasisKind::Consent, Some(purpose)) if !needs_consent(&purpose.value) => {
             let what =
                 format!("{about} is based on consent to {}, a purpose that needs no consent", purpose.value);
             findings.error(purpose.at, what, "name another purpose");
         }
-        (Ground::Consent, Some(_)) | (_, None) => {}
+        (LawfulBasisKind::Consent, Some(_)) | (_, None) => {}
         (_, Some(purpose)) => findings.error(
             purpose.at,
             format!("{about} names a consent, but its basis is {}", word.value),
@@ -166,7 +167,7 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
         }
     }
     Some(LawfulBasis {
-        ground,
+        kind: ground,
         consent: written.consent.as_ref().map(|purpose| purpose.value.as_str().into()),
         purposes: written.purposes.iter().filter_map(known).map(Name::from).collect(),
     })

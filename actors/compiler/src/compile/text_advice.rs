@@ -194,7 +194,7 @@ impl KnownWords<'_> {
     fn longest(&self, text: &str, look_up: &LookUp<'_>) -> String {
         let filled =
             select_branches(text, &mut |_| Some(true)).into_iter().flatten().map(|piece| match piece {
-                Piece::Words(words) => words.to_owned(),
+                Piece::Literal(words) => words.to_owned(),
                 Piece::Placeholder(placeholder) => {
                     let default = placeholder.default.unwrap_or_default();
                     let missing =

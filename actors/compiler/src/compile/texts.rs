@@ -137,7 +137,7 @@ fn check_text(
             }
         };
         let found = match piece {
-            Piece::Words(words) => {
+            Piece::Literal(words) => {
                 if words.contains("{%") && words.contains("%}") {
                     let what = format!("{about}: it has an unknown {{% %}} tag, which is sent as it is");
                     look_up.advise(at, what, "use if, elsif, else and endif");

@@ -137,7 +137,7 @@ pub fn best_hour(source: &Source, look_up: &mut LookUp<'_>) -> Option<BestHour> 
     let otherwise = number(&written.otherwise, "otherwise", 23);
     Some(BestHour {
         matches: matches?,
-        looks_min: looks_min.unsigned_abs() as u32,
+        observations_min: looks_min.unsigned_abs() as u32,
         within_ms,
         otherwise: otherwise.map(|hour| hour.unsigned_abs() as u8),
     })

@@ -100,7 +100,7 @@ pub(super) fn no_response_at(
     channel: &str,
     at: Timestamp,
 ) -> Option<Timestamp> {
-    Some(Impression::silent_at(at, playbook.offer(offer)?.answer_within_ms(channel)?))
+    Some(Impression::silent_at(at, playbook.offer(offer)?.response_window_ms(channel)?))
 }
 
 pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {

@@ -13,7 +13,7 @@ use learning::active::Active;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Name;
-use playbook::outcomes::WITHIN_MS;
+use playbook::outcomes::DEFAULT_OUTCOME_WINDOW_MS;
 use playbook::phases::parse_report_id;
 
 impl Customer {
@@ -32,9 +32,9 @@ impl Customer {
             // A decision fact already has its arm.
             let is_holdout = |id: &str| playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
             let arm_at = |at| {
-                self.experiments
-                    .results
-                    .experiment_at(at, WITHIN_MS, |id| !is_holdout(id) && turn.active.phases.includes(id, at))
+                self.experiments.results.experiment_at(at, DEFAULT_OUTCOME_WINDOW_MS, |id| {
+                    !is_holdout(id) && turn.active.phases.includes(id, at)
+                })
             };
             let counted_at = (fact.kind != FactKind::Decision).then_some(fact.at);
             if let Some((experiment, arm)) = counted_at.and_then(arm_at) {

@@ -19,7 +19,7 @@ use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
-use playbook::outcomes::CountedEvent;
+use playbook::outcomes::OutcomeDefinition;
 
 impl Outcome {
     /// Emits a fact, which also makes the turn save.
@@ -219,7 +219,7 @@ pub(crate) fn from_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<
 
 /// An event that counts as an outcome, with its amount and worth.
 pub(crate) fn from_outcome(
-    rule: &CountedEvent,
+    rule: &OutcomeDefinition,
     [amount, worth]: [Option<f64>; 2],
     event: &Event,
     at: Timestamp,

@@ -3,7 +3,7 @@
 use crate::command::event::AppliedEvent;
 use crate::customer::Customer;
 use crate::customer::tags::TagWrite;
-use playbook::{Move, TagValue};
+use playbook::{StageTransition, TagValue};
 
 impl Customer {
     /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
@@ -15,16 +15,16 @@ impl Customer {
         if before.is_none() {
             self.lifecycle.begin(lifecycle, applied_event.at);
         }
-        let holds = |customer: &Customer, transition: &&Move| {
+        let holds = |customer: &Customer, transition: &&StageTransition| {
             transition
                 .when
                 .as_ref()
                 .is_none_or(|when| when.holds(&applied_event.rule_inputs(customer)) == Some(true))
         };
-        let fires = |transition: &&Move| {
+        let fires = |transition: &&StageTransition| {
             transition.on.is_some() && transition.on.as_deref() == event && holds(self, transition)
         };
-        let fired: Vec<&Move> = lifecycle.moves.iter().filter(fires).collect();
+        let fired: Vec<&StageTransition> = lifecycle.transitions.iter().filter(fires).collect();
         if !fired.is_empty() {
             self.lifecycle.record_transitions(lifecycle, fired.into_iter(), applied_event.at);
         }
@@ -32,12 +32,12 @@ impl Customer {
         for _ in 0..lifecycle.stages.len() {
             let Some(current) = self.lifecycle.stage() else { break };
             let ix = lifecycle.stages.iter().position(|stage| stage.name == current.name);
-            let applies = |transition: &&Move| {
+            let applies = |transition: &&StageTransition| {
                 let from_here =
                     transition.from.is_empty() || ix.is_some_and(|ix| transition.from.contains(&ix));
                 transition.on.is_none() && from_here && Some(transition.to) != ix && holds(self, transition)
             };
-            let Some(next) = lifecycle.moves.iter().find(applies) else { break };
+            let Some(next) = lifecycle.transitions.iter().find(applies) else { break };
             let at = applied_event.at.max(current.since);
             self.lifecycle.record_transitions(lifecycle, std::iter::once(next), at);
             if self.lifecycle.stage().as_ref() == Some(&current) {

@@ -165,7 +165,7 @@ impl Customer {
             next_at: Some(turn.now),
             give_up_at: turn.now.plus_ms(timeout_ms),
             report_within_ms: match template.done_when {
-                DoneWhen::Taken => None,
+                DoneWhen::Accepted => None,
                 DoneWhen::Reported { within_ms } => Some(within_ms),
             },
             reported_at: None,

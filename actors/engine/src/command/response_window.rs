@@ -59,7 +59,7 @@ impl Customer {
             None => {
                 let presentation = self.presentation(response)?;
                 let configured_ms =
-                    playbook.offer(offer).and_then(|offer| offer.answer_within_ms(&presentation.channel));
+                    playbook.offer(offer).and_then(|offer| offer.response_window_ms(&presentation.channel));
                 let until = presentation
                     .at
                     .plus_ms(configured_ms.unwrap_or(presentation.direction.default_response_window_ms()));

@@ -223,7 +223,7 @@ impl Customer {
             }
             let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
             let amount =
-                value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.of(amount)));
+                value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
             let worth = value(&rule.worth);
             let dedupe_key = format!("{}\n{}\n{}", rule.id, event.source, event.id);
             if !self.experiments.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {

@@ -20,7 +20,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::base::word::InternedStr;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 use playbook::{Playbook, TagValue};
 
 /// The event type of replies, if the playbook declares it.
@@ -37,11 +37,11 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let text = &TextReply { channel: playbook.vocabulary.channels.spelt(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
-        let meaning = playbook.replies.meaning(&text.text, language.as_deref());
+        let meaning = playbook.replies.classify(&text.text, language.as_deref());
         let (at, matched) = (text.at.unwrap_or(turn.now), self.is_known());
         let at = match check_timestamp("at", at, turn.now) {
             Ok(()) => at,
-            Err(_) if meaning == Meaning::Stop => turn.now,
+            Err(_) if meaning == ReplyIntent::Stop => turn.now,
             Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
         };
         let (hash, fingerprint) =
@@ -50,7 +50,7 @@ impl Customer {
         let fingerprint_match = self.recent.compare_fingerprint(hash, fingerprint);
         let is_repeated = match (fingerprint_match, meaning) {
             (FingerprintMatch::Same, _) => true,
-            (FingerprintMatch::Unknown, Meaning::Stop) => self.stopped_at(text).is_some(),
+            (FingerprintMatch::Unknown, ReplyIntent::Stop) => self.stopped_at(text).is_some(),
             (FingerprintMatch::Unknown, _) => true,
             (FingerprintMatch::Different, _) => false,
         };
@@ -61,7 +61,7 @@ impl Customer {
             // The first call may have failed after its turn, before it added the address to the suppression list.
             let is_still_stopped = self.stopped_at(text).is_some_and(|at| !self.consents.has_start_after(at));
             let result = TextOutcome {
-                address: address.filter(|_| meaning == Meaning::Stop && is_still_stopped),
+                address: address.filter(|_| meaning == ReplyIntent::Stop && is_still_stopped),
                 code: Some(REPEATED),
                 detail: Some("received before".to_owned()),
                 ..TextOutcome::new(meaning, matched)
@@ -69,11 +69,11 @@ impl Customer {
             return Outcome::unchanged(Reply::TextReceived(result));
         }
         // A STOP applies even if its id was already used.
-        if is_seen && meaning != Meaning::Stop {
+        if is_seen && meaning != ReplyIntent::Stop {
             return repeats::id_taken("reply_id", &text.reply_id);
         }
         if let Some(id) =
-            text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != Meaning::Stop)
+            text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != ReplyIntent::Stop)
         {
             return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
         }
@@ -90,7 +90,7 @@ impl Customer {
             is_seen.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
         let mut result = TextOutcome { contact_id, detail, ..TextOutcome::new(meaning, matched) };
         match meaning {
-            Meaning::Stop => {
+            ReplyIntent::Stop => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
                 // A reply to a short code may answer a message that another channel sent with an alphanumeric sender id.
                 result.contact_id =
@@ -103,12 +103,12 @@ impl Customer {
                 }
                 result.address = address.filter(|_| !self.consents.has_start_after(at));
             }
-            Meaning::Start => {
+            ReplyIntent::Start => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
                 self.apply_start(text, &channels, at, turn, &mut result, &mut outcome);
                 result.address = address.filter(|_| !self.consents.has_stop_after(at));
             }
-            Meaning::Yes => self.respond_to_offer(
+            ReplyIntent::Yes => self.respond_to_offer(
                 ResponseKind::Accepted,
                 contact.as_ref(),
                 at,
@@ -116,7 +116,7 @@ impl Customer {
                 &mut result,
                 &mut outcome,
             ),
-            Meaning::No => {
+            ReplyIntent::No => {
                 let kind = ResponseKind::Rejected;
                 self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, &mut outcome);
                 for other in &others {
@@ -125,7 +125,7 @@ impl Customer {
                     result = if other_result.applied { other_result } else { result };
                 }
             }
-            Meaning::Unknown => {
+            ReplyIntent::Unknown => {
                 result.detail = Some("it contains no known keyword; no response was recorded".into());
             }
         }
@@ -137,11 +137,11 @@ impl Customer {
 
     /// The channel's latest contact that a reply may refer to. YES and NO need an offer. A message without a gateway result qualifies,
     /// since it may have arrived.
-    fn find_replied_contact(&self, text: &TextReply, meaning: Meaning, at: Timestamp) -> Option<Contact> {
+    fn find_replied_contact(&self, text: &TextReply, meaning: ReplyIntent, at: Timestamp) -> Option<Contact> {
         let candidates =
             self.contacts.iter().filter(|contact| self.is_reply_candidate(contact, text, meaning, at));
         // For STOP, prefer a message that was definitely sent.
-        let is_preferred = |contact: &Contact| meaning != Meaning::Stop || contact.sent_at.is_some();
+        let is_preferred = |contact: &Contact| meaning != ReplyIntent::Stop || contact.sent_at.is_some();
         candidates
             .max_by_key(|contact| (is_preferred(contact), self.presented_at(contact), &contact.id))
             .cloned()
@@ -151,7 +151,7 @@ impl Customer {
     fn other_reply_candidates(
         &self,
         text: &TextReply,
-        meaning: Meaning,
+        meaning: ReplyIntent,
         at: Timestamp,
         replied_contact: &Contact,
     ) -> Vec<Contact> {
@@ -174,10 +174,10 @@ impl Customer {
         &self,
         contact: &Contact,
         text: &TextReply,
-        meaning: Meaning,
+        meaning: ReplyIntent,
         at: Timestamp,
     ) -> bool {
-        let needs_offer = matches!(meaning, Meaning::Yes | Meaning::No);
+        let needs_offer = matches!(meaning, ReplyIntent::Yes | ReplyIntent::No);
         let has_required_offer = !needs_offer || !contact.decision_id.is_empty();
         let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
         // Allow for gateway clock skew.
@@ -232,7 +232,7 @@ impl Customer {
     fn apply_reply_event(
         &mut self,
         text: &TextReply,
-        meaning: Meaning,
+        meaning: ReplyIntent,
         contact: Option<&Contact>,
         at: Timestamp,
         turn: Turn<'_>,
@@ -303,7 +303,7 @@ pub struct TextReply {
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TextOutcome {
     #[serde(rename = "means")]
-    pub meaning: Meaning,
+    pub meaning: ReplyIntent,
     /// Whether the reply changed a consent or recorded a response.
     pub applied: bool,
     /// The contact that it answers.
@@ -329,7 +329,7 @@ pub struct TextOutcome {
 
 impl TextOutcome {
     /// An outcome without any effect yet.
-    pub fn new(meaning: Meaning, matched: bool) -> Self {
+    pub fn new(meaning: ReplyIntent, matched: bool) -> Self {
         TextOutcome {
             meaning,
             matched,
@@ -340,7 +340,7 @@ impl TextOutcome {
             is_event_applied: false,
             code: None,
             detail: None,
-            restored: (meaning == Meaning::Start).then(Vec::new),
+            restored: (meaning == ReplyIntent::Start).then(Vec::new),
         }
     }
 }

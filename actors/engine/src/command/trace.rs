@@ -13,7 +13,7 @@ use crate::customer::trace::{TraceEvent, summarize_content};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::word::InternedStr;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 
 /// A trace step to be recorded.
 struct ObservedStep {
@@ -79,11 +79,11 @@ impl Customer {
                 if should_trace(result.applied, result.code) =>
             {
                 let event = match result.meaning {
-                    Meaning::Yes => response_event(ResponseKind::Accepted, result.code),
-                    Meaning::No => TraceEvent::Response(ResponseKind::Rejected),
-                    Meaning::Stop => TraceEvent::Stopped,
+                    ReplyIntent::Yes => response_event(ResponseKind::Accepted, result.code),
+                    ReplyIntent::No => TraceEvent::Response(ResponseKind::Rejected),
+                    ReplyIntent::Stop => TraceEvent::Stopped,
                     // A restored consent appears in the consent history instead.
-                    Meaning::Start | Meaning::Unknown => return None,
+                    ReplyIntent::Start | ReplyIntent::Unknown => return None,
                 };
                 let id = result.contact_id.clone()?;
                 Some(ObservedStep { id, event, at: text.at.unwrap_or(turn.now), note: None })

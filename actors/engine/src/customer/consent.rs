@@ -35,7 +35,7 @@ impl Consents {
     pub fn permits(&self, purpose: &str, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
         !needs_consent(purpose)
             || self.is_granted(purpose, channel, now)
-            || bases.of(purpose).is_some()
+            || bases.get(purpose).is_some()
                 && !self.records_for(purpose, channel).any(|record| forbids(record, now))
     }
 
@@ -131,7 +131,7 @@ impl Consents {
                 .max_by_key(|record| precedence(record))
                 .filter(|record| record.state == ConsentState::Granted && !forbids(record, now));
             let had_default =
-                bases.of(&stop.purpose).is_some() && !others().any(|record| forbids(record, now));
+                bases.get(&stop.purpose).is_some() && !others().any(|record| forbids(record, now));
             if let Some(grant) = was_granted.or(had_default.then_some(stop)).filter(|_| is_last)
                 && !revoked.iter().any(|record| is_same_name(&record.purpose, &grant.purpose))
             {
@@ -333,7 +333,7 @@ mod tests {
     #[test]
     fn a_default_basis_holds_until_the_customer_objects() {
         use ConsentState::{Denied, Granted, Unknown, Withdrawn};
-        let bases = DefaultBases(vec![("marketing".into(), playbook::Ground::LegitimateInterest)]);
+        let bases = DefaultBases(vec![("marketing".into(), playbook::LawfulBasisKind::LegitimateInterest)]);
         for (records, expected) in [
             (vec![], true),
             (vec![record("sms", Unknown, 1, None)], true),

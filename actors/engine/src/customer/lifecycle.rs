@@ -7,7 +7,7 @@ use crate::customer::Customer;
 use crate::customer::derived_tags::reorder_buffer::{OrderedStep, ReorderBuffer};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::{LifeCycle, Move, Playbook, TagValue};
+use playbook::{LifeCycle, Playbook, StageTransition, TagValue};
 use serde::{Deserialize, Serialize};
 
 /// Size of the reorder buffer.
@@ -85,11 +85,11 @@ impl StageHistory {
     pub fn record_transitions<'a>(
         &mut self,
         lifecycle: &LifeCycle,
-        transitions: impl Iterator<Item = &'a Move>,
+        transitions: impl Iterator<Item = &'a StageTransition>,
         at: Timestamp,
     ) {
         let name = |ix: &usize| Name::clone(&lifecycle.stages[*ix].name);
-        let to_path = |transition: &Move| StagePath {
+        let to_path = |transition: &StageTransition| StagePath {
             from: transition.from.iter().map(name).collect(),
             from_first: transition.from.is_empty() || transition.from.contains(&0),
             to: name(&transition.to),
@@ -153,11 +153,16 @@ mod tests {
 
     fn life_cycle() -> LifeCycle {
         let stage = |(value, name): (u16, &str)| LifeStage { name: name.into(), value };
-        let transition = |from: &[usize], to: usize| Move { from: from.to_vec(), to, on: None, when: None };
+        let transition =
+            |from: &[usize], to: usize| StageTransition { from: from.to_vec(), to, on: None, when: None };
         LifeCycle {
             tag: TagNumber(1),
             stages: (0..).zip(["new", "active", "leaving"]).map(stage).collect(),
-            moves: vec![transition(&[NEW], ACTIVE), transition(&[], LEAVING), transition(&[LEAVING], ACTIVE)],
+            transitions: vec![
+                transition(&[NEW], ACTIVE),
+                transition(&[], LEAVING),
+                transition(&[LEAVING], ACTIVE),
+            ],
         }
     }
 
@@ -170,7 +175,7 @@ mod tests {
             history.begin(&lifecycle, at);
             history.record_transitions(
                 &lifecycle,
-                usize::try_from(*transition).ok().map(|ix| &lifecycle.moves[ix]).into_iter(),
+                usize::try_from(*transition).ok().map(|ix| &lifecycle.transitions[ix]).into_iter(),
                 at,
             );
         }

@@ -14,7 +14,7 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::price_plans::in_unit;
+use playbook::price_plans::to_major_units;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -487,6 +487,6 @@ pub struct PlanTerms {
 impl PlanTerms {
     /// The price in major currency units.
     pub fn price(&self) -> f64 {
-        in_unit(self.price_minor, self.price_decimals)
+        to_major_units(self.price_minor, self.price_decimals)
     }
 }

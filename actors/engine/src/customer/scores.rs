@@ -21,7 +21,7 @@ impl Customer {
     pub(super) fn score(&mut self, model: &ImportedModel, playbook: &Playbook, now: Timestamp) -> bool {
         let value = |customer: &Customer| customer.tags.get(model.tag).map(|entry| entry.value.clone());
         let before = value(self);
-        let score = model.answer(|tag| self.fresh_tag(tag, playbook, now));
+        let score = model.predict(|tag| self.fresh_tag(tag, playbook, now));
         match score.filter(|_| self.may_write_tag(model.tag, playbook, now)) {
             Some(score) => {
                 Section::transient_mut(&mut self.tags).set_transient(model.tag, TagValue::Number(score), now);

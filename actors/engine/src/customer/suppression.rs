@@ -120,7 +120,7 @@ impl OfferSuppression {
             SuppressScope::All => EVERYTHING,
         };
         let makes_same_plan = || {
-            let refused = || playbook.offer(&self.id).is_some_and(|refused| refused.makes_same_plan(offer));
+            let refused = || playbook.offer(&self.id).is_some_and(|refused| refused.shares_price_plan(offer));
             self.scope == SuppressScope::Offer && offer.price_plan().is_some() && refused()
         };
         is_same_id(self.scope, &self.id, id) || makes_same_plan()

@@ -29,7 +29,7 @@ pub fn deferred_until(cx: &DecisionContext<'_>, first: &Offer) -> Option<Timesta
     }
     let may_profile = inputs.basis == Basis::Full;
     let customer_hours =
-        if may_profile { inputs.customer.hours.by_engagement(rule.looks_min) } else { Vec::new() };
+        if may_profile { inputs.customer.hours.by_engagement(rule.observations_min) } else { Vec::new() };
     let zone = inputs.customer.zone(inputs.playbook, inputs.now());
     let at = customer_hours
         .into_iter()

@@ -227,7 +227,7 @@ fn check_off_limits(inputs: &SendingInputs<'_>) -> Option<Objection> {
 fn check_pauses(inputs: &SendingInputs<'_>) -> Option<Objection> {
     let with_tags = SendingInputs { tags_may_be_used: true, ..*inputs };
     let pause =
-        active_pauses(inputs.playbook, &with_tags).find(|pause| pause.rests(&inputs.contact.purpose))?;
+        active_pauses(inputs.playbook, &with_tags).find(|pause| pause.suspends(&inputs.contact.purpose))?;
     let detail = format!("pause {} is active", pause.id);
     Some(Objection { code: "paused", detail, until: None, on_hit: None })
 }

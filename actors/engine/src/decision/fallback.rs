@@ -127,5 +127,5 @@ fn is_valid_for_everyone(offer: &Offer, playbook: &Playbook) -> bool {
     });
     !Layer::ALL.iter().any(tests_for_absence)
         && !depends_on_ownership
-        && !playbook.pauses.iter().any(|pause| pause.rests(&offer.purpose))
+        && !playbook.pauses.iter().any(|pause| pause.suspends(&offer.purpose))
 }

@@ -184,7 +184,7 @@ impl<'a> Localiser<'a> {
 
     /// Without a filter, only `languages.words` changes how numbers are written.
     pub fn default_locale(&self) -> Locale<'a> {
-        Locale::of(None, &self.phrases.formats)
+        Locale::new(None, &self.phrases.formats)
     }
 
     /// The locale for filters: the translation's, or else that of the playbook's default language. The customer's region refines either.
@@ -202,7 +202,7 @@ impl<'a> Localiser<'a> {
         };
         let phrases = look_up_language(language, &languages.phrases)
             .or(translation.is_none().then_some(&languages.default_phrases));
-        Locale::of(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
+        Locale::new(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
     }
 
     pub fn zone(&self) -> TimeZone {
@@ -251,7 +251,7 @@ impl<'a> Localiser<'a> {
 
 /// The content key for the request's placement, if any offer has content for it.
 fn find_placement_key<'a>(inputs: &impl Facts, playbook: &'a Playbook) -> Option<&'a str> {
-    if playbook.content_places.is_empty() {
+    if playbook.content_placements.is_empty() {
         return None;
     }
     let (Some(Scalar::Word(channel)), Some(Scalar::Text(placement))) =
@@ -260,7 +260,7 @@ fn find_placement_key<'a>(inputs: &impl Facts, playbook: &'a Playbook) -> Option
         return None;
     };
     let is_requested = |key: &&Name| key.split_once(':') == Some((channel, placement));
-    playbook.content_places.iter().find(is_requested).map(|key| &**key)
+    playbook.content_placements.iter().find(is_requested).map(|key| &**key)
 }
 
 /// `de` matches both `de` and `de-AT`.

@@ -381,7 +381,7 @@ impl<'a> DecisionContext<'a> {
 
     /// The active pause that covers the offer. Depends on the offer's purpose.
     pub fn pause_of(&self, offer: &Offer) -> Option<&'a Pause> {
-        self.pauses.iter().copied().find(|pause| pause.rests(&offer.purpose))
+        self.pauses.iter().copied().find(|pause| pause.suspends(&offer.purpose))
     }
 
     /// Checks the eligibility, applicability and suitability rules.

@@ -26,7 +26,7 @@ pub fn experiment_states(active: &Active) -> impl Iterator<Item = UnitsLeft> {
         if active.experiment_stop(&experiment.id).is_some() {
             return Some(stopped_marker(experiment));
         }
-        let units = active.phases.of(&experiment.id).last()?.budget_phase;
+        let units = active.phases.for_experiment(&experiment.id).last()?.budget_phase;
         (units > 1).then(|| UnitsLeft { name: format!("{REUSED_PREFIX}{}", experiment.id).into(), units })
     })
 }

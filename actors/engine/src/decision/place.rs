@@ -33,7 +33,12 @@ pub fn fingerprint_bytes<'a>(inputs: &'a DecisionInputs<'a>) -> impl Iterator<It
         let offer = &inputs.playbook.offers[**ix];
         offer.extras.as_ref().is_some_and(|extras| check(extras, inputs).is_ok())
     };
-    inputs.playbook.placed.iter().filter(reachable).flat_map(|ix| (*ix as u64 | 1 << 63).to_le_bytes())
+    inputs
+        .playbook
+        .located_offers
+        .iter()
+        .filter(reachable)
+        .flat_map(|ix| (*ix as u64 | 1 << 63).to_le_bytes())
 }
 
 /// The customer's latitude and longitude in degrees, from `context.place`.

@@ -11,7 +11,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::fields::reads_plan_fields;
 use playbook::offer::Offer;
-use playbook::price_plans::{PricePlan, in_unit};
+use playbook::price_plans::{PricePlan, to_major_units};
 use playbook::rules::explain::PRIVATE_IS_OTHERWISE;
 use playbook::{Facts, Formula, Scalar, TagNumber, TagValue};
 
@@ -31,9 +31,11 @@ pub struct Quote {
 /// result is not finite, and [`ExclusionReason::PlanVolume`] or [`ExclusionReason::PlanPrice`] if it is out of bounds.
 pub fn quote(plan: &PricePlan, inputs: &DecisionInputs<'_>) -> Result<Quote, ExclusionReason> {
     let exact = evaluate(&plan.volume.formula, &UsageInputs { inputs, volume: None })?;
-    let volume = plan.volume.in_unit(plan.volume.parts_of(exact).ok_or(ExclusionReason::PlanVolume)?);
+    let volume = plan
+        .volume
+        .to_major_units(plan.volume.round_to_minor_units(exact).ok_or(ExclusionReason::PlanVolume)?);
     let price = evaluate(&plan.price.formula, &UsageInputs { inputs, volume: Some(volume) })?;
-    let price_minor = plan.price.parts_of(price).ok_or(ExclusionReason::PlanPrice)?;
+    let price_minor = plan.price.round_to_minor_units(price).ok_or(ExclusionReason::PlanPrice)?;
     Ok(Quote { volume, price_minor })
 }
 
@@ -44,16 +46,16 @@ pub fn describe_failure(
     inputs: &DecisionInputs<'_>,
 ) -> (String, String) {
     let exact_volume = plan.volume.formula.value(&UsageInputs { inputs, volume: None });
-    let volume = exact_volume.and_then(|exact| plan.volume.parts_of(exact));
+    let volume = exact_volume.and_then(|exact| plan.volume.round_to_minor_units(exact));
     // Without a valid volume, the volume formula failed; otherwise the price formula did.
-    let (measure, unit, exact) = match volume.map(|steps| plan.volume.in_unit(steps)) {
+    let (measure, unit, exact) = match volume.map(|steps| plan.volume.to_major_units(steps)) {
         None => (&plan.volume, &plan.unit, exact_volume),
         Some(volume) => {
             let with_volume = UsageInputs { inputs, volume: Some(volume) };
             (&plan.price, &plan.currency, plan.price.formula.value(&with_volume))
         }
     };
-    let (from, to) = (measure.in_unit(measure.min), measure.in_unit(measure.max));
+    let (from, to) = (measure.to_major_units(measure.min), measure.to_major_units(measure.max));
     let text = measure.formula.public_text();
     let is_private = plan.volume.formula.reads_private() || plan.price.formula.reads_private();
     let needed = match reason {
@@ -105,7 +107,7 @@ pub fn terms(offer: &Offer, inputs: &DecisionInputs<'_>, decision_id: &str) -> O
         line: inputs.request.line.clone(),
         playbook: Name::clone(&inputs.playbook.id),
         valid_from: inputs.now,
-        valid_to: inputs.now.plus_ms(plan.lasts_ms),
+        valid_to: inputs.now.plus_ms(plan.duration_ms),
         accept_until: inputs.now.plus_ms(plan.accept_within_ms),
     })
 }
@@ -153,7 +155,7 @@ impl<'a> PlanInputs<'a> {
         PlanInputs {
             inputs,
             volume: quoted.map(|(_, quote)| quote.volume),
-            price: quoted.map(|(plan, quote)| in_unit(quote.price_minor, plan.price.decimals)),
+            price: quoted.map(|(plan, quote)| to_major_units(quote.price_minor, plan.price.decimals)),
         }
     }
 }

@@ -58,7 +58,7 @@ pub(crate) fn reserve(
                 expires_at: ends_at(cx, offer).map_or(latest_expiry, |ends| ends.min(latest_expiry)),
                 matched_caps: matched_caps.map(|cap| Name::clone(&cap.id)).collect(),
                 units: units.iter().map(|claim| claim.unit.clone()).collect(),
-                response_window_ms: offer.answer_within_ms(&decision.channel),
+                response_window_ms: offer.response_window_ms(&decision.channel),
             },
             offer.into(),
         );

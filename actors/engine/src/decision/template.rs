@@ -87,7 +87,7 @@ pub fn fill_text(
     let (mut sentence_start, mut is_incomplete) = (0, false);
     for piece in selected {
         let name = match piece {
-            Piece::Words(mut literal) => {
+            Piece::Literal(mut literal) => {
                 while let Some(end) = end_of_sentence(literal) {
                     let (last, after) = literal.split_at(end);
                     output.push_str(last);

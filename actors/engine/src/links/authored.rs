@@ -80,7 +80,7 @@ impl AuthoredUrls {
             let (mut text, mut links) = (String::new(), Vec::new());
             for token in tokens(template) {
                 match token {
-                    Token::Piece(Piece::Words(literal)) => text.push_str(literal),
+                    Token::Piece(Piece::Literal(literal)) => text.push_str(literal),
                     Token::Piece(Piece::Placeholder(placeholder)) => {
                         text.push_str(PLACEHOLDER_MARKER);
                         links.extend(links_in("url", placeholder.default.unwrap_or_default()));

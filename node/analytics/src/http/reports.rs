@@ -75,7 +75,7 @@ pub async fn report(
 /// A holdout is reported as an experiment too, and may have the name of a removed one.
 fn has_phases(active: &Active, id: &str) -> bool {
     let is_holdout = active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
-    active.phases.of(id).last().is_some_and(|phase| phase.ended_at.is_none() || !is_holdout)
+    active.phases.for_experiment(id).last().is_some_and(|phase| phase.ended_at.is_none() || !is_holdout)
 }
 
 /// One phase of an experiment, with the arms and the success metric that it had.
@@ -85,7 +85,7 @@ async fn phase_report(
     id: &str,
     query: &ResultsQuery,
 ) -> Result<ResultsAnswer, Problem> {
-    let phases = active.phases.of(id);
+    let phases = active.phases.for_experiment(id);
     let phase = phases.iter().rfind(|phase| query.phase.is_none_or(|number| number == phase.number));
     let phase = phase.ok_or_else(|| {
         let known = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");

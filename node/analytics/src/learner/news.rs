@@ -142,7 +142,7 @@ pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
 
 /// When the time to answer an offer is over.
 pub fn ripe_at(offer: &Offer, channel: &str, direction: Direction, shown_at: Timestamp) -> Timestamp {
-    shown_at.plus_ms(offer.answer_within_ms(channel).unwrap_or(direction.default_response_window_ms()))
+    shown_at.plus_ms(offer.response_window_ms(channel).unwrap_or(direction.default_response_window_ms()))
 }
 
 /// A decision's row; `None`: it or its inputs have expired, its customer was erased, or it is unreadable, which must not end learning.

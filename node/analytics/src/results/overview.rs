@@ -10,7 +10,7 @@ use engine::customer::results::{OPTIMISED, ReportKind};
 use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
 use node_web::error::Problem;
 use playbook::base::day::{Day, Period};
-use playbook::outcomes::CountedEvent;
+use playbook::outcomes::OutcomeDefinition;
 use playbook::statistics::difference::Wanted;
 use playbook::{Name, Playbook};
 use storage::{Store, StoreError};
@@ -96,12 +96,12 @@ fn period_before(period: Period) -> Period {
 
 /// Of the outcomes of which less is better, the one that has lost most per event. Until one has, a `worth` and the longest window decide.
 fn churn_outcome(playbook: &Playbook, groups: &Groups) -> Option<Name> {
-    let rank = |rule: &CountedEvent| {
+    let rank = |rule: &OutcomeDefinition| {
         let tallies = groups.values().map(|group| group.tally(&format!("outcome:{}", rule.id)));
         let (loss, events) = tallies.fold((0.0, 0), |all, one| (all.0 - one.worth, all.1 + one.events));
         ((loss / events.max(1) as f64).ceil() as i64, rule.worth.is_some(), rule.within_ms)
     };
-    let unwanted = playbook.results.outcomes.iter().filter(|rule| rule.wanted == Wanted::Less);
+    let unwanted = playbook.results.outcomes.iter().filter(|rule| rule.desired_direction == Wanted::Less);
     unwanted.max_by_key(|rule| rank(rule)).map(|rule| Name::clone(&rule.id))
 }
 

@@ -13,7 +13,7 @@ use node_api::report::{
 use playbook::Playbook;
 use playbook::experiments::Experiment;
 use playbook::journeys::Action;
-use playbook::outcomes::{CountedEvent, SurveyScore};
+use playbook::outcomes::{OutcomeDefinition, SurveyScore};
 use playbook::statistics::difference::{Comparison, Difference, GroupVerdict, Wanted, of_means, of_shares};
 use playbook::statistics::group_sizes::{self, GroupSize};
 use playbook::statistics::means::Amounts;
@@ -86,7 +86,7 @@ pub fn add_up(days: &GroupsByDay, span: &Span, filter: Filter<'_>) -> Groups {
 }
 
 /// The unit of an outcome's amount.
-pub fn unit_of(rule: &CountedEvent) -> Option<String> {
+pub fn unit_of(rule: &OutcomeDefinition) -> Option<String> {
     match rule.score {
         Some(SurveyScore::Nps) => Some("nps".to_owned()),
         Some(SurveyScore::Csat) => Some("csat".to_owned()),
@@ -258,7 +258,7 @@ impl Reported<'_> {
         journey.is_some_and(|journey| journey.steps.iter().all(|step| is_indifferent(&step.action)))
     }
 
-    fn rule_of(&self, name: &str) -> Option<&CountedEvent> {
+    fn rule_of(&self, name: &str) -> Option<&OutcomeDefinition> {
         self.playbook?.results.outcome(name.strip_prefix("outcome:")?)
     }
 
@@ -270,7 +270,7 @@ impl Reported<'_> {
 
     fn outcome(&self, name: &str, pair: Pair<'_>) -> OutcomeAnswer {
         let (rule, own, margin) = (self.rule_of(name), pair.own.tally(name), self.margin_of(name));
-        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.wanted), margin);
+        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.desired_direction), margin);
         let share =
             |of: &GroupCounts| Share { count: of.tally(name).customers.min(of.customers), all: of.customers };
         let seen = share(pair.own);
@@ -317,11 +317,12 @@ impl Reported<'_> {
             true => own.customers > 0,
             false => own.squares > 0.0 || other.is_some_and(|other| other.squares > 0.0),
         };
-        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.wanted), margin);
+        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.desired_direction), margin);
         let money = has_amount.then(|| self.compare_amounts(own, other, how))?;
         // With few answers, the interval can reach beyond what two scores can differ by.
-        let widest =
-            rule.and_then(|rule| rule.score).map_or(f64::INFINITY, |score| score.of(10.0) - score.of(0.0));
+        let widest = rule
+            .and_then(|rule| rule.score)
+            .map_or(f64::INFINITY, |score| score.points(10.0) - score.points(0.0));
         let [low, high] = [money.low, money.high].map(|end| end.map(|end| end.clamp(-widest, widest)));
         Some(MoneyAnswer { unit: rule.and_then(unit_of), low, high, ..money })
     }
@@ -359,7 +360,8 @@ impl Reported<'_> {
         if !has_outcome(pair.own) && !pair.other.is_some_and(has_outcome) {
             (compared.verdict, compared.days_needed) = (Some(ResultWord::TooEarly), None);
         }
-        let is_loss = |name: &str| self.rule_of(name).is_some_and(|rule| rule.wanted == Wanted::Less);
+        let is_loss =
+            |name: &str| self.rule_of(name).is_some_and(|rule| rule.desired_direction == Wanted::Less);
         let customers = pair.own.customers as f64;
         Some(NetValueAnswer {
             total: compared.lift? * customers,

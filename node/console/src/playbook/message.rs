@@ -40,7 +40,7 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
     // With unsaved changes, the texts shown are not those that an experiment would start from.
     let testable = visit.may(Right::Draft)
         && question.edits.is_empty()
-        && visit.formatter.playbook().is_some_and(|playbook| playbook.writes_offer(&question.offer));
+        && visit.formatter.playbook().is_some_and(|playbook| playbook.declares_offer(&question.offer));
     html! {
         div #previews {
             @match &answer {

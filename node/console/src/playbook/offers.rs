@@ -59,7 +59,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     if may_edit {
         table = table.actions(|(offer, _)| {
             html! {
-                @if playbook.is_some_and(|playbook| playbook.writes_offer(&offer.id)) {
+                @if playbook.is_some_and(|playbook| playbook.declares_offer(&offer.id)) {
                     a href={ (offer_path(&offer.id)) "/edit" } { "Edit" }
                     (edit::actions(&visit, "offers", &offer.id, status(offer, now_ms) == ARCHIVED))
                 }
@@ -140,7 +140,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
         }
     };
     let actions = html! {
-        @if !playbook.writes_offer(id) { span.quiet { "Managed in the product catalogue" } }
+        @if !playbook.declares_offer(id) { span.quiet { "Managed in the product catalogue" } }
         @else if visit.may(Right::Draft) {
             (ui::menu("More", edit::actions(visit, "offers", id, state == ARCHIVED)))
             (ui::link_button(&format!("{}/edit", offer_path(id)), "Edit", "primary"))

@@ -202,7 +202,7 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
     }
     if playbook.offer(&id).is_none() {
         form.fail("new_offer", "Choose an offer of the playbook.");
-    } else if !playbook.writes_offer(&id) {
+    } else if !playbook.declares_offer(&id) {
         form.fail("new_offer", "This offer is managed in the product catalogue. Use the lever of its group.");
     } else if !form.required("new_lever").is_empty() {
         form.set(&format!("offer.{id}"), lever);
@@ -221,7 +221,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
     groups.truncate(LEVERS_MAX);
     groups.sort_unstable();
     let offers =
-        playbook.offers.iter().filter(|offer| offer.lever != 0.0 && playbook.writes_offer(&offer.id));
+        playbook.offers.iter().filter(|offer| offer.lever != 0.0 && playbook.declares_offer(&offer.id));
     let number = |lever: Option<&f64>| lever.copied().map(numbers::editable).unwrap_or_default();
     let mut current = vec![
         ("kpi".to_owned(), playbook.kpi.to_string()),

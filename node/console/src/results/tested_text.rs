@@ -68,7 +68,7 @@ pub(super) async fn editable(
     let (key, channel) = (form.text("offer"), form.text("channel"));
     let Some(texts) = current(playbook, key, channel) else { return Ok(None) };
     let (section, id, step) = locate(playbook, key);
-    let is_written = step.is_some() || playbook.writes_offer(id);
+    let is_written = step.is_some() || playbook.declares_offer(id);
     let mut item = if is_written { change::item(visit, Some(form), section, id).await? } else { json!({}) };
     let mut editable = json!({});
     for (language, compiled) in texts {

@@ -86,7 +86,7 @@ impl CatalogueChange {
         let before = known.and_then(CatalogueEntry::resource);
         // What the playbook has taken over can still be withdrawn, or it would come back with the next playbook.
         let is_withdrawal = before.is_some() && matches!(self.edit, ResourceEdit::Delete);
-        if self.kind == ResourceKind::Offering && terms.playbook.writes_offer(&self.id) && !is_withdrawal {
+        if self.kind == ResourceKind::Offering && terms.playbook.declares_offer(&self.id) && !is_withdrawal {
             return Err(ChangeRefusal::OfPlaybook);
         }
         if let (Some((event, at)), Some(known)) = (&self.event, known)

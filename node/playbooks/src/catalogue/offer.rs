@@ -37,7 +37,7 @@ pub fn add_offerings(
         }
     }
     let mut playbook = compile_with_added(source, offers, dictionary)?;
-    playbook.added.left_out.extend(left_out);
+    playbook.catalogue_offers.rejected.extend(left_out);
     Ok(playbook)
 }
 

@@ -22,7 +22,7 @@ use playbook::addresses::AddressKind;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::protocols::SmppAccount;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Playbook};
 use std::cell::Cell;
 use std::rc::Rc;
@@ -166,7 +166,7 @@ impl Incoming {
         let id = digest(&format!("{partition} {version} {}", parts.len()));
         if parts.len() < usize::from(count) {
             // A STOP does not wait for a part that may never come.
-            let is_stop = number == 1 && playbook.replies.meaning(&decode(&data), None) == Meaning::Stop;
+            let is_stop = number == 1 && playbook.replies.classify(&decode(&data), None) == ReplyIntent::Stop;
             return if is_stop {
                 self.reply(&playbook, message, &address, &id, &decode(&data)).await
             } else {
@@ -190,7 +190,7 @@ impl Incoming {
         text: &str,
     ) -> Result<(), Problem> {
         let text = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
-        let means = playbook.replies.meaning(text, None);
+        let means = playbook.replies.classify(text, None);
         for (place, channel) in self.channels(playbook, &message.destination).into_iter().enumerate() {
             let report = ReplyReport {
                 reply_id: format!("smpp-{id}-{place}"),
@@ -200,7 +200,7 @@ impl Incoming {
                 ..ReplyReport::default()
             };
             let answer = callbacks::reply(&self.core, report).await?;
-            if answer.applied || !matches!(means, Meaning::Yes | Meaning::No) {
+            if answer.applied || !matches!(means, ReplyIntent::Yes | ReplyIntent::No) {
                 break;
             }
         }

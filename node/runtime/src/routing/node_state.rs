@@ -72,7 +72,7 @@ impl NodeState {
     /// Activates a playbook from the next turn on. The first activation lets the node serve customers.
     pub fn activate_playbook(&self, next: Active) {
         let is_new = self.playbook().is_none_or(|before| before.playbook.id != next.playbook.id);
-        for found in next.playbook.misspelt.iter().filter(|_| is_new) {
+        for found in next.playbook.unknown_name_warnings.iter().filter(|_| is_new) {
             warn!(playbook = %next.playbook.id, rule = found.message, fix = found.fix, "a rule may protect nobody");
         }
         let mut region = self.region.write();

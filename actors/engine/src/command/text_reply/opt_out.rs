@@ -11,7 +11,7 @@ use crate::customer::contact_history::Contact;
 use playbook::address_forms::comparison_key;
 use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::lawful::needs_consent;
-use playbook::replies::Meaning;
+use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Timestamp};
 
 impl Customer {
@@ -146,7 +146,7 @@ impl Customer {
         let replied_contact = |channel: &Name| {
             self.find_replied_contact(
                 &TextReply { channel: Name::clone(channel), ..text.clone() },
-                Meaning::Stop,
+                ReplyIntent::Stop,
                 at,
             )
         };

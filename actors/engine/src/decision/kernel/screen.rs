@@ -139,7 +139,7 @@ fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scra
             SuppressScope::Offer => {
                 let Some(ix) = inputs.playbook.offer_ix(id) else { continue };
                 scratch.marked.insert(ix as u32);
-                let same_plan = |other: &u32| offers[*other as usize].makes_same_plan(&offers[ix]);
+                let same_plan = |other: &u32| offers[*other as usize].shares_price_plan(&offers[ix]);
                 if offers[ix].price_plan().is_some() {
                     index.with_plans.iter().filter(same_plan).for_each(|other| scratch.marked.insert(other));
                 }

@@ -62,7 +62,7 @@ pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Resul
         }
         let expected = number(cells.get(score)).ok_or_else(|| unreadable(score))?;
         // A customer of whom no input is known gets no score.
-        let Some(answer) = evaluated.answer(|tag| tags.get(&tag)) else { continue };
+        let Some(answer) = evaluated.predict(|tag| tags.get(&tag)) else { continue };
         let error = (answer - expected).abs() / expected.abs().max(1.0);
         checked += 1;
         wrong += usize::from(error > TOLERANCE);
@@ -97,11 +97,11 @@ fn evaluable(model: &TranslatedModel, playbook: &Playbook) -> Result<ImportedMod
         since: None,
         base: model.base,
         sigmoid: model.sigmoid,
-        is_short: model.bits == 32,
+        uses_f32: model.bits == 32,
         trees: model
             .trees
             .iter()
-            .map(|tree| ModelTree::read(tree, inputs.len()))
+            .map(|tree| ModelTree::parse(tree, inputs.len()))
             .collect::<Result<_, _>>()?,
         inputs,
     })

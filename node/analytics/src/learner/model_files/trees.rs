@@ -141,14 +141,17 @@ impl<'a> Translator<'a> {
         let binary = |zero_left: bool, one_left: bool, missing_left: bool| {
             let most = if zero_left == one_left { f64::INFINITY } else { 0.5 };
             let missing_left = missing_left == zero_left;
-            (ModelTreeNode::Split { input, most, missing_left, zero_missing: false }, !zero_left)
+            (ModelTreeNode::Split { input, threshold: most, missing_left, zero_missing: false }, !zero_left)
         };
         let (zero_left, one_left) = (split.leads_left(0), split.leads_left(1));
         // The codes that lead to one side; all other values lead to the other.
         let (codes, are_left): (Vec<u32>, bool) =
             match (&features.get(input).ok_or(DAMAGED)?.encoding, &split.test) {
                 (Encoding::Number, &Test::AtMost(most)) => {
-                    return Ok((ModelTreeNode::Split { input, most, missing_left, zero_missing }, false));
+                    return Ok((
+                        ModelTreeNode::Split { input, threshold: most, missing_left, zero_missing },
+                        false,
+                    ));
                 }
                 (Encoding::OneHot(_), _) if !self.knows_missing => {
                     return Ok(binary(zero_left, one_left, zero_left));

@@ -49,7 +49,7 @@ impl Preferences {
             let was_granted =
                 view.consent_history.iter().any(|one| one.purpose == *purpose && !one.state.is_opt_out());
             was_granted
-                || playbook.default_bases.of(purpose).is_some()
+                || playbook.default_bases.get(purpose).is_some()
                 || channels.iter().any(|(_, may)| *may)
         };
         Preferences {

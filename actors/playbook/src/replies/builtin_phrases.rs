@@ -1,25 +1,24 @@
 //! Built-in opt-out and opt-in phrases, which apply under every playbook.
 //!
-//! `Stop. Danke`, `please stop texting me` and `STOPALL` opt out; `don't stop`, `stop by your shop?` and `cancel my order` do
-//! not. One sentence must consist of a stop word with only politeness and what is to stop, or of STOP and a name. Ambiguous words
-//! (`cancel`, `end`) must stand alone. A likely opt-out counts, since consent can be given again. Auto-replies are ignored, and
-//! nothing here accepts an offer.
+//! `Stop. Danke`, `please stop texting me` and `STOPALL` opt out; `don't stop`, `stop by your shop?` and `cancel my order` do not. One
+//! sentence must consist of a stop word with only courtesy and filler words, or of STOP and a name. Ambiguous words (`cancel`, `end`) must
+//! stand alone. A likely opt-out counts, since consent can be given again. Auto-replies are ignored, and nothing here accepts an offer.
 
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-/// Mean stop, and hardly anything else.
+/// Words that almost always mean an opt-out.
 const STOP: &str = "stop stopall stopp stoppen stopt stpo sotp sopt unsubscribe unsubscribing optout abmelden abmeldung abbestellen \
     austragen arret arreter arretez arretes desabonner desabonnement desabonnez desinscrire desinscription baja parar cancelame \
     disiscrivimi disiscrivetemi disiscrizione cancellami cancellatemi basta descadastrar descadastre afmelden afmelding uitschrijven \
     rezygnuje wypisz wypisac wypiszcie dur durdur ret стоп отписаться отпишите отписка відписатися відпишіть відписка توقف ايقاف إيقاف \
     avregistrera afmeld avmeld lopeta odhlasit odhlaste leiratkozas leiratkozom dezabonare dezabonati odjava odjavi στοπ";
 
-/// Mean stop only when they stand alone.
+/// Words that mean an opt-out only on their own.
 const STOP_ALONE: &str = "cancel end quit revoke remove ende aufhoren schluss fin salir cancelar annuler annulla sair sluta avsluta \
     koniec iptal отмена скасувати إلغاء الغاء";
 
-/// Say stop in several words.
+/// Multi-word opt-out phrases.
 const STOP_PHRASES: &str = "opt out|opt me out|remove me|take me off|delete me|leave me alone|no more messages|no more texts|no more sms|\
     no more emails|no more calls|no more ads|cancel messages|cancel texts|cancel sms|cancel newsletter|do not text me|dont text me|do not message me|dont message me|do not contact me|\
     dont contact me|do not call me|dont call me|keine werbung|keine sms|keine nachrichten|keine anrufe|lass mich in ruhe|\
@@ -27,14 +26,14 @@ const STOP_PHRASES: &str = "opt out|opt me out|remove me|take me off|delete me|l
     niente piu messaggi|niente piu sms|geen reclame|geen sms|geen berichten|nie chce reklam|nie chce sms|mesaj istemiyorum|\
     sms istemiyorum";
 
-/// Politeness.
+/// Courtesy words, which are ignored.
 const POLITE: &str = "please pls plz thanks thank you thx now immediately hi hello hey dear bitte danke vielen dank sofort jetzt hallo merci \
     svp maintenant bonjour por favor gracias ahora hola per favore grazie adesso ciao obrigado obrigada agora ola alstublieft aub \
     bedankt nu prosze dziekuje teraz dzien dobry lutfen tesekkurler simdi tack na kiitos prosim dekuji koszonom multumesc пожалуйста \
     спасибо будь ласка дякую من فضلك شكرا";
 
 /// Words allowed next to an unambiguous stop word. None is a negation.
-const BESIDE: &str = "yes ok okay ja si oui i im want wanna would like to need wish can could how do me my us your you it this these that \
+const FILLER: &str = "yes ok okay ja si oui i im want wanna would like to need wish can could how do me my us your you it this these that \
     those all everything any more and from of off the a list lists mailing newsletter newsletters message messages msg msgs text texts \
     texting txt sms mms email emails mail mails call calls calling send sending sent contacting messaging marketing advertising \
     advertisement advertisements ad ads promotion promotions promo promos promotional offer offers spam spamming bothering whatsapp push \
@@ -48,18 +47,18 @@ const BESIDE: &str = "yes ok okay ja si oui i im want wanna would like to need w
 /// Stop words, besides `stop` and the playbook's, that may be followed by a name: `STOP SHOP`.
 const STOP_BEFORE_NAME: &str = "stopall unsubscribe optout abmelden arret стоп στοπ";
 
-/// Words after STOP that are no name: a visit, a negation, or a service that the customer wants to end.
+/// Words after STOP that are not a name: they indicate a visit, a negation, or a service that the customer wants to end.
 const NOT_A_NAME: &str =
     "by at in over not nicht roaming contract vertrag order payment payments line sim plan";
 
 /// The longest name of a brand, a list or the customer, in words.
 const NAME_WORDS_MAX: usize = 2;
 
-/// Have messages start again.
+/// Opt-in keywords.
 const START: &str = "start unstop";
 
 /// Phrases that identify auto-replies.
-const ABSENCE: &str = "out of office|out of the office|automatic reply|automated reply|auto reply|autoreply|automatische antwort|abwesenheit|\
+const AUTO_REPLY_PHRASES: &str = "out of office|out of the office|automatic reply|automated reply|auto reply|autoreply|automatische antwort|abwesenheit|\
     abwesenheitsnotiz|nicht im buro|nicht im buero|absence du bureau|absent du bureau|reponse automatique|fuera de la oficina|\
     respuesta automatica|fuori ufficio|risposta automatica|fora do escritorio|resposta automatica|afwezig|automatisch antwoord|\
     autoodpowiedz|poza biurem|ofis disindayim|автоответ|автовідповідь";
@@ -67,41 +66,41 @@ const ABSENCE: &str = "out of office|out of the office|automatic reply|automated
 /// The longest phrase, in words.
 const PHRASE_WORDS_MAX: usize = 5;
 
-struct UsualWords {
+struct Lexicon {
     stop: HashSet<&'static str>,
     stop_alone: HashSet<&'static str>,
     polite: HashSet<&'static str>,
-    beside: HashSet<&'static str>,
+    filler: HashSet<&'static str>,
 }
 
-static WORDS: LazyLock<UsualWords> = LazyLock::new(|| UsualWords {
+static LEXICON: LazyLock<Lexicon> = LazyLock::new(|| Lexicon {
     stop: STOP.split_whitespace().chain(STOP_PHRASES.split('|')).collect(),
     stop_alone: STOP_ALONE.split_whitespace().collect(),
     polite: POLITE.split_whitespace().collect(),
-    beside: BESIDE.split_whitespace().collect(),
+    filler: FILLER.split_whitespace().collect(),
 });
 
-/// Whether a text asks to be left alone. `is_declared` knows the playbook's own words for that.
-pub fn asks_to_stop(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
+/// Whether a text is an opt-out. `is_declared` recognises the playbook's own stop keywords.
+pub fn is_opt_out(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
     let sentences = sentences(text);
     if is_auto_reply(text) {
         return false;
     }
-    let says_stop = |phrase: &str| is_stop(phrase) || is_declared(phrase) && !is_stop_alone(phrase);
-    let is_polite = |word: &String| WORDS.polite.contains(word.as_str());
+    let is_stop_phrase = |phrase: &str| is_stop(phrase) || is_declared(phrase) && !is_stop_alone(phrase);
+    let is_polite = |word: &String| LEXICON.polite.contains(word.as_str());
     let mut others = sentences.iter().flatten().filter(|word| !is_polite(word)).peekable();
     let stands_alone = others.peek().is_some() && others.all(|word| is_stop_alone(word));
     stands_alone
         || sentences
             .iter()
-            .any(|words| is_all_stop(words, &says_stop) || is_stop_with_name(words, &is_declared))
+            .any(|words| is_stop_sentence(words, &is_stop_phrase) || is_stop_with_name(words, &is_declared))
 }
 
-/// Whether a text asks for messages again, and says nothing else.
-pub fn asks_to_start(text: &str) -> bool {
+/// Whether a text is an opt-in keyword, with nothing but courtesy words around it.
+pub fn is_opt_in(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
     let is_start = |word: &String| START.split(' ').any(|start| start == word);
-    let is_polite = |word: &String| WORDS.polite.contains(word.as_str());
+    let is_polite = |word: &String| LEXICON.polite.contains(word.as_str());
     words.iter().any(is_start) && words.iter().all(|word| is_start(word) || is_polite(word))
 }
 
@@ -109,68 +108,69 @@ pub fn asks_to_start(text: &str) -> bool {
 fn is_auto_reply(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
     let text = format!(" {} ", words.join(" "));
-    ABSENCE.split('|').any(|note| text.contains(&format!(" {note} ")))
+    AUTO_REPLY_PHRASES.split('|').any(|phrase| text.contains(&format!(" {phrase} ")))
 }
 
-/// Whether a sentence says stop, and nothing that is not about stopping.
-fn is_all_stop(words: &[String], says_stop: &impl Fn(&str) -> bool) -> bool {
-    let (mut at, mut stops) = (0, false);
+/// Whether a sentence has a stop phrase, and otherwise only courtesy words, filler and numbers.
+fn is_stop_sentence(words: &[String], is_stop_phrase: &impl Fn(&str) -> bool) -> bool {
+    let (mut at, mut has_stop) = (0, false);
     while at < words.len() {
         let longest = PHRASE_WORDS_MAX.min(words.len() - at);
-        let phrase = (1..=longest).rev().find(|length| says_stop(&words[at..at + length].join(" ")));
-        let is_beside =
-            WORDS.polite.contains(words[at].as_str()) || WORDS.beside.contains(words[at].as_str());
+        let phrase = (1..=longest).rev().find(|length| is_stop_phrase(&words[at..at + length].join(" ")));
+        let is_filler =
+            LEXICON.polite.contains(words[at].as_str()) || LEXICON.filler.contains(words[at].as_str());
         let is_number = words[at].chars().all(|digit| digit.is_ascii_digit());
         match phrase {
-            Some(length) => (at, stops) = (at + length, true),
-            None if is_beside || is_number => at += 1,
+            Some(length) => (at, has_stop) = (at + length, true),
+            None if is_filler || is_number => at += 1,
             None => return false,
         }
     }
-    stops
+    has_stop
 }
 
 /// Whether a sentence is STOP followed by a sender, a keyword or a signature.
 fn is_stop_with_name(words: &[String], is_declared: &impl Fn(&str) -> bool) -> bool {
-    let mut words = words.iter().map(String::as_str).filter(|word| !WORDS.polite.contains(*word));
-    let is_in = |list: &str, word: &str| list.split(' ').any(|listed| listed == word);
+    let mut words = words.iter().map(String::as_str).filter(|word| !LEXICON.polite.contains(*word));
+    let list_contains = |list: &str, word: &str| list.split(' ').any(|entry| entry == word);
     let begins_with_stop = words.next().is_some_and(|word| {
-        is_drawn_out_stop(word) || is_in(STOP_BEFORE_NAME, word) || is_declared(word) && !is_stop_alone(word)
+        is_elongated_stop(word)
+            || list_contains(STOP_BEFORE_NAME, word)
+            || is_declared(word) && !is_stop_alone(word)
     });
-    let name: Vec<&str> = words.filter(|word| !WORDS.beside.contains(*word)).collect();
-    begins_with_stop && name.len() <= NAME_WORDS_MAX && !name.iter().any(|word| is_in(NOT_A_NAME, word))
+    let name: Vec<&str> = words.filter(|word| !LEXICON.filler.contains(*word)).collect();
+    begins_with_stop
+        && name.len() <= NAME_WORDS_MAX
+        && !name.iter().any(|word| list_contains(NOT_A_NAME, word))
 }
 
 fn is_stop(phrase: &str) -> bool {
-    WORDS.stop.contains(phrase)
+    LEXICON.stop.contains(phrase)
         || phrase.starts_with("unsub")
         || phrase.starts_with("unsus")
-        || is_drawn_out_stop(phrase)
+        || is_elongated_stop(phrase)
 }
 
 fn is_stop_alone(word: &str) -> bool {
-    WORDS.stop_alone.contains(word)
+    LEXICON.stop_alone.contains(word)
 }
 
-/// `stoppp`, `stooop`.
-fn is_drawn_out_stop(word: &str) -> bool {
-    let mut letters: Vec<char> = word.chars().collect();
-    letters.dedup();
-    letters == ['s', 't', 'o', 'p']
+/// Matches `stop` with repeated letters, such as `stoppp` or `stooop`.
+fn is_elongated_stop(word: &str) -> bool {
+    let mut chars: Vec<char> = word.chars().collect();
+    chars.dedup();
+    chars == ['s', 't', 'o', 'p']
 }
 
-/// The words of each sentence, as [`super::folded`] makes them, without what is quoted of an earlier message.
+/// The normalised words of each sentence, skipping lines quoted from an earlier message.
 fn sentences(text: &str) -> Vec<Vec<String>> {
-    let own = text.lines().filter(|line| !line.trim_start().starts_with('>'));
-    let ends = |letter: char| {
-        matches!(
-            letter,
-            '.' | '!' | '?' | ',' | ';' | ':' | '/' | '(' | ')' | '…' | '–' | '—' | '。' | '،' | '؟'
-        )
+    let unquoted = text.lines().filter(|line| !line.trim_start().starts_with('>'));
+    let is_separator = |ch: char| {
+        matches!(ch, '.' | '!' | '?' | ',' | ';' | ':' | '/' | '(' | ')' | '…' | '–' | '—' | '。' | '،' | '؟')
     };
-    let parts = own.flat_map(|line| line.split(ends)).flat_map(|part| part.split(" - "));
+    let parts = unquoted.flat_map(|line| line.split(is_separator)).flat_map(|part| part.split(" - "));
     let words = |part: &str| -> Vec<String> {
-        let folded = super::folded(part);
+        let folded = super::normalize_keyword(part);
         folded
             .split(' ')
             .map(|word| word.replace(['-', '\'', '’'], ""))
@@ -184,12 +184,12 @@ fn sentences(text: &str) -> Vec<Vec<String>> {
 mod tests {
     use super::*;
 
-    fn stops(text: &str) -> bool {
-        asks_to_stop(text, |_| false)
+    fn opts_out(text: &str) -> bool {
+        is_opt_out(text, |_| false)
     }
 
     #[test]
-    fn what_people_write_to_be_left_alone_is_a_stop() {
+    fn common_opt_out_phrases_are_recognised() {
         for text in [
             "STOP",
             "stop.",
@@ -246,12 +246,12 @@ mod tests {
             "STOP/ABMELDEN",
             "Stop\n\nBest regards\nThe Millers\nSent from my phone",
         ] {
-            assert!(stops(text), "{text:?}");
+            assert!(opts_out(text), "{text:?}");
         }
     }
 
     #[test]
-    fn what_only_has_the_word_in_it_is_none() {
+    fn incidental_stop_words_are_not_opt_outs() {
         for text in [
             "",
             "?!",
@@ -288,12 +288,12 @@ mod tests {
             "Ich bin nicht im Büro. Stop.",
             "Yes please\n> Reply to this. STOP\n> Thanks",
         ] {
-            assert!(!stops(text), "{text:?}");
+            assert!(!opts_out(text), "{text:?}");
         }
     }
 
     #[test]
-    fn only_start_alone_starts() {
+    fn opt_in_keyword_must_stand_alone() {
         for (text, expected) in [
             ("START", true),
             ("Start, please", true),
@@ -304,7 +304,7 @@ mod tests {
             ("yes", false),
             ("", false),
         ] {
-            assert_eq!(asks_to_start(text), expected, "{text:?}");
+            assert_eq!(is_opt_in(text), expected, "{text:?}");
         }
     }
 }
