@@ -11,7 +11,7 @@ use engine::customer::snapshot::Snapshot;
 use engine::customer::tags::TagVector;
 use playbook::base::customer_id::CustomerId;
 use playbook::dictionary::Declaration;
-use playbook::rules::{Facts, Formula, Rule, Scalar, Scope};
+use playbook::rules::{Formula, Rule, RuleInputs, Scalar, Scope};
 use playbook::{Dictionary, TagKind, TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 
@@ -134,7 +134,7 @@ fn changes() -> Vec<Vec<u8>> {
 /// Of whom nothing is known.
 struct Nobody;
 
-impl Facts for Nobody {
+impl RuleInputs for Nobody {
     fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
         None
     }

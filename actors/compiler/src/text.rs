@@ -11,7 +11,7 @@ use crate::parallel::cut_at;
 use playbook::base::typed_text::{BOM, Damage, find_damage, is_invisible};
 use playbook::base::version::ClusterVersion;
 use playbook::diagnostic::{Diagnostic, Severity};
-use playbook::rules::Fault;
+use playbook::rules::RuleError;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -156,8 +156,8 @@ impl Findings {
     /// Reports a feature that is too new for this input.
     pub(crate) fn require_version(&mut self, at: FilePosition, feature: &str, since: ClusterVersion) {
         if since > self.allowed_version(at) {
-            let Fault { what, fix } = Fault::needs_version(feature, since);
-            self.error(at, what, fix);
+            let RuleError { message, fix } = RuleError::needs_version(feature, since);
+            self.error(at, message, fix);
         }
     }
 

@@ -71,7 +71,7 @@ pub use journeys::{Journey, JourneyCatalogue};
 pub use lawful::{LawfulBasis, LawfulBasisKind};
 pub use orders::OrderTemplate;
 pub use replies::Replies;
-pub use rules::{Facts, Formula, Rule, Scalar, Verdict};
+pub use rules::{Formula, Rule, RuleInputs, Scalar, Verdict};
 pub use sources::EventSource;
 pub use updates::{DataField, Derived, EventChange, EventType, Folding, MonthPick, Update, WindowFold};
 pub use use_cases::UseCase;
@@ -412,7 +412,7 @@ impl Playbook {
 
     /// The names available to a rule that is compiled later, such as a run's segment.
     pub fn scope(&self) -> rules::Scope<'_> {
-        let mut scope = rules::Scope::of_tags(&self.dictionary, self.tags.values());
+        let mut scope = rules::Scope::from_tags(&self.dictionary, self.tags.values());
         self.audiences.iter().for_each(|(id, audience)| scope.add_audience(id, audience));
         scope
     }

@@ -4,7 +4,7 @@
 use crate::address_forms::PhoneStyle;
 use crate::base::version::{ClusterVersion, VersionedNames, introduced_in};
 use crate::locale::{DAY_DIRECTIVES, TIME_DIRECTIVES, has_only_directives};
-use crate::rules::Fault;
+use crate::rules::RuleError;
 
 /// All filters. The parser rejects any other.
 pub const FILTERS: &VersionedNames = &[
@@ -89,14 +89,14 @@ pub fn placeholders(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
 }
 
 /// Rejects a text that uses a filter newer than `version`. Call it on new input only: stored texts must always load.
-pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), Fault> {
+pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), RuleError> {
     if version >= ClusterVersion::supported() {
         return Ok(());
     }
     for filter in placeholders(text).flat_map(|placeholder| split_filters(placeholder.filters)) {
         let (name, _) = split_argument(filter);
         if let Some(since) = introduced_in(FILTERS, name).filter(|since| *since > version) {
-            return Err(Fault::needs_version(&format!("the filter {name}"), since));
+            return Err(RuleError::needs_version(&format!("the filter {name}"), since));
         }
     }
     Ok(())

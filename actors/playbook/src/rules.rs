@@ -4,8 +4,8 @@
 //! operations propagate unknown. `has(t.x)` tests for presence.
 
 //!
-//! Reading order: text to tree ([`parse`]), tree to typed expression (`check`, [`expr`]), expression to the form
-//! that is evaluated (`lower`), the answer (`eval`) and its explanation ([`explain`]).
+//! The pipeline: parsing ([`parse`]), type checking (`check`, [`expr`]), lowering (`lower`), evaluation (`eval`) and explanation of
+//! failures ([`explain`]).
 
 pub mod parse;
 pub mod expr;
@@ -13,7 +13,7 @@ mod check;
 mod lower;
 mod eval;
 pub mod explain;
-pub mod facts_map;
+pub mod inputs_map;
 
 use crate::audiences::Audience;
 use crate::base::timestamp::Timestamp;
@@ -26,11 +26,12 @@ pub use lower::{Predicate, Test};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-/// Operands and operators of an audience's rule. Audiences that name each other could otherwise grow exponentially, and nest deeply.
-const AUDIENCE_PARTS_MAX: usize = 400;
+/// The limit on expression nodes in an audience's rule. Audiences that reference each other could otherwise grow exponentially, and nest
+/// deeply.
+const AUDIENCE_NODES_MAX: usize = 400;
 
 /// The inputs of rule evaluation, supplied by the caller.
-pub trait Facts {
+pub trait RuleInputs {
     /// `t.x`: the customer's tag, `None` when missing, stale or not to be used.
     fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
         None
@@ -59,7 +60,7 @@ pub trait Facts {
     fn now(&self) -> Timestamp;
 }
 
-/// A simple value while a rule is checked. Numbers are finite.
+/// A value during rule evaluation. Numbers are finite.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scalar<'a> {
     Bool(bool),
@@ -67,14 +68,14 @@ pub enum Scalar<'a> {
     /// Any other number.
     Number(f64),
     Text(&'a str),
-    /// A word of a closed list, such as a channel or a purpose: equal to every spelling of it.
-    Word(&'a str),
+    /// A declared name, such as a channel or purpose. It is compared ignoring case and whitespace.
+    Name(&'a str),
     Time(Timestamp),
 }
 
 impl<'a> Scalar<'a> {
-    /// A loose value as a rule sees it; lists, objects and null are nothing to compare.
-    pub fn of(value: &'a Value) -> Option<Scalar<'a>> {
+    /// Returns `None` for lists, objects and null, which rules cannot compare.
+    pub fn from_value(value: &'a Value) -> Option<Scalar<'a>> {
         match value {
             Value::Bool(value) => Some(Scalar::Bool(*value)),
             Value::Int(value) => Some(Scalar::Int(*value)),
@@ -85,15 +86,15 @@ impl<'a> Scalar<'a> {
     }
 }
 
-/// A rule's answer.
+/// The result of a rule, with the reason if it did not pass.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
     Pass,
-    /// No, because of this predicate.
+    /// A predicate is false.
     Fail {
         /// The predicate as its author wrote it: `t.age >= 18`.
         needed: String,
-        /// What was found: `t.age is 16`. Private tags are not spelt out.
+        /// The actual values, such as `t.age is 16`. Private tags are redacted.
         actual: String,
     },
     /// Unknown: this tag (or context field) is missing.
@@ -103,7 +104,7 @@ pub enum Verdict {
     },
 }
 
-/// What may be named in a rule.
+/// The names that a rule may reference.
 #[derive(Clone, Debug)]
 pub struct Scope<'a> {
     dictionary: &'a Dictionary,
@@ -114,7 +115,7 @@ pub struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
-    /// No tags yet: only `c.*` and functions.
+    /// A scope without tags, in which only `c.*` and functions are available.
     pub fn new(dictionary: &'a Dictionary) -> Self {
         Scope {
             dictionary,
@@ -125,15 +126,15 @@ impl<'a> Scope<'a> {
         }
     }
 
-    /// All of these tags, private ones as such.
-    pub fn of_tags(dictionary: &'a Dictionary, tags: impl IntoIterator<Item = &'a Tag>) -> Self {
+    /// A scope with these tags, preserving which are private.
+    pub fn from_tags(dictionary: &'a Dictionary, tags: impl IntoIterator<Item = &'a Tag>) -> Self {
         tags.into_iter().fold(Scope::new(dictionary), |scope, tag| match tag.private {
             true => scope.with_private_tag(&tag.id, tag.kind),
             false => scope.with_tag(&tag.id, tag.kind),
         })
     }
 
-    /// Adds `t.<id>`, when the dictionary knows it with this type.
+    /// Adds `t.<id>`, if the dictionary has it with this type.
     #[must_use]
     pub fn with_tag(mut self, id: &'a str, kind: TagKind) -> Self {
         if let Some(number) = self.dictionary.number(id, kind) {
@@ -154,32 +155,31 @@ impl<'a> Scope<'a> {
     /// Adds `in_audience('<id>')`.
     pub fn add_audience(&mut self, id: &str, audience: &Audience) {
         let expr = match audience {
-            Audience::List(tag) => expr::Expr::Listed(*tag),
+            Audience::List(tag) => expr::Expr::InListAudience(*tag),
             Audience::Rule { expr, .. } => expr.clone(),
         };
         Arc::make_mut(&mut self.audiences).insert(id.into(), expr);
     }
 
-    /// The same scope in the updates of an event: adds `data.<field>` and `event.time`.
+    /// Extends the scope for an event's updates, with `data.<field>` and `event.time`.
     pub fn with_data(&self, data: &'a BTreeMap<Name, DataField>) -> Scope<'a> {
         Scope { data: Some(data), ..self.clone() }
     }
 }
 
-/// What is wrong with a rule, without its place in the files.
+/// A compile error in a rule, without a source position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// What is wrong, naming the thing.
-    pub what: String,
-    /// What to do about it.
+pub struct RuleError {
+    pub message: String,
+    /// The suggested fix.
     pub fix: String,
 }
 
-impl Fault {
+impl RuleError {
     /// For a feature that some nodes may not support yet.
-    pub fn needs_version(feature: &str, since: ClusterVersion) -> Fault {
-        Fault {
-            what: format!("{feature} needs cluster version {}", since.0),
+    pub fn needs_version(feature: &str, since: ClusterVersion) -> RuleError {
+        RuleError {
+            message: format!("{feature} needs cluster version {}", since.0),
             fix: "finish the upgrade with `rapport cluster finalize`, then submit it again".into(),
         }
     }
@@ -187,30 +187,30 @@ impl Fault {
 
 /// A compiled condition. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Rule(Arc<CompiledExpr<lower::Code>>);
+pub struct Rule(Arc<CompiledExpr<lower::LoweredRule>>);
 
 /// A compiled formula. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Formula(Arc<CompiledExpr<expr::Expr>>);
 
-/// What is evaluated, and what is known of it without evaluating it.
+/// Executable code with its static properties.
 #[derive(Debug)]
 struct CompiledExpr<C> {
     code: C,
-    about: RuleProperties,
+    properties: RuleProperties,
 }
 
-/// What is known of a rule or formula without evaluating it. Catalogues hold a hundred thousand of them.
+/// The static properties of a rule or formula. Kept small, since a catalogue may have a hundred thousand.
 #[derive(Debug)]
 struct RuleProperties {
     text: Box<str>,
-    /// `None`: it reads the tags of its predicates alone, and none of them is private.
-    reads: Option<Box<Reads>>,
+    /// `None` if the only inputs are the predicates' tags, and none of them is private.
+    reads: Option<Box<RuleDependencies>>,
 }
 
-/// What a rule or formula reads.
+/// The inputs that a rule or formula reads.
 #[derive(Debug, Default, PartialEq)]
-struct Reads {
+struct RuleDependencies {
     tags: Box<[TagNumber]>,
     private: Box<[TagNumber]>,
     context: Box<[Name]>,
@@ -219,54 +219,54 @@ struct Reads {
 }
 
 impl Audience {
-    /// Reads and checks the rule of an audience.
-    pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Audience, Vec<Fault>> {
-        let tree = parse::parse(text).map_err(|fault| vec![fault])?;
+    /// Parses and type-checks an audience's rule.
+    pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Audience, Vec<RuleError>> {
+        let tree = parse::parse(text).map_err(|error| vec![error])?;
         let expr = check::condition(&tree, scope)?;
-        let (reads, mut size) = (Reads::of(&expr, scope), 0);
+        let (reads, mut size) = (RuleDependencies::from_expr(&expr, scope), 0);
         expr.visit(&mut |_| size += 1);
-        let (what, fix) = match reads.context.first() {
+        let (message, fix) = match reads.context.first() {
             Some(path) => {
                 (format!("c.{path} is not a property of a customer"), "read it in the offer's rule")
             }
-            None if size > AUDIENCE_PARTS_MAX => (
-                format!("it has more than {AUDIENCE_PARTS_MAX} parts, with the audiences that it names"),
+            None if size > AUDIENCE_NODES_MAX => (
+                format!("it has more than {AUDIENCE_NODES_MAX} parts, with the audiences that it names"),
                 "shorten it, or import a list",
             ),
             None => {
-                let text = if reads.private.is_empty() { text } else { explain::A_PRIVATE_CONDITION };
+                let text = if reads.private.is_empty() { text } else { explain::REDACTED_CONDITION };
                 return Ok(Audience::Rule { expr, public_text: text.into() });
             }
         };
-        Err(vec![Fault { what, fix: fix.into() }])
+        Err(vec![RuleError { message, fix: fix.into() }])
     }
 }
 
 impl Rule {
-    /// Reads and checks a condition.
-    pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Rule, Vec<Fault>> {
-        let tree = parse::parse(text).map_err(|fault| vec![fault])?;
+    /// Parses and type-checks a condition.
+    pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Rule, Vec<RuleError>> {
+        let tree = parse::parse(text).map_err(|error| vec![error])?;
         let expr = check::condition(&tree, scope)?;
-        let reads = Reads::of(&expr, scope);
+        let reads = RuleDependencies::from_expr(&expr, scope);
         let code = lower::lower(expr);
         let is_covered_by_predicates = reads.private.is_empty() && code.rest.is_none();
-        let about = RuleProperties::new(text, (!is_covered_by_predicates).then_some(reads));
-        Ok(Rule(Arc::new(CompiledExpr { code, about })))
+        let properties = RuleProperties::new(text, (!is_covered_by_predicates).then_some(reads));
+        Ok(Rule(Arc::new(CompiledExpr { code, properties })))
     }
 
-    /// Whether the rule holds; `None`: unknown, a tag or field it needs is missing.
-    pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
-        self.0.code.holds(facts)
+    /// Evaluates the rule. Returns `None` if the result is unknown because a tag or field is missing.
+    pub fn holds(&self, inputs: &impl RuleInputs) -> Option<bool> {
+        self.0.code.holds(inputs)
     }
 
     /// Whether the rule holds, and if not, why. Costs nothing more than [`Rule::holds`] when it does.
-    pub fn check(&self, facts: &impl Facts, dictionary: &Dictionary) -> Verdict {
-        match self.holds(facts) {
+    pub fn check(&self, inputs: &impl RuleInputs, dictionary: &Dictionary) -> Verdict {
+        match self.holds(inputs) {
             Some(true) => Verdict::Pass,
             _ => explain::explain(
                 &self.0.code,
-                facts,
-                &explain::TagNames::new(dictionary, self.0.about.private()),
+                inputs,
+                &explain::ExprFormatter::new(dictionary, self.0.properties.private()),
             ),
         }
     }
@@ -276,7 +276,7 @@ impl Rule {
         &self.0.code.predicates
     }
 
-    /// What there is to the rule beside its predicates.
+    /// The part of the rule that is not covered by its predicates.
     #[inline]
     pub fn rest(&self) -> Option<&expr::Expr> {
         self.0.code.rest.as_deref()
@@ -284,31 +284,31 @@ impl Rule {
 
     /// Tags the rule reads, each once.
     pub fn reads_tags(&self) -> impl Iterator<Item = TagNumber> {
-        let told: &[TagNumber] = self.0.about.reads.as_ref().map_or(&[], |reads| &reads.tags);
-        let predicates = if self.0.about.reads.is_none() { self.predicates() } else { &[] };
-        let first = |(place, predicate): (usize, &Predicate)| {
-            let before = &predicates[..place];
+        let recorded: &[TagNumber] = self.0.properties.reads.as_ref().map_or(&[], |reads| &reads.tags);
+        let predicates = if self.0.properties.reads.is_none() { self.predicates() } else { &[] };
+        let first_use = |(ix, predicate): (usize, &Predicate)| {
+            let before = &predicates[..ix];
             before.iter().all(|other| other.tag != predicate.tag).then_some(predicate.tag)
         };
-        told.iter().copied().chain(predicates.iter().enumerate().filter_map(first))
+        recorded.iter().copied().chain(predicates.iter().enumerate().filter_map(first_use))
     }
 
     /// Paths below `c.` the rule reads, each once.
     #[inline]
     pub fn reads_context(&self) -> &[Name] {
-        self.0.about.context()
+        self.0.properties.context()
     }
 
-    /// Whether the rule asks what the customer owns.
+    /// Whether the rule uses `owns()`.
     #[inline]
     pub fn reads_products(&self) -> bool {
-        self.0.about.reads.as_ref().is_some_and(|reads| reads.products)
+        self.0.properties.reads.as_ref().is_some_and(|reads| reads.products)
     }
 
-    /// Whether the rule asks how the customer responded.
+    /// Whether the rule uses `responded()`.
     #[inline]
     pub fn reads_responses(&self) -> bool {
-        self.0.about.reads.as_ref().is_some_and(|reads| reads.responses)
+        self.0.properties.reads.as_ref().is_some_and(|reads| reads.responses)
     }
 
     /// Whether the rule reads products or responses, which our own offers change.
@@ -326,110 +326,111 @@ impl Rule {
     /// Whether the rule tests for absence, as `!has(t.x)` and `!owns('x')` do. That can't be decided for an unreadable customer.
     #[inline]
     pub fn tests_for_absence(&self) -> bool {
-        let mut asks =
-            self.reads_history() || self.predicates().iter().any(|one| matches!(one.test, Test::AbsentOr(_)));
-        let mut see = |part: &expr::Expr| asks |= matches!(part, expr::Expr::HasTag(_));
-        self.rest().into_iter().for_each(|rest| rest.visit(&mut see));
-        asks
+        let mut found = self.reads_history()
+            || self.predicates().iter().any(|predicate| matches!(predicate.test, Test::AbsentOr(_)));
+        let mut visitor = |node: &expr::Expr| found |= matches!(node, expr::Expr::HasTag(_));
+        self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
+        found
     }
 
-    /// Whether the rule holds for nobody without the tag.
-    pub fn demands(&self, tag: TagNumber) -> bool {
-        let demands = |one: &Predicate| one.tag == tag && !matches!(one.test, Test::AbsentOr(_));
-        self.predicates().iter().any(demands) || self.rest().is_some_and(|rest| rest.demands(tag, true))
+    /// Whether the rule can be true only if the tag is present.
+    pub fn requires_tag(&self, tag: TagNumber) -> bool {
+        let requires =
+            |predicate: &Predicate| predicate.tag == tag && !matches!(predicate.test, Test::AbsentOr(_));
+        self.predicates().iter().any(requires) || self.rest().is_some_and(|rest| rest.requires_tag(tag, true))
     }
 
-    /// Whether the rule asks what time it is.
+    /// Whether the rule depends on the current time.
     #[inline]
     pub fn reads_clock(&self) -> bool {
         let mut is_read = false;
-        let mut see = |part: &expr::Expr| {
-            is_read |= matches!(part, expr::Expr::Now | expr::Expr::DaysSince(_) | expr::Expr::Responded(_));
+        let mut visitor = |node: &expr::Expr| {
+            is_read |= matches!(node, expr::Expr::Now | expr::Expr::DaysSince(_) | expr::Expr::Responded(_));
         };
-        self.rest().into_iter().for_each(|rest| rest.visit(&mut see));
+        self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
         is_read
     }
 
     /// The rule as its author wrote it. Not for agents: it may name private tags.
     pub fn text(&self) -> &str {
-        &self.0.about.text
+        &self.0.properties.text
     }
 
     /// The rule's text, redacted if it reads a private tag.
     #[inline]
     pub fn public_text(&self) -> &str {
-        if self.0.about.private().is_empty() { self.text() } else { explain::A_PRIVATE_CONDITION }
+        if self.0.properties.private().is_empty() { self.text() } else { explain::REDACTED_CONDITION }
     }
 }
 
 impl Formula {
-    /// Reads and checks a formula that gives a number.
+    /// Compiles a numeric formula.
     #[inline]
-    pub fn number(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
+    pub fn number(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<RuleError>> {
         Formula::compile(text, scope, ExpectedType::Number)
     }
 
-    /// Reads and checks a formula that gives a value for a tag of the given type.
-    pub fn for_tag(text: &str, scope: &Scope<'_>, tag: TagNumber) -> Result<Formula, Vec<Fault>> {
+    /// Compiles a formula whose result has the type of `tag`.
+    pub fn for_tag(text: &str, scope: &Scope<'_>, tag: TagNumber) -> Result<Formula, Vec<RuleError>> {
         Formula::compile(text, scope, ExpectedType::Tag(tag))
     }
 
-    /// Reads and checks a formula that gives text, such as a product's name.
-    pub fn text_value(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
+    /// Compiles a text formula, such as a product name.
+    pub fn text_value(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<RuleError>> {
         Formula::compile(text, scope, ExpectedType::Text)
     }
 
     /// Compiles a formula of any type, such as a key.
-    pub fn thing(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
-        Formula::compile(text, scope, ExpectedType::Anything)
+    pub fn any_type(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<RuleError>> {
+        Formula::compile(text, scope, ExpectedType::Any)
     }
 
-    fn compile(text: &str, scope: &Scope<'_>, wanted: ExpectedType) -> Result<Formula, Vec<Fault>> {
-        let tree = parse::parse(text).map_err(|fault| vec![fault])?;
-        let expr = check::formula(&tree, scope, wanted)?;
-        let reads = Reads::of(&expr, scope);
-        let about = RuleProperties::new(text, Some(reads).filter(|reads| *reads != Reads::default()));
-        Ok(Formula(Arc::new(CompiledExpr { code: expr, about })))
+    fn compile(text: &str, scope: &Scope<'_>, expected: ExpectedType) -> Result<Formula, Vec<RuleError>> {
+        let tree = parse::parse(text).map_err(|error| vec![error])?;
+        let expr = check::formula(&tree, scope, expected)?;
+        let reads = RuleDependencies::from_expr(&expr, scope);
+        let properties =
+            RuleProperties::new(text, Some(reads).filter(|reads| *reads != RuleDependencies::default()));
+        Ok(Formula(Arc::new(CompiledExpr { code: expr, properties })))
     }
 
-    /// What is evaluated.
     pub fn expr(&self) -> &expr::Expr {
         &self.0.code
     }
 
     /// The formula's number, always finite; `None` when something is missing or divided by zero.
-    pub fn value(&self, facts: &impl Facts) -> Option<f64> {
-        self.0.code.scalar(facts)?.as_number()
+    pub fn value(&self, inputs: &impl RuleInputs) -> Option<f64> {
+        self.0.code.scalar(inputs)?.as_number()
     }
 
     /// The formula's value; an enum tag's value is its text. `None` when something is missing or divided by zero.
-    pub fn scalar<'a>(&'a self, facts: &'a impl Facts) -> Option<Scalar<'a>> {
-        self.0.code.scalar(facts)
+    pub fn scalar<'a>(&'a self, inputs: &'a impl RuleInputs) -> Option<Scalar<'a>> {
+        self.0.code.scalar(inputs)
     }
 
-    /// The formula's number where it reads nothing; `None`: it depends on what it reads, or can't be computed.
+    /// The value of a constant formula; `None` if it has inputs or cannot be computed.
     pub fn constant(&self) -> Option<f64> {
         let mut reads = false;
-        self.0.code.visit(&mut |part| reads |= part.is_read());
-        if reads { None } else { self.value(&Nothing) }
+        self.0.code.visit(&mut |node| reads |= node.reads_input());
+        if reads { None } else { self.value(&NoInputs) }
     }
 
     /// Tags the formula reads, each once.
     pub fn reads_tags(&self) -> impl Iterator<Item = TagNumber> {
-        self.0.about.reads.iter().flat_map(|reads| reads.tags.iter().copied())
+        self.0.properties.reads.iter().flat_map(|reads| reads.tags.iter().copied())
     }
 
     /// Paths below `c.` the formula reads, each once.
     #[inline]
     pub fn reads_context(&self) -> &[Name] {
-        self.0.about.context()
+        self.0.properties.context()
     }
 
     /// Fields of the event that the formula reads.
     pub fn reads_data(&self) -> Vec<Name> {
         let mut fields = Vec::new();
-        self.0.code.visit(&mut |part| {
-            if let expr::Expr::Data(field) | expr::Expr::HasData(field) = part {
+        self.0.code.visit(&mut |node| {
+            if let expr::Expr::Data(field) | expr::Expr::HasData(field) = node {
                 fields.push(Name::clone(field));
             }
         });
@@ -438,7 +439,7 @@ impl Formula {
 
     /// The formula as its author wrote it. Not for agents: it may name private tags.
     pub fn text(&self) -> &str {
-        &self.0.about.text
+        &self.0.properties.text
     }
 
     /// The formula's text, redacted if it reads a private tag.
@@ -450,32 +451,31 @@ impl Formula {
     /// Whether the formula reads a private tag, which its result could reveal.
     #[inline]
     pub fn reads_private(&self) -> bool {
-        !self.0.about.private().is_empty()
+        !self.0.properties.private().is_empty()
     }
 }
 
 /// Empty inputs, for evaluating constants.
-struct Nothing;
+struct NoInputs;
 
-impl Facts for Nothing {
+impl RuleInputs for NoInputs {
     fn now(&self) -> Timestamp {
         Timestamp::from_ms(0)
     }
 }
 
-/// What a formula is to give.
+/// The required result type of a formula.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectedType {
     Number,
     Text,
-    /// Whatever it is.
-    Anything,
+    Any,
     /// A value for this tag.
     Tag(TagNumber),
 }
 
 impl RuleProperties {
-    fn new(text: &str, reads: Option<Reads>) -> RuleProperties {
+    fn new(text: &str, reads: Option<RuleDependencies>) -> RuleProperties {
         RuleProperties { text: text.into(), reads: reads.map(Box::new) }
     }
 
@@ -490,16 +490,16 @@ impl RuleProperties {
     }
 }
 
-impl Reads {
-    fn of(expr: &expr::Expr, scope: &Scope<'_>) -> Reads {
+impl RuleDependencies {
+    fn from_expr(expr: &expr::Expr, scope: &Scope<'_>) -> RuleDependencies {
         let mut tags = Vec::new();
         let mut context = Vec::new();
         let (mut products, mut responses) = (false, false);
-        expr.visit(&mut |part| {
-            tags.extend(part.own_tag());
-            products |= matches!(part, expr::Expr::Owns(_));
-            responses |= matches!(part, expr::Expr::Responded(_));
-            if let expr::Expr::Context(path) | expr::Expr::HasContext(path) = part {
+        expr.visit(&mut |node| {
+            tags.extend(node.direct_tag());
+            products |= matches!(node, expr::Expr::Owns(_));
+            responses |= matches!(node, expr::Expr::Responded(_));
+            if let expr::Expr::Context(path) | expr::Expr::HasContext(path) = node {
                 context.push(path.clone());
             }
         });
@@ -508,7 +508,7 @@ impl Reads {
         context.sort_unstable();
         context.dedup();
         let private = tags.iter().copied().filter(|tag| scope.private.contains(tag)).collect();
-        Reads { private, tags: tags.into(), context: context.into(), products, responses }
+        RuleDependencies { private, tags: tags.into(), context: context.into(), products, responses }
     }
 }
 

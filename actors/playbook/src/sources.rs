@@ -7,16 +7,15 @@ use std::collections::BTreeMap;
 /// A topic whose records are events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventSource {
-    /// Its name in logs, metrics and the name of its secret.
+    /// Identifies the source in logs, in metrics and in the name of its secret.
     pub id: Name,
-    /// Where its topics are.
     pub brokers: BrokerAccess,
     pub topic: Name,
-    /// The consumer group: its members share the partitions, and its offsets say what was read.
+    /// The Kafka consumer group.
     pub group: Name,
-    /// What the fields of plain JSON mean; `None`: records are CloudEvents.
+    /// The mapping for plain JSON records; `None` if records are CloudEvents.
     pub mapping: Option<RecordMapping>,
-    /// The topic that gets the records that can't be used; `None`: they are counted and logged.
+    /// The topic for unusable records. Without one, they are counted and logged.
     pub dead_letter: Option<Name>,
     pub unknown_subjects: UnknownSubjects,
 }
@@ -24,32 +23,32 @@ pub struct EventSource {
 /// A folder whose files are tables of events.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FolderSource {
-    /// Its name in logs and metrics, and the source of its events.
+    /// Identifies the source in logs and metrics, and is the `source` of its events.
     pub id: Name,
     /// Absolute, or below the data directory.
     pub path: Name,
-    /// The same, for the check against the node's allowed paths.
+    /// `path` as a destination, for the check against the node's allowed paths.
     pub destination: Destination,
-    /// Which names are read, with the wildcards `*` and `?`.
+    /// The file name pattern, with the wildcards `*` and `?`.
     pub pattern: Name,
-    /// An import mapping, as it was written.
+    /// The import mapping, not yet compiled.
     pub mapping: Value,
-    /// The node that reads it; `None`: any one.
+    /// The node that reads the folder; `None` for any single node.
     pub node: Option<Name>,
-    /// How long a file has to be unchanged.
+    /// How long a file must be unchanged before it is read.
     pub settle_ms: i64,
     /// A file is complete once there is another one with this suffix after its name.
     pub marker: Option<Name>,
     /// The patterns before and after the row count in a file's last line.
     pub trailer: Option<(Name, Name)>,
-    /// Lines at the top that are no rows.
+    /// The number of leading lines to skip.
     pub skip_lines: u64,
-    /// How long no file may arrive before an alert fires.
+    /// The time without a new file after which an alert fires.
     pub alert_after_ms: i64,
     pub unknown_subjects: UnknownSubjects,
 }
 
-/// What a source does with an event whose subject is neither a customer nor an alias.
+/// How a source handles an event whose subject is neither a customer nor an alias.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum UnknownSubjects {
     #[default]
@@ -57,13 +56,13 @@ pub enum UnknownSubjects {
     Reject,
 }
 
-/// How brokers are reached.
+/// Connection settings for Kafka brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerAccess {
     /// Bootstrap servers: comma-separated `host:port`.
     pub addresses: Name,
     pub tls: bool,
-    /// As whom the node logs in; `None`: it does not.
+    /// The SASL user; `None` for no authentication.
     pub user: Option<BrokerUser>,
 }
 
@@ -74,7 +73,7 @@ impl BrokerAccess {
     }
 }
 
-/// A user with a password, which is a secret of the node's.
+/// A SASL user. The password is one of the node's secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerUser {
     pub name: Name,
@@ -91,42 +90,40 @@ crate::word_enum! {
     }
 }
 
-/// What the fields of a record mean. A field within another is named by its path: `usage.mb`.
+/// Maps a record's fields to an event. Nested fields are given by dotted path, such as `usage.mb`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordMapping {
-    /// What happened.
     pub kind: RecordType,
-    /// The field with the customer's id; `None`: the record's key is it.
+    /// The field with the customer's id. Defaults to the record's key.
     pub customer: Option<Name>,
-    /// The field with the event's id; `None`: its place in the topic is it.
+    /// The field with the event's id. Defaults to the record's position in the topic.
     pub id: Option<Name>,
-    /// The field with the time of the event; `None`: the record's own time.
+    /// The field with the event's time. Defaults to the record's timestamp.
     pub time: Option<Name>,
-    /// The event's source; `None`: the topic.
+    /// The event's source. Defaults to the topic.
     pub source: Option<Name>,
-    /// Where the event's data are.
     pub data: RecordData,
 }
 
-/// Which type of event a record is.
+/// The source of a record's event type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordType {
-    /// All are of this one.
+    /// All records have this type.
     Fixed(Name),
-    /// A field says it.
+    /// The type is read from a field.
     Field {
         path: Name,
-        /// Its words that stand for a type of another name.
-        words: BTreeMap<Name, Name>,
+        /// Maps field values to event types, where the names differ.
+        type_names: BTreeMap<Name, Name>,
     },
 }
 
-/// Where an event's data are.
+/// The location of an event's data in a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordData {
-    /// All of the record.
+    /// The entire record.
     Whole,
     Field(Name),
-    /// Each in a field of its own, by the names that the event's type declares.
+    /// A record field for each data field that the event type declares.
     Fields(BTreeMap<Name, Name>),
 }

@@ -6,7 +6,7 @@ use super::catalogue::Catalogue;
 use engine::customer::Customer;
 use engine::decision::propensity::{affinities, probability};
 use playbook::offer::Offer;
-use playbook::{Facts, Playbook, Scalar, TagNumber, TagValue, Timestamp};
+use playbook::{Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 use std::collections::HashMap;
 
 /// The inputs of a scan.
@@ -28,7 +28,7 @@ impl<'a> Known<'a> {
     }
 }
 
-impl Facts for Known<'_> {
+impl RuleInputs for Known<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.tags.get(&tag).copied()
     }

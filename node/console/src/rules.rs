@@ -183,7 +183,7 @@ impl RuleField {
         };
         self.rule = code.and_then(|code| match Rule::compile(&code, &terms.scope()) {
             Err(faults) if !code.is_empty() => {
-                let messages = faults.iter().map(|fault| format!("{}; {}", fault.what, fault.fix));
+                let messages = faults.iter().map(|fault| format!("{}; {}", fault.message, fault.fix));
                 Err(format!("The rule is not valid: {}", messages.collect::<Vec<_>>().join(". ")))
             }
             _ => Ok(code),

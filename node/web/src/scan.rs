@@ -97,7 +97,7 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
 /// Compiles the segment of a request, which every node must be able to compile too.
 pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
     check_version(text, ClusterVersion::active()).map_err(|fault| {
-        Problem::invalid("bad_segment", format!("segment: {}; {}", fault.what, fault.fix))
+        Problem::invalid("bad_segment", format!("segment: {}; {}", fault.message, fault.fix))
     })?;
     read_stored_segment(text, active)
 }
@@ -115,7 +115,7 @@ pub fn read_stored_segment(text: &str, active: &Active) -> Result<Rule, Problem>
 pub fn compile_segment(text: &str, playbook: &Playbook) -> Result<Rule, String> {
     Rule::compile(text, &playbook.scope()).map_err(|faults| {
         let problems: Vec<String> =
-            faults.into_iter().map(|fault| format!("{}; {}", fault.what, fault.fix)).collect();
+            faults.into_iter().map(|fault| format!("{}; {}", fault.message, fault.fix)).collect();
         problems.join(". ")
     })
 }

@@ -236,7 +236,7 @@ impl<'a> UpdateSource<'a> {
             "unset" => return Some(EventChange::Unset(number)),
             "dwell" => return self.seen(number, look_up),
             "distinct" => {
-                let compiled = Formula::thing(&text.value, &scope);
+                let compiled = Formula::any_type(&text.value, &scope);
                 return look_up
                     .sound(compiled, text, &self.about)
                     .map(|formula| EventChange::Thing(number, formula));
@@ -304,9 +304,9 @@ impl<'a> UpdateSource<'a> {
         };
         let (mut key, mut cause_key) = (None, None);
         if let Some(on) = self.written.terms.get("on") {
-            let here = Formula::thing(&on.value, &look_up.scope().with_data(self.data));
+            let here = Formula::any_type(&on.value, &look_up.scope().with_data(self.data));
             key = Some(look_up.sound(here, on, &self.about)?);
-            let there = Formula::thing(&on.value, &look_up.scope().with_data(data));
+            let there = Formula::any_type(&on.value, &look_up.scope().with_data(data));
             cause_key = Some(look_up.sound(there, on, format_args!("{} near {event}", self.about))?);
         }
         let there = EventChange::Cause { tag: tag.number, key: cause_key };

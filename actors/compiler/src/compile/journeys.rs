@@ -261,7 +261,7 @@ impl JourneySource<'_, '_> {
         }
         let reentry = match (&entry.reentry, &entry.key) {
             (Some(text), Some(key)) if text.value == "per key" => {
-                let compiled = Formula::thing(&key.value, &look_up.scope().with_data(data));
+                let compiled = Formula::any_type(&key.value, &look_up.scope().with_data(data));
                 Reentry::PerKey(look_up.sound(compiled, key, &about)?)
             }
             (Some(text), None) if text.value == "per key" => {

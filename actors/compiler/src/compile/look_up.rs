@@ -11,7 +11,7 @@ use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::conditions::Conditions;
 use playbook::placeholder;
-use playbook::rules::{Fault, Scope, parse};
+use playbook::rules::{RuleError, Scope, parse};
 use playbook::vocabulary::PURPOSES;
 use playbook::{DataField, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Vocabulary};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -25,8 +25,8 @@ pub struct LookUp<'a> {
     tags: HashMap<&'a str, &'a Tag>,
     /// Tags restricted to certain purposes.
     bound: HashMap<TagNumber, &'a LawfulBasis>,
-    rules: HashMap<String, Result<Rule, Vec<Fault>>>,
-    formulas: HashMap<String, Result<Formula, Vec<Fault>>>,
+    rules: HashMap<String, Result<Rule, Vec<RuleError>>>,
+    formulas: HashMap<String, Result<Formula, Vec<RuleError>>>,
     names: HashSet<Name>,
     lists: HashSet<Arc<[Name]>>,
     /// Channels, purposes and owners.
@@ -49,7 +49,7 @@ impl<'a> LookUp<'a> {
         vocabulary: &'a Vocabulary,
         findings: &'a mut Findings,
     ) -> Self {
-        let scope = Scope::of_tags(dictionary, declared.values());
+        let scope = Scope::from_tags(dictionary, declared.values());
         let tags: HashMap<&str, &Tag> = declared.values().map(|tag| (&*tag.id, tag)).collect();
         let bases = declared.values().filter_map(|tag| Some((tag.number, tag.basis.as_deref()?)));
         let bound = bases.filter(|(_, basis)| !basis.purposes.is_empty()).collect();
@@ -187,7 +187,7 @@ impl<'a> LookUp<'a> {
     pub fn check_words(&mut self, rule: &Rule, whose: ContactOrigin, at: FilePosition, about: impl Display) {
         let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
         for fault in self.rule_words.faults(expr, whose) {
-            self.findings.unknown_word(at, format!("{about}: {}", fault.what), fault.fix);
+            self.findings.unknown_word(at, format!("{about}: {}", fault.message), fault.fix);
         }
     }
 
@@ -284,7 +284,7 @@ impl<'a> LookUp<'a> {
         let formula = self.sound(compiled, text, &about)?;
         if !formula.reads_context().is_empty() {
             for fault in self.rule_words.faults(formula.expr(), ContactOrigin::Ours) {
-                self.findings.unknown_word(text.at, format!("{about}: {}", fault.what), fault.fix);
+                self.findings.unknown_word(text.at, format!("{about}: {}", fault.message), fault.fix);
             }
         }
         Some(formula)
@@ -292,11 +292,11 @@ impl<'a> LookUp<'a> {
 
     /// Compiles a formula of any type over customer and event data.
     pub fn thing(&mut self, text: &Text, data: &BTreeMap<Name, DataField>, about: &str) -> Option<Formula> {
-        let compiled = Formula::thing(&text.value, &self.scope.with_data(data));
+        let compiled = Formula::any_type(&text.value, &self.scope.with_data(data));
         let formula = self.sound(compiled, text, about)?;
         self.serve_all_purposes(formula.reads_tags(), text.at, about);
         for fault in self.rule_words.faults(formula.expr(), ContactOrigin::Ours) {
-            self.findings.unknown_word(text.at, format!("{about}: {}", fault.what), fault.fix);
+            self.findings.unknown_word(text.at, format!("{about}: {}", fault.message), fault.fix);
         }
         Some(formula)
     }
@@ -314,7 +314,7 @@ impl<'a> LookUp<'a> {
     /// Reports the faults of what was compiled.
     pub fn sound<T>(
         &mut self,
-        compiled: Result<T, Vec<Fault>>,
+        compiled: Result<T, Vec<RuleError>>,
         text: &Text,
         about: impl Display,
     ) -> Option<T> {
@@ -324,7 +324,7 @@ impl<'a> LookUp<'a> {
             Ok(compiled) => Some(compiled),
             Err(faults) => {
                 for fault in faults {
-                    self.error(at, format!("{about}: {}", fault.what), fault.fix);
+                    self.error(at, format!("{about}: {}", fault.message), fault.fix);
                 }
                 None
             }
@@ -334,14 +334,14 @@ impl<'a> LookUp<'a> {
     /// Reports a function that is too new for the cluster.
     pub fn check_functions(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = parse::check_version(rule, self.findings.allowed_version(at)) {
-            self.error(at, format!("{about}: {}", fault.what), fault.fix);
+            self.error(at, format!("{about}: {}", fault.message), fault.fix);
         }
     }
 
     /// Reports a filter that is too new for the cluster.
     pub fn check_filters(&mut self, text: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = placeholder::check_version(text, self.findings.allowed_version(at)) {
-            self.error(at, format!("{about}: {}", fault.what), fault.fix);
+            self.error(at, format!("{about}: {}", fault.message), fault.fix);
         }
     }
 

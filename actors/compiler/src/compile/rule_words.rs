@@ -9,7 +9,7 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
 use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
 use playbook::offer::OfferKind;
-use playbook::rules::Fault;
+use playbook::rules::RuleError;
 use playbook::rules::expr::{Expr, Literal};
 use playbook::vocabulary::{Vocabulary, WordList};
 use std::cell::OnceCell;
@@ -55,7 +55,7 @@ impl<'a> RuleWords<'a> {
     }
 
     /// What is wrong with the words of an expression that reads these fields of `c.`.
-    pub fn faults(&self, expr: &Expr, whose: ContactOrigin) -> Vec<Fault> {
+    pub fn faults(&self, expr: &Expr, whose: ContactOrigin) -> Vec<RuleError> {
         let mut faults = Vec::new();
         let is_foreign = whose == ContactOrigin::Any || speaks_of_other_tools(expr);
         expr.visit(&mut |part| {
@@ -71,7 +71,7 @@ impl<'a> RuleWords<'a> {
         faults
     }
 
-    fn unknown_word(&self, field: &str, text: &str) -> Option<Fault> {
+    fn unknown_word(&self, field: &str, text: &str) -> Option<RuleError> {
         let list = self.list(field)?;
         if list.find(text).is_some() {
             return None;
@@ -83,7 +83,7 @@ impl<'a> RuleWords<'a> {
             }
             _ => list.suggestion(text),
         };
-        Some(Fault { what: format!("c.{field} is never '{text}'"), fix })
+        Some(RuleError { message: format!("c.{field} is never '{text}'"), fix })
     }
 
     /// The words that a field can have; `None`: whichever.
@@ -154,7 +154,7 @@ fn speaks_of_other_tools(expr: &Expr) -> bool {
     speaks
 }
 
-fn misspelt_field(path: &str) -> Option<Fault> {
+fn misspelt_field(path: &str) -> Option<RuleError> {
     if TEXT_FIELDS.contains(&path) {
         return None;
     }
@@ -162,7 +162,7 @@ fn misspelt_field(path: &str) -> Option<Fault> {
     let fix = format!(
         "did you mean c.{near}? A field of your own context needs a name less like it, such as c.session.{path}"
     );
-    Some(Fault { what: format!("there is no c.{path}"), fix })
+    Some(RuleError { message: format!("there is no c.{path}"), fix })
 }
 
 #[cfg(test)]

@@ -174,7 +174,7 @@ fn record_type(
         look_up.warning(text.at, what, format!("did you mean {near}?"));
     }
     let path = field(&text.value, text.at, &format!("{about}: type of its mapping"), look_up)?;
-    Some(RecordType::Field { path, words })
+    Some(RecordType::Field { path, type_names: words })
 }
 
 /// The path of a field.
@@ -237,7 +237,7 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
         check(&format!("type: telco.usage, {fields}"), &mapped);
         let kind = RecordType::Field {
             path: "kind".into(),
-            words: [("U".into(), "telco.usage".into()), ("7".into(), "telco.call".into())].into(),
+            type_names: [("U".into(), "telco.usage".into()), ("7".into(), "telco.call".into())].into(),
         };
         let data = RecordData::Fields([("mb".into(), "vol.mb".into())].into());
         check(

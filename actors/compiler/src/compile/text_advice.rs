@@ -87,7 +87,7 @@ pub fn advise_journey(
     look_up: &mut LookUp<'_>,
 ) {
     let (channels, preferred) = (known.channels, known.preferred_channel);
-    let knows = |tag: TagNumber| journey.entry.when.as_ref().is_some_and(|when| when.demands(tag));
+    let knows = |tag: TagNumber| journey.entry.when.as_ref().is_some_and(|when| when.requires_tag(tag));
     let words = KnownWords { knows: &knows, events, unit_letters: 0 };
     for (written, step) in written.path.iter().zip(&journey.steps) {
         let (Action::Message(step), Some(message)) = (&step.action, &written.message) else { continue };
@@ -119,7 +119,7 @@ fn is_demanded(offer: &Offer, tag: TagNumber) -> bool {
     let formulas =
         formulas.chain(plan.into_iter().flat_map(|plan| [&plan.volume.formula, &plan.price.formula]));
     let trigger = extras.and_then(|extras| extras.trigger.as_ref()).map(|trigger| &trigger.at);
-    rules.into_iter().flatten().any(|rule| rule.demands(tag))
+    rules.into_iter().flatten().any(|rule| rule.requires_tag(tag))
         || formulas.flat_map(|formula| formula.reads_tags()).any(|read| read == tag)
         || matches!(trigger, Some(TriggerTime::Tag(read)) if *read == tag)
 }

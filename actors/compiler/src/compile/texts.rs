@@ -185,7 +185,7 @@ fn compile_condition(text: &str, names: Names<'_>, look_up: &LookUp<'_>) -> Resu
         }
     };
     let rule = compiled.map_err(|faults| {
-        faults.into_iter().next().map(|fault| (fault.what, fault.fix)).unwrap_or_default()
+        faults.into_iter().next().map(|fault| (fault.message, fault.fix)).unwrap_or_default()
     })?;
     for tag in rule.reads_tags().filter_map(|number| look_up.tag_if_any(look_up.dictionary().id(number)?)) {
         if tag.private {

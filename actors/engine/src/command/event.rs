@@ -18,7 +18,7 @@ use playbook::base::value_map::ShortText;
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
-    Derived, EventChange, EventType, Facts, Folding, Formula, Playbook, Scalar, Tag, TagKind, TagNumber,
+    Derived, EventChange, EventType, Folding, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
     TagValue, Update, affinity,
 };
 
@@ -218,7 +218,7 @@ impl Customer {
             (Scalar::Bool(bool), _) => Value::Bool(bool),
             (Scalar::Int(int), _) => Value::Int(int),
             (Scalar::Number(number), _) => Value::Number(number),
-            (Scalar::Text(text) | Scalar::Word(text), _) => Value::Text(text.to_owned()),
+            (Scalar::Text(text) | Scalar::Name(text), _) => Value::Text(text.to_owned()),
             (Scalar::Time(at), _) => Value::Text(at.to_string()),
         };
         tag_value(&event.playbook.dictionary, tag, &value).ok()
@@ -366,13 +366,13 @@ pub(super) struct EventInputs<'a> {
     customer: &'a Customer,
 }
 
-impl Facts for EventInputs<'_> {
+impl RuleInputs for EventInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.customer.fresh_tag(tag, self.event.playbook, self.event.local_now.now)
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::of(self.event.data.at(path)?)
+        Scalar::from_value(self.event.data.at(path)?)
     }
 
     fn event_time(&self) -> Option<Timestamp> {

@@ -22,7 +22,7 @@ use playbook::base::value::{Name, Value};
 use playbook::offer::Offer;
 use playbook::orders::DoneWhen;
 use playbook::rules::PastResponse;
-use playbook::{Adapter, Facts, Scalar, TagNumber, TagValue};
+use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
 
 /// The purpose of an outbound message that carries an order.
 pub const ORDER: &str = "order";
@@ -356,7 +356,7 @@ struct OrderInputs<'a> {
     cause: &'a OrderCause<'a>,
 }
 
-impl Facts for OrderInputs<'_> {
+impl RuleInputs for OrderInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.customer_inputs.tag(tag)
     }
@@ -364,7 +364,7 @@ impl Facts for OrderInputs<'_> {
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         let cause = self.cause;
         match path {
-            "channel" => cause.channel.as_deref().map(Scalar::Word),
+            "channel" => cause.channel.as_deref().map(Scalar::Name),
             "line" => cause.line.as_deref().map(Scalar::Text),
             "price" => cause.price.map(Scalar::Number),
             "sum" => cause.target.map(|target| Scalar::Number(target.sum())),
@@ -373,12 +373,12 @@ impl Facts for OrderInputs<'_> {
             _ => {
                 let offer = cause.offer?;
                 match path {
-                    "offer" => Some(Scalar::Word(&offer.id)),
-                    "family" => Some(Scalar::Word(&offer.family)),
-                    "group" => Some(Scalar::Word(&offer.group)),
-                    "owner" => Some(Scalar::Word(&offer.owner)),
-                    "purpose" => Some(Scalar::Word(&offer.purpose)),
-                    "kind" => Some(Scalar::Word(offer.kind.as_str())),
+                    "offer" => Some(Scalar::Name(&offer.id)),
+                    "family" => Some(Scalar::Name(&offer.family)),
+                    "group" => Some(Scalar::Name(&offer.group)),
+                    "owner" => Some(Scalar::Name(&offer.owner)),
+                    "purpose" => Some(Scalar::Name(&offer.purpose)),
+                    "kind" => Some(Scalar::Name(offer.kind.as_str())),
                     _ => None,
                 }
             }
@@ -387,7 +387,7 @@ impl Facts for OrderInputs<'_> {
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
         let (_, value) = self.cause.event.iter().find(|(field, _)| **field == *path)?;
-        Scalar::of(value)
+        Scalar::from_value(value)
     }
 
     fn owns(&self, product: &str) -> bool {
@@ -408,7 +408,7 @@ fn to_value(scalar: Scalar<'_>) -> Value {
         Scalar::Bool(value) => Value::Bool(value),
         Scalar::Int(value) => Value::Int(value),
         Scalar::Number(value) => Value::Number(value),
-        Scalar::Text(text) | Scalar::Word(text) => Value::Text(text.to_owned()),
+        Scalar::Text(text) | Scalar::Name(text) => Value::Text(text.to_owned()),
         Scalar::Time(at) => Value::Text(at.to_string()),
     }
 }

@@ -16,7 +16,7 @@ use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::rules::PastResponse;
-use playbook::{Facts, Scalar, TagNumber, TagValue};
+use playbook::{RuleInputs, Scalar, TagNumber, TagValue};
 
 /// The acceptance arrived after the stock was exhausted.
 pub const OUT_OF_STOCK: InternedStr = "out_of_stock";
@@ -96,13 +96,13 @@ struct AcceptanceInputs<'a> {
     offer: &'a Name,
 }
 
-impl Facts for AcceptanceInputs<'_> {
+impl RuleInputs for AcceptanceInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.inputs.tag(tag)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        if path == "offer" { Some(Scalar::Word(self.offer)) } else { self.inputs.context(path) }
+        if path == "offer" { Some(Scalar::Name(self.offer)) } else { self.inputs.context(path) }
     }
 
     fn owns(&self, product: &str) -> bool {

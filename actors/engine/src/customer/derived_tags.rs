@@ -279,7 +279,7 @@ pub fn value_hash(value: Scalar<'_>) -> u64 {
         Scalar::Bool(bool) => xxh3_64(if bool { b"true" } else { b"false" }),
         Scalar::Int(int) => number(int as f64),
         Scalar::Number(float) => number(float),
-        Scalar::Text(text) | Scalar::Word(text) => xxh3_64(text.as_bytes()),
+        Scalar::Text(text) | Scalar::Name(text) => xxh3_64(text.as_bytes()),
         Scalar::Time(at) => number(at.ms() as f64),
     }
 }

@@ -15,7 +15,7 @@ use playbook::base::limits::ITEMS_MAX;
 use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::offer::{ContextWeight, Offer, OfferKind, OfferScope};
-use playbook::{Facts, Formula, Rule};
+use playbook::{Formula, Rule, RuleInputs};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
@@ -273,7 +273,7 @@ pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f
 }
 
 /// Whether all of a formula's inputs are present. If so, a missing result means division by zero or overflow.
-pub(crate) fn has_all_inputs(formula: &Formula, inputs: &impl Facts) -> bool {
+pub(crate) fn has_all_inputs(formula: &Formula, inputs: &impl RuleInputs) -> bool {
     formula.reads_tags().all(|tag| inputs.tag(tag).is_some())
         && formula.reads_context().iter().all(|path| inputs.context(path).is_some())
 }

@@ -8,7 +8,7 @@ use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::{blocking_campaign, exclusive_campaigns};
 use crate::decision::result::Basis;
 use jiff::tz::TimeZone;
-use playbook::Facts;
+use playbook::RuleInputs;
 use playbook::base::decision_request::Delivery;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::offer::Offer;

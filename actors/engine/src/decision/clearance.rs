@@ -23,7 +23,7 @@ use playbook::contact_rules::{Cap, CapSubject, CountedContacts, OnQuiet, QuietHo
 use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
-use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue};
+use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue};
 
 /// A reason why a contact may not be sent now.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -290,7 +290,7 @@ impl<'a> SendingInputs<'a> {
     }
 }
 
-impl Facts for SendingInputs<'_> {
+impl RuleInputs for SendingInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.customer.fresh_tag(tag, self.playbook, self.now).filter(|_| self.tags_may_be_used)
     }

@@ -7,7 +7,7 @@ use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
-use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue, Vocabulary};
+use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Vocabulary};
 
 /// The data available to a decision's rules.
 #[derive(Clone, Copy)]
@@ -33,7 +33,7 @@ impl<'a> DecisionInputs<'a> {
     }
 }
 
-impl Facts for DecisionInputs<'_> {
+impl RuleInputs for DecisionInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         match self.basis {
             Basis::Full => self.customer.fresh_tag(tag, self.playbook, self.now),
@@ -42,7 +42,7 @@ impl Facts for DecisionInputs<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Word(name)));
+        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Name(name)));
         match path {
             "channel" => identifier(&self.request.channel),
             "placement" => self.request.placement.as_deref().and_then(text),
@@ -61,7 +61,7 @@ impl Facts for DecisionInputs<'_> {
             "family" => self.offer.and_then(|offer| identifier(&offer.family)),
             "group" => self.offer.and_then(|offer| identifier(&offer.group)),
             "kind" => self.offer.and_then(|offer| identifier(offer.kind.as_str())),
-            _ => self.request.context.at(path).and_then(Scalar::of),
+            _ => self.request.context.at(path).and_then(Scalar::from_value),
         }
     }
 
@@ -108,7 +108,7 @@ impl<'a> ContactInputs<'a> {
 
     /// A field of the contact, by its name.
     pub fn field(&self, path: &str) -> Option<Scalar<'a>> {
-        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Word(name)));
+        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Name(name)));
         let contact = self.contact;
         match path {
             "channel" | "provider" if self.lacks_channel() => None,
@@ -136,7 +136,7 @@ impl<'a> ContactInputs<'a> {
     }
 }
 
-impl Facts for ContactInputs<'_> {
+impl RuleInputs for ContactInputs<'_> {
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         self.field(path)
     }

@@ -20,7 +20,7 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
-use playbook::rules::explain::PRIVATE_IS_OTHERWISE;
+use playbook::rules::explain::REDACTED_VALUE;
 use playbook::{Playbook, Tag, Verdict};
 
 /// A logged decision, replayed to give the result for each offer.
@@ -367,7 +367,7 @@ fn describe_exclusion(
             match (&offer.value, value(cx, offer)) {
                 (None, _) => "no value formula".to_owned(),
                 (Some(_), Err(_)) => "a tag of the formula is missing".to_owned(),
-                (Some(formula), Ok(_)) if formula.reads_private() => PRIVATE_IS_OTHERWISE.to_owned(),
+                (Some(formula), Ok(_)) if formula.reads_private() => REDACTED_VALUE.to_owned(),
                 (Some(_), Ok(value)) => value.to_string(),
             },
         ),
@@ -443,7 +443,7 @@ fn describe_extras_exclusion(
                 format!("{volume} from {} to {} times {formula}", fit.times_min, fit.times_max),
                 match usage {
                     None => format!("{formula} is not known"),
-                    Some(_) if fit.usage.reads_private() => PRIVATE_IS_OTHERWISE.to_owned(),
+                    Some(_) if fit.usage.reads_private() => REDACTED_VALUE.to_owned(),
                     Some(usage) => format!("{formula} is {usage}"),
                 },
             )

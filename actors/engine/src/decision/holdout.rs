@@ -14,7 +14,7 @@ use playbook::experiments::Holdout;
 use playbook::journeys::Action;
 use playbook::offer::Offer;
 use playbook::vocabulary::OWN;
-use playbook::{Facts, Journey, Playbook, Scalar};
+use playbook::{Journey, Playbook, RuleInputs, Scalar};
 
 /// An offer, message or order, as the input to a holdout's `match` rule.
 #[derive(Clone, Copy)]
@@ -131,9 +131,9 @@ pub(crate) fn objection(
     Some(Objection { code: "holdout", detail, until: None, on_hit: None })
 }
 
-impl Facts for MarketingAction<'_> {
+impl RuleInputs for MarketingAction<'_> {
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        Some(Scalar::Word(match path {
+        Some(Scalar::Name(match path {
             "purpose" => self.purpose,
             "offer" => self.id,
             "owner" => self.offer.map_or(OWN, |offer| &offer.owner),

@@ -13,7 +13,7 @@ use playbook::experiments::ExperimentArm;
 use playbook::extras::{LanguagePhrases, Variant};
 use playbook::locale::{FormatOverrides, Locale, look_up_language, matches_language};
 use playbook::offer::Offer;
-use playbook::{Facts, Playbook, Scalar, Tag, TagNumber, TagValue, Timestamp};
+use playbook::{Playbook, RuleInputs, Scalar, Tag, TagNumber, TagValue, Timestamp};
 
 static NO_OVERRIDES: FormatOverrides =
     FormatOverrides { thousands: None, decimal: None, date: None, money: None };
@@ -250,11 +250,11 @@ impl<'a> Localiser<'a> {
 }
 
 /// The content key for the request's placement, if any offer has content for it.
-fn find_placement_key<'a>(inputs: &impl Facts, playbook: &'a Playbook) -> Option<&'a str> {
+fn find_placement_key<'a>(inputs: &impl RuleInputs, playbook: &'a Playbook) -> Option<&'a str> {
     if playbook.content_placements.is_empty() {
         return None;
     }
-    let (Some(Scalar::Word(channel)), Some(Scalar::Text(placement))) =
+    let (Some(Scalar::Name(channel)), Some(Scalar::Text(placement))) =
         (inputs.context("channel"), inputs.context("placement"))
     else {
         return None;

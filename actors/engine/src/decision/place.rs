@@ -6,7 +6,7 @@ use crate::decision::windows::{add_days, first_instant};
 use jiff::tz::TimeZone;
 use playbook::base::timestamp::Timestamp;
 use playbook::extras::OpenHours;
-use playbook::{Extras, Facts};
+use playbook::{Extras, RuleInputs};
 
 /// Checks that the offer's place is within range and open.
 ///

@@ -12,8 +12,8 @@ use playbook::base::value::Name;
 use playbook::fields::reads_plan_fields;
 use playbook::offer::Offer;
 use playbook::price_plans::{PricePlan, to_major_units};
-use playbook::rules::explain::PRIVATE_IS_OTHERWISE;
-use playbook::{Facts, Formula, Scalar, TagNumber, TagValue};
+use playbook::rules::explain::REDACTED_VALUE;
+use playbook::{Formula, RuleInputs, Scalar, TagNumber, TagValue};
 
 /// A price plan's volume and price for one customer.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -65,14 +65,14 @@ pub fn describe_failure(
     };
     let actual = match (reason, exact) {
         (ExclusionReason::PlanUnknown, _) => "a tag of the formula is missing, or a month of it".to_owned(),
-        (_, Some(_)) if is_private => PRIVATE_IS_OTHERWISE.to_owned(),
+        (_, Some(_)) if is_private => REDACTED_VALUE.to_owned(),
         (_, Some(exact)) => format!("{exact} {unit}"),
         (_, None) => "it divides by zero or overflows".to_owned(),
     };
     (needed, actual)
 }
 
-fn evaluate(formula: &Formula, inputs: &impl Facts) -> Result<f64, ExclusionReason> {
+fn evaluate(formula: &Formula, inputs: &impl RuleInputs) -> Result<f64, ExclusionReason> {
     formula.value(inputs).ok_or_else(|| match has_all_inputs(formula, inputs) {
         true => ExclusionReason::PlanNotFinite,
         false => ExclusionReason::PlanUnknown,
@@ -120,7 +120,7 @@ pub struct UsageInputs<'a, 'b> {
     pub volume: Option<f64>,
 }
 
-impl Facts for UsageInputs<'_, '_> {
+impl RuleInputs for UsageInputs<'_, '_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         let DecisionInputs { customer, playbook, now, .. } = self.inputs;
         self.inputs.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
@@ -160,7 +160,7 @@ impl<'a> PlanInputs<'a> {
     }
 }
 
-impl Facts for PlanInputs<'_> {
+impl RuleInputs for PlanInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.inputs.tag(tag)
     }

@@ -8,7 +8,7 @@ use learning::{OfferModel, PriorTable};
 pub use playbook::affinity::{PROBABILITY_MIN, logit};
 use playbook::index::affinity::AffinityIndex;
 use playbook::offer::Offer;
-use playbook::{Facts, TagNumber};
+use playbook::{RuleInputs, TagNumber};
 use smallvec::SmallVec;
 
 /// The natural logarithm of the smallest probability, rounded down.
@@ -41,13 +41,13 @@ pub trait PropensityModel {
     fn id(&self) -> String;
 
     /// The prior log-odds.
-    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64;
+    fn prior_logit(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64;
 
     /// Calls `visit` with every contribution to the log-odds apart from the prior.
-    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, visit: impl FnMut(Term, f64));
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term, f64));
 
     /// The probability, within [1e-6, 1 - 1e-6]. Not a number only if weights overflow.
-    fn propensity(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn propensity(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         let mut logit = self.prior_logit(input);
         self.contributions(input, |_, contribution| logit += contribution);
         probability(logit)
@@ -66,11 +66,11 @@ impl PropensityModel for AffinityModel<'_> {
         "affinity-1".to_owned()
     }
 
-    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.priors.prior_logit(input.offer_ix, input.channel)
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, mut visit: impl FnMut(Term, f64)) {
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
         let visit = |tag, contribution| visit(Term::Tag(tag), contribution);
         affinities(self.affinity, input.offer_ix, input.inputs, visit);
     }
@@ -101,11 +101,11 @@ impl PropensityModel for LearnedModel<'_> {
         format!("{}-1", self.model.scorer().tier().as_str())
     }
 
-    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.model.start(input.offer, input.offer_ix, input.channel, self.features)
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, mut visit: impl FnMut(Term, f64)) {
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
         affinities(self.affinity, input.offer_ix, input.inputs, |tag, contribution| {
             visit(Term::Tag(tag), contribution)
         });
@@ -114,7 +114,7 @@ impl PropensityModel for LearnedModel<'_> {
         });
     }
 
-    fn propensity(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn propensity(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         let mut terms: SmallVec<[f64; 32]> = SmallVec::new();
         affinities(self.affinity, input.offer_ix, input.inputs, |_, contribution| terms.push(contribution));
         self.propensity_with((input.offer, input.offer_ix, input.channel), terms.into_iter())
@@ -137,14 +137,14 @@ impl PropensityModel for TopTier<'_> {
         }
     }
 
-    fn prior_logit(&self, input: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         match self {
             TopTier::Base(model) => model.prior_logit(input),
             TopTier::Learned(model) => model.prior_logit(input),
         }
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl Facts>, visit: impl FnMut(Term, f64)) {
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term, f64)) {
         match self {
             TopTier::Base(model) => model.contributions(input, visit),
             TopTier::Learned(model) => model.contributions(input, visit),
@@ -156,7 +156,7 @@ impl PropensityModel for TopTier<'_> {
 pub fn affinities(
     index: &AffinityIndex,
     offer_ix: usize,
-    inputs: &impl Facts,
+    inputs: &impl RuleInputs,
     mut visit: impl FnMut(TagNumber, f64),
 ) {
     for (feature, weight) in index.exact_row(offer_ix as u32) {

@@ -5,7 +5,7 @@
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::CalendarEntry;
-use playbook::{Facts, Pause, Playbook};
+use playbook::{Pause, Playbook, RuleInputs};
 
 /// Service and regulatory messages are exempt from control groups, exclusive campaigns and off-limits periods.
 pub fn is_service(purpose: &str) -> bool {
@@ -15,7 +15,7 @@ pub fn is_service(purpose: &str) -> bool {
 /// The campaigns that currently have exclusive use of the customer.
 pub fn exclusive_campaigns<'a>(
     playbook: &'a Playbook,
-    inputs: &impl Facts,
+    inputs: &impl RuleInputs,
     now: Timestamp,
 ) -> Vec<&'a CalendarEntry> {
     let is_member = |entry: &CalendarEntry| {
@@ -39,6 +39,9 @@ pub fn blocking_campaign<'a>(
 }
 
 /// The active pauses. Pauses protect the customer, so `inputs` must expose tags regardless of consent.
-pub fn active_pauses<'a>(playbook: &'a Playbook, inputs: &impl Facts) -> impl Iterator<Item = &'a Pause> {
+pub fn active_pauses<'a>(
+    playbook: &'a Playbook,
+    inputs: &impl RuleInputs,
+) -> impl Iterator<Item = &'a Pause> {
     playbook.pauses.iter().filter(|pause| pause.when.holds(inputs) == Some(true))
 }

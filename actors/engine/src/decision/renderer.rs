@@ -10,7 +10,7 @@ use playbook::conditions::Conditions;
 use playbook::contents::Content;
 use playbook::fields::LINK_PLACEHOLDERS;
 use playbook::rules::PastResponse;
-use playbook::{Facts, Name, Scalar, TagNumber, TagValue, Timestamp, Value};
+use playbook::{Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 
 /// The maximum number of missing values that a preview lists.
 const MISSING_VALUES_MAX: usize = 50;
@@ -110,7 +110,7 @@ impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {
     }
 }
 
-impl<W> Facts for Renderer<'_, W> {
+impl<W> RuleInputs for Renderer<'_, W> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.inputs.tag(tag)
     }
@@ -120,7 +120,7 @@ impl<W> Facts for Renderer<'_, W> {
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::of(&self.event.iter().find(|(name, _)| **name == *path)?.1)
+        Scalar::from_value(&self.event.iter().find(|(name, _)| **name == *path)?.1)
     }
 
     fn owns(&self, product: &str) -> bool {

@@ -14,7 +14,7 @@ use playbook::arms::AssignedArm;
 use playbook::base::value::{Name, Value};
 use playbook::fields::{PRICE, TARGET};
 use playbook::offer::Offer;
-use playbook::{Facts, Playbook, Tag, TagNumber, TagValue};
+use playbook::{Playbook, RuleInputs, Tag, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 

@@ -8,7 +8,7 @@ use crate::decision::offer_checks::DecisionContext;
 use crate::decision::result::Item;
 use playbook::extras::TriggerTime;
 use playbook::offer::Offer;
-use playbook::{Facts, Rule, TagNumber, TagValue};
+use playbook::{Rule, RuleInputs, TagNumber, TagValue};
 
 /// Keeps the list short enough for an agent to say.
 const TALKING_POINTS_MAX: usize = 3;

@@ -5,7 +5,7 @@ use crate::decision::reason::ExclusionReason;
 use playbook::base::timestamp::Timestamp;
 use playbook::extras::{Trigger, TriggerTime};
 use playbook::offer::Offer;
-use playbook::{Facts, Scalar, TagValue};
+use playbook::{RuleInputs, Scalar, TagValue};
 
 /// Checks that the trigger has fired and has not expired.
 ///

@@ -137,7 +137,7 @@ fn record_field_use(expr: &Expr, path: &str, usage: &mut FieldUse) {
         child if is_field(child) => *usage = FieldUse::Arbitrary,
         _ => {}
     }
-    for child in expr.parts() {
+    for child in expr.children() {
         record_field_use(child, path, usage);
     }
 }

@@ -14,7 +14,7 @@ use crate::fields::OFFER_FIELDS;
 use crate::layers::Layer;
 use crate::offer::Offer;
 use crate::rules::expr::{Comparison, Expr, Literal};
-use crate::rules::{Facts, Predicate, Test};
+use crate::rules::{Predicate, RuleInputs, Test};
 use crate::{TagNumber, TagValue};
 use std::collections::HashMap;
 
@@ -262,7 +262,7 @@ fn limit(test: &Test) -> Option<Limit> {
 /// Evaluates every shared expression once.
 pub fn apply_shared(
     shared: &[SharedExpr],
-    inputs: &impl Facts,
+    inputs: &impl RuleInputs,
     fail: &mut [Bits; 3],
     unknown: &mut [Bits; 3],
     offers: usize,

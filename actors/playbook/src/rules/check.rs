@@ -6,7 +6,7 @@ mod names;
 
 use super::expr::{Comparison, Expr, Literal, Operation, PastResponse};
 use super::parse::RuleTree;
-use super::{ExpectedType, Fault, Scope};
+use super::{ExpectedType, RuleError, Scope};
 use crate::base::limits::RESPONSE_RETENTION_MS;
 use crate::base::nearest::nearest;
 use crate::base::response::ResponseKind;
@@ -14,7 +14,7 @@ use crate::base::timestamp::DAY_MS;
 use crate::base::value::Name;
 use crate::dictionary::{TagKind, TagNumber};
 
-/// What a part gives.
+/// The static type of an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ExprType {
     Bool,
@@ -27,7 +27,7 @@ enum ExprType {
 }
 
 impl ExprType {
-    fn word(self) -> &'static str {
+    fn description(self) -> &'static str {
         match self {
             ExprType::Bool => "true or false",
             ExprType::Number => "a number",
@@ -38,72 +38,76 @@ impl ExprType {
         }
     }
 
-    fn fits(self, wanted: ExprType) -> bool {
-        self == wanted || self == ExprType::Any
+    fn is_assignable_to(self, expected: ExprType) -> bool {
+        self == expected || self == ExprType::Any
     }
 }
 
-/// The tree as a condition.
-pub fn condition(tree: &RuleTree, scope: &Scope<'_>) -> Result<Expr, Vec<Fault>> {
-    let mut checker = Checker { scope, faults: Vec::new() };
-    let expr = checker.wanting(tree, ExprType::Bool);
-    checker.done(expr)
+/// Type-checks the tree as a condition.
+pub fn condition(tree: &RuleTree, scope: &Scope<'_>) -> Result<Expr, Vec<RuleError>> {
+    let mut checker = Checker { scope, errors: Vec::new() };
+    let expr = checker.check_as(tree, ExprType::Bool);
+    checker.finish(expr)
 }
 
-/// The tree as a formula.
-pub fn formula(tree: &RuleTree, scope: &Scope<'_>, wanted: ExpectedType) -> Result<Expr, Vec<Fault>> {
-    let mut checker = Checker { scope, faults: Vec::new() };
-    let expr = match wanted {
-        ExpectedType::Number => checker.wanting(tree, ExprType::Number),
-        ExpectedType::Text => checker.wanting(tree, ExprType::Text),
-        ExpectedType::Anything => checker.anything(tree),
-        ExpectedType::Tag(tag) => checker.for_tag(tree, tag),
+/// Type-checks the tree as a formula.
+pub fn formula(tree: &RuleTree, scope: &Scope<'_>, expected: ExpectedType) -> Result<Expr, Vec<RuleError>> {
+    let mut checker = Checker { scope, errors: Vec::new() };
+    let expr = match expected {
+        ExpectedType::Number => checker.check_as(tree, ExprType::Number),
+        ExpectedType::Text => checker.check_as(tree, ExprType::Text),
+        ExpectedType::Any => checker.check_any(tree),
+        ExpectedType::Tag(tag) => checker.check_for_tag(tree, tag),
     };
-    checker.done(expr)
+    checker.finish(expr)
 }
 
 struct Checker<'a> {
     scope: &'a Scope<'a>,
-    faults: Vec<Fault>,
+    errors: Vec<RuleError>,
 }
 
 impl Checker<'_> {
-    fn done(self, expr: Option<Expr>) -> Result<Expr, Vec<Fault>> {
+    fn finish(self, expr: Option<Expr>) -> Result<Expr, Vec<RuleError>> {
         match expr {
-            Some(expr) if self.faults.is_empty() => Ok(expr),
-            _ => Err(self.faults),
+            Some(expr) if self.errors.is_empty() => Ok(expr),
+            _ => Err(self.errors),
         }
     }
 
-    fn fault<T>(&mut self, what: String, fix: impl Into<String>) -> Option<T> {
-        self.faults.push(Fault { what, fix: fix.into() });
+    fn fail<T>(&mut self, message: String, fix: impl Into<String>) -> Option<T> {
+        self.errors.push(RuleError { message, fix: fix.into() });
         None
     }
 
-    fn wanting(&mut self, tree: &RuleTree, wanted: ExprType) -> Option<Expr> {
-        let (expr, found) = self.part(tree)?;
+    fn check_as(&mut self, tree: &RuleTree, expected: ExprType) -> Option<Expr> {
+        let (expr, found) = self.infer(tree)?;
         match (expr, found) {
-            (Expr::Tag(..) | Expr::EnumText(..), ExprType::Enum(tag)) if wanted == ExprType::Text => {
+            (Expr::Tag(..) | Expr::EnumText(..), ExprType::Enum(tag)) if expected == ExprType::Text => {
                 Some(self.enum_text(tag))
             }
-            (expr, found) if found.fits(wanted) => Some(expr),
+            (expr, found) if found.is_assignable_to(expected) => Some(expr),
             (_, found) => {
-                let what =
-                    format!("{} is {}, where {} is needed", written(tree), found.word(), wanted.word());
-                self.fault(what, "change one of them")
+                let message = format!(
+                    "{} is {}, where {} is needed",
+                    describe(tree),
+                    found.description(),
+                    expected.description()
+                );
+                self.fail(message, "change one of them")
             }
         }
     }
 
-    fn anything(&mut self, tree: &RuleTree) -> Option<Expr> {
-        match self.part(tree)? {
+    fn check_any(&mut self, tree: &RuleTree) -> Option<Expr> {
+        match self.infer(tree)? {
             (_, ExprType::Enum(tag)) => Some(self.enum_text(tag)),
             (expr, _) => Some(expr),
         }
     }
 
-    fn for_tag(&mut self, tree: &RuleTree, tag: TagNumber) -> Option<Expr> {
-        let wanted = match self.scope.dictionary.kind(tag)? {
+    fn check_for_tag(&mut self, tree: &RuleTree, tag: TagNumber) -> Option<Expr> {
+        let expected = match self.scope.dictionary.kind(tag)? {
             TagKind::Int | TagKind::Number => ExprType::Number,
             TagKind::Bool => ExprType::Bool,
             TagKind::Text => ExprType::Text,
@@ -112,15 +116,15 @@ impl Checker<'_> {
                 if let RuleTree::Text(value) = tree
                     && self.scope.dictionary.enum_value(tag, value).is_none()
                 {
-                    return self.no_enum_value(tag, value);
+                    return self.fail_unknown_enum_value(tag, value);
                 }
                 ExprType::Text
             }
         };
-        self.wanting(tree, wanted)
+        self.check_as(tree, expected)
     }
 
-    fn part(&mut self, tree: &RuleTree) -> Option<(Expr, ExprType)> {
+    fn infer(&mut self, tree: &RuleTree) -> Option<(Expr, ExprType)> {
         match tree {
             RuleTree::Bool(value) => Some((Expr::Literal(Literal::Bool(*value)), ExprType::Bool)),
             RuleTree::Int(value) => Some((Expr::Literal(Literal::Int(*value)), ExprType::Number)),
@@ -132,7 +136,7 @@ impl Checker<'_> {
             RuleTree::Has(path) => self.presence(path),
             RuleTree::Call(name, args) => self.call(name, args),
             RuleTree::Not(inner) => {
-                Some((Expr::Not(Box::new(self.wanting(inner, ExprType::Bool)?)), ExprType::Bool))
+                Some((Expr::Not(Box::new(self.check_as(inner, ExprType::Bool)?)), ExprType::Bool))
             }
             RuleTree::Negate(inner) => Some((self.negated(inner)?, ExprType::Number)),
             RuleTree::All(parts) => Some((self.conjunction(parts)?, ExprType::Bool)),
@@ -144,7 +148,7 @@ impl Checker<'_> {
                 Some((self.arithmetic(*operation, left, right)?, ExprType::Number))
             }
             RuleTree::In(left, right) => Some((self.membership(left, right)?, ExprType::Bool)),
-            RuleTree::List(_) => self.fault("a list is used without `in`".into(), "write VALUE in [..]"),
+            RuleTree::List(_) => self.fail("a list is used without `in`".into(), "write VALUE in [..]"),
         }
     }
 
@@ -153,21 +157,21 @@ impl Checker<'_> {
         let mut all = Vec::with_capacity(parts.len());
         for pair in parts.iter().zip(self.conditions(parts)?) {
             match pair {
-                (RuleTree::Call(..), Expr::All(of_audience)) => all.extend(of_audience),
+                (RuleTree::Call(..), Expr::All(audience_parts)) => all.extend(audience_parts),
                 (_, part) => all.push(part),
             }
         }
         Some(Expr::All(all.into()))
     }
 
-    /// All parts are looked at, so that every fault is found.
+    /// Checks every part, even after a failure, so that all errors are reported.
     fn conditions(&mut self, parts: &[RuleTree]) -> Option<Box<[Expr]>> {
-        let parts: Vec<Option<Expr>> = parts.iter().map(|part| self.wanting(part, ExprType::Bool)).collect();
+        let parts: Vec<Option<Expr>> = parts.iter().map(|part| self.check_as(part, ExprType::Bool)).collect();
         parts.into_iter().collect()
     }
 
     fn negated(&mut self, inner: &RuleTree) -> Option<Expr> {
-        match self.wanting(inner, ExprType::Number)? {
+        match self.check_as(inner, ExprType::Number)? {
             Expr::Literal(Literal::Int(int)) => Some(Expr::Literal(Literal::Int(int.wrapping_neg()))),
             Expr::Literal(Literal::Number(number)) => Some(Expr::Literal(Literal::Number(-number))),
             other => Some(Expr::Negate(Box::new(other))),
@@ -179,19 +183,19 @@ impl Checker<'_> {
             ("now", []) => Some((Expr::Now, ExprType::Time)),
             ("test_release", []) => Some((Expr::Literal(Literal::Bool(true)), ExprType::Bool)),
             ("owns", [product]) => {
-                Some((Expr::Owns(Box::new(self.wanting(product, ExprType::Text)?)), ExprType::Bool))
+                Some((Expr::Owns(Box::new(self.check_as(product, ExprType::Text)?)), ExprType::Bool))
             }
             ("days_since", [since]) => {
-                Some((Expr::DaysSince(Box::new(self.wanting(since, ExprType::Time)?)), ExprType::Number))
+                Some((Expr::DaysSince(Box::new(self.check_as(since, ExprType::Time)?)), ExprType::Number))
             }
             ("in_audience", [RuleTree::Text(id)]) => Some((self.audience(id)?, ExprType::Bool)),
             ("in_audience", _) => {
-                self.fault("in_audience() takes one id in quotes".into(), "write in_audience('<id>')")
+                self.fail("in_audience() takes one id in quotes".into(), "write in_audience('<id>')")
             }
             ("responded", _) => Some((self.past_response(args)?, ExprType::Bool)),
             ("has", [RuleTree::Path(path)]) => self.presence(path),
-            ("has", _) => self.fault("has() takes one tag or field".into(), "write has(t.<tag>)"),
-            _ => self.fault(
+            ("has", _) => self.fail("has() takes one tag or field".into(), "write has(t.<tag>)"),
+            _ => self.fail(
                 format!("{name}() is given {} values", args.len()),
                 "write owns('<offer>'), days_since(t.<tag>) or now()",
             ),
@@ -199,53 +203,53 @@ impl Checker<'_> {
     }
 
     fn past_response(&mut self, args: &[RuleTree]) -> Option<Expr> {
-        let [RuleTree::Text(word), RuleTree::Text(offer), RuleTree::Int(days)] = args else {
-            let what = "responded() takes a response, an offer and a number of days".into();
-            return self.fault(what, "write responded('accepted', '<offer>', 30), with '*' for any offer");
+        let [RuleTree::Text(name), RuleTree::Text(offer), RuleTree::Int(days)] = args else {
+            let message = "responded() takes a response, an offer and a number of days".into();
+            return self.fail(message, "write responded('accepted', '<offer>', 30), with '*' for any offer");
         };
-        let Some(kind) = ResponseKind::MAY_SUPPRESS.into_iter().find(|kind| kind.as_str() == word) else {
+        let Some(kind) = ResponseKind::MAY_SUPPRESS.into_iter().find(|kind| kind.as_str() == name) else {
             return self
-                .fault(format!("'{word}' is not a response"), "use accepted, rejected, clicked or ignored");
+                .fail(format!("'{name}' is not a response"), "use accepted, rejected, clicked or ignored");
         };
         let days_max = RESPONSE_RETENTION_MS / DAY_MS;
         if !(1..=days_max).contains(days) {
-            return self.fault(format!("responded() looks back {days} days"), format!("use 1 to {days_max}"));
+            return self.fail(format!("responded() looks back {days} days"), format!("use 1 to {days_max}"));
         }
         Some(Expr::Responded(Box::new(PastResponse { kind, offer: offer.as_str().into(), days: *days })))
     }
 
     fn comparison(&mut self, comparison: Comparison, left: &RuleTree, right: &RuleTree) -> Option<Expr> {
-        let (left_part, right_part) = (self.part(left), self.part(right));
-        let ((left_expr, left_type), (right_expr, right_type)) = (left_part?, right_part?);
+        let (left_inferred, right_inferred) = (self.infer(left), self.infer(right));
+        let ((left_expr, left_type), (right_expr, right_type)) = (left_inferred?, right_inferred?);
         match (left_type, right_type) {
             (ExprType::Enum(tag), _) => return self.enum_comparison(tag, comparison, left, right),
             (_, ExprType::Enum(tag)) => return self.enum_comparison(tag, comparison, right, left),
             (ExprType::Bool, ExprType::Bool) if !comparison.is_equality() => {
-                return self.fault(
-                    format!("{} and {} have no order", written(left), written(right)),
+                return self.fail(
+                    format!("{} and {} have no order", describe(left), describe(right)),
                     "compare them with == or !=",
                 );
             }
             (ExprType::Time, ExprType::Text | ExprType::Number)
             | (ExprType::Text | ExprType::Number, ExprType::Time) => {
-                return self.fault(
+                return self.fail(
                     format!(
                         "a time is compared with {}",
-                        if left_type == ExprType::Time { right_type } else { left_type }.word()
+                        if left_type == ExprType::Time { right_type } else { left_type }.description()
                     ),
                     "compare it with now(), event.time or another time, or use days_since()",
                 );
             }
-            _ if left_type.fits(right_type) || right_type.fits(left_type) => {}
+            _ if left_type.is_assignable_to(right_type) || right_type.is_assignable_to(left_type) => {}
             _ => {
-                let what = format!(
+                let message = format!(
                     "{} is {} and {} is {}",
-                    written(left),
-                    left_type.word(),
-                    written(right),
-                    right_type.word()
+                    describe(left),
+                    left_type.description(),
+                    describe(right),
+                    right_type.description()
                 );
-                return self.fault(what, "compare values of one type");
+                return self.fail(message, "compare values of one type");
             }
         }
         Some(Expr::Compare(comparison, Box::new(left_expr), Box::new(right_expr)))
@@ -259,13 +263,13 @@ impl Checker<'_> {
         other: &RuleTree,
     ) -> Option<Expr> {
         let RuleTree::Text(value) = other else {
-            return self.fault(
-                format!("{} is compared with {}", written(side), written(other)),
+            return self.fail(
+                format!("{} is compared with {}", describe(side), describe(other)),
                 "compare an enum with one of its values, in quotes",
             );
         };
         if !comparison.is_equality() {
-            return self.fault(format!("the values of {} have no order", written(side)), "use ==, != or in");
+            return self.fail(format!("the values of {} have no order", describe(side)), "use ==, != or in");
         }
         let value = self.enum_value(tag, value)?;
         Some(Expr::EnumIn { tag, values: [value].into(), negated: comparison == Comparison::NotEqual })
@@ -274,21 +278,21 @@ impl Checker<'_> {
     fn enum_value(&mut self, tag: TagNumber, text: &str) -> Option<u16> {
         match self.scope.dictionary.enum_value_ignoring_case(tag, text) {
             Some(value) => Some(value),
-            None => self.no_enum_value(tag, text),
+            None => self.fail_unknown_enum_value(tag, text),
         }
     }
 
-    fn no_enum_value<T>(&mut self, tag: TagNumber, text: &str) -> Option<T> {
+    fn fail_unknown_enum_value<T>(&mut self, tag: TagNumber, text: &str) -> Option<T> {
         let id = self.scope.dictionary.id(tag).cloned().unwrap_or_default();
         let values = self.scope.dictionary.enum_values(tag);
         let fix = match nearest(text, values.iter().map(|value| &**value)) {
-            Some(near) => format!("did you mean '{near}'?"),
+            Some(suggestion) => format!("did you mean '{suggestion}'?"),
             None => format!(
                 "its values are {}",
                 values.iter().take(12).map(|v| &**v).collect::<Vec<_>>().join(", ")
             ),
         };
-        self.fault(format!("'{text}' is not a value of t.{id}"), fix)
+        self.fail(format!("'{text}' is not a value of t.{id}"), fix)
     }
 
     fn enum_text(&self, tag: TagNumber) -> Expr {
@@ -296,21 +300,21 @@ impl Checker<'_> {
     }
 
     fn membership(&mut self, left: &RuleTree, right: &RuleTree) -> Option<Expr> {
-        let (expr, found) = self.part(left)?;
+        let (expr, found) = self.infer(left)?;
         let RuleTree::List(items) = right else {
             return self
-                .fault(format!("`in` is followed by {}", written(right)), "write a list: in ['a', 'b']");
+                .fail(format!("`in` is followed by {}", describe(right)), "write a list: in ['a', 'b']");
         };
         if items.is_empty() {
-            return self.fault("`in []` is never true".into(), "name at least one value");
+            return self.fail("`in []` is never true".into(), "name at least one value");
         }
         if let ExprType::Enum(tag) = found {
             let values: Vec<Option<u16>> = items
                 .iter()
                 .map(|item| match item {
                     RuleTree::Text(value) => self.enum_value(tag, value),
-                    other => self.fault(
-                        format!("{} is not text", written(other)),
+                    other => self.fail(
+                        format!("{} is not text", describe(other)),
                         "list values of the tag, in quotes",
                     ),
                 })
@@ -321,33 +325,42 @@ impl Checker<'_> {
             return Some(Expr::EnumIn { tag, values: values.into(), negated: false });
         }
         let literals: Vec<Option<Literal>> =
-            items.iter().map(|item| self.listed(item, left, found)).collect();
+            items.iter().map(|item| self.list_item(item, left, found)).collect();
         Some(Expr::In(Box::new(expr), literals.into_iter().collect::<Option<_>>()?))
     }
 
-    fn listed(&mut self, item: &RuleTree, left: &RuleTree, wanted: ExprType) -> Option<Literal> {
-        match self.part(item)? {
-            (Expr::Literal(literal), found) if found.fits(wanted) || wanted == ExprType::Any => Some(literal),
-            (Expr::Literal(_), found) => self.fault(
-                format!("{} is {}, and {} is in its list", written(left), wanted.word(), found.word()),
+    fn list_item(&mut self, item: &RuleTree, left: &RuleTree, expected: ExprType) -> Option<Literal> {
+        match self.infer(item)? {
+            (Expr::Literal(literal), found)
+                if found.is_assignable_to(expected) || expected == ExprType::Any =>
+            {
+                Some(literal)
+            }
+            (Expr::Literal(_), found) => self.fail(
+                format!(
+                    "{} is {}, and {} is in its list",
+                    describe(left),
+                    expected.description(),
+                    found.description()
+                ),
                 "list values of one type",
             ),
-            _ => self.fault(format!("{} is not allowed in a list", written(item)), "list plain values only"),
+            _ => self.fail(format!("{} is not allowed in a list", describe(item)), "list plain values only"),
         }
     }
 
     fn arithmetic(&mut self, operation: Operation, left: &RuleTree, right: &RuleTree) -> Option<Expr> {
-        let (left, right_part) =
-            (self.wanting(left, ExprType::Number), self.wanting(right, ExprType::Number));
-        let (left, right_part) = (left?, right_part?);
-        let zero = || matches!(constant(&right_part), Some(Some(number)) if number == 0.0);
-        if operation == Operation::Divide && zero() {
-            return self.fault("a division by zero".into(), "divide by something else");
+        let (left, right_expr) =
+            (self.check_as(left, ExprType::Number), self.check_as(right, ExprType::Number));
+        let (left, right_expr) = (left?, right_expr?);
+        let is_zero = || matches!(constant(&right_expr), Some(Some(number)) if number == 0.0);
+        if operation == Operation::Divide && is_zero() {
+            return self.fail("a division by zero".into(), "divide by something else");
         }
-        let sum = Expr::Arithmetic(operation, Box::new(left), Box::new(right_part));
-        match constant(&sum) {
-            Some(None) => self.fault("a number is out of range".into(), "use smaller numbers"),
-            _ => Some(sum),
+        let expr = Expr::Arithmetic(operation, Box::new(left), Box::new(right_expr));
+        match constant(&expr) {
+            Some(None) => self.fail("a number is out of range".into(), "use smaller numbers"),
+            _ => Some(expr),
         }
     }
 }
@@ -372,8 +385,8 @@ fn constant(expr: &Expr) -> Option<Option<f64>> {
     }
 }
 
-/// A part as its author wrote it, shortened, for messages.
-fn written(tree: &RuleTree) -> String {
+/// A short description of an expression, for error messages.
+fn describe(tree: &RuleTree) -> String {
     match tree {
         RuleTree::Bool(value) => value.to_string(),
         RuleTree::Int(value) => value.to_string(),

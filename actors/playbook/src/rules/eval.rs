@@ -1,13 +1,13 @@
 //! The value of an expression, three-valued and without allocation.
 //!
-//! Numbers are numbers: whole ones are kept whole by `+ - *` as long as they fit 64 bits, and `7 / 2` is 3.5.
-//! Nothing here panics or gives a number that is not finite: what can't be computed is unknown.
+//! `+`, `-` and `*` keep integers exact while they fit in 64 bits, and `7 / 2` is 3.5. Evaluation never panics or yields a non-finite
+//! number: a result that cannot be computed is unknown.
 //!
 //! Events, journeys, caps and explanations evaluate their rules here. A decision looks most rules of its offers up in
 //! [`crate::index`].
 
 use super::expr::{Comparison, Expr, Literal, Operation};
-use super::{Facts, Scalar};
+use super::{RuleInputs, Scalar};
 use crate::audiences::NOT_A_MEMBER;
 use crate::base::case_folding::is_same_name;
 use crate::base::timestamp::DAY_MS;
@@ -16,29 +16,29 @@ use std::cmp::Ordering;
 
 impl Expr {
     /// Whether a condition holds; `None`: unknown.
-    pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
+    pub fn holds(&self, inputs: &impl RuleInputs) -> Option<bool> {
         match self {
-            Expr::All(parts) => junction::<false>(parts, facts),
-            Expr::Any(parts) => junction::<true>(parts, facts),
-            Expr::Not(inner) => inner.holds(facts).map(|holds| !holds),
-            Expr::HasTag(tag) => Some(facts.tag(*tag).is_some()),
-            Expr::Listed(tag) => Some(*facts.tag(*tag)? != NOT_A_MEMBER),
-            Expr::Responded(past) => facts.responded(past),
-            Expr::HasContext(path) => Some(facts.context(path).is_some()),
-            Expr::HasData(field) => Some(facts.data(field).is_some()),
-            Expr::Owns(product) => match product.scalar(facts)? {
-                Scalar::Text(product) | Scalar::Word(product) => Some(facts.owns(product)),
+            Expr::All(parts) => junction::<false>(parts, inputs),
+            Expr::Any(parts) => junction::<true>(parts, inputs),
+            Expr::Not(inner) => inner.holds(inputs).map(|holds| !holds),
+            Expr::HasTag(tag) => Some(inputs.tag(*tag).is_some()),
+            Expr::InListAudience(tag) => Some(*inputs.tag(*tag)? != NOT_A_MEMBER),
+            Expr::Responded(past) => inputs.responded(past),
+            Expr::HasContext(path) => Some(inputs.context(path).is_some()),
+            Expr::HasData(field) => Some(inputs.data(field).is_some()),
+            Expr::Owns(product) => match product.scalar(inputs)? {
+                Scalar::Text(product) | Scalar::Name(product) => Some(inputs.owns(product)),
                 _ => None,
             },
-            Expr::EnumIn { tag, values, negated } => match facts.tag(*tag)? {
+            Expr::EnumIn { tag, values, negated } => match inputs.tag(*tag)? {
                 TagValue::Enum(value) => Some(values.binary_search(value).is_ok() != *negated),
                 _ => None,
             },
-            Expr::In(inner, literals) => Some(among(inner.scalar(facts)?, literals)),
+            Expr::In(inner, literals) => Some(is_among(inner.scalar(inputs)?, literals)),
             Expr::Compare(comparison, left, right) => {
-                compared(*comparison, left.scalar(facts)?, right.scalar(facts)?)
+                compare(*comparison, left.scalar(inputs)?, right.scalar(inputs)?)
             }
-            _ => match self.scalar(facts)? {
+            _ => match self.scalar(inputs)? {
                 Scalar::Bool(holds) => Some(holds),
                 _ => None,
             },
@@ -46,35 +46,35 @@ impl Expr {
     }
 
     /// The value of any expression; `None`: unknown.
-    pub fn scalar<'a>(&'a self, facts: &'a impl Facts) -> Option<Scalar<'a>> {
+    pub fn scalar<'a>(&'a self, inputs: &'a impl RuleInputs) -> Option<Scalar<'a>> {
         match self {
             Expr::Literal(literal) => Some(literal.scalar()),
-            Expr::Tag(tag, _) => tag_scalar(facts.tag(*tag)?),
-            Expr::EnumText(tag, texts) => match facts.tag(*tag)? {
+            Expr::Tag(tag, _) => tag_scalar(inputs.tag(*tag)?),
+            Expr::EnumText(tag, texts) => match inputs.tag(*tag)? {
                 TagValue::Enum(value) => texts.get(usize::from(*value)).map(|text| Scalar::Text(text)),
                 _ => None,
             },
-            Expr::Context(path) => facts.context(path),
-            Expr::Data(field) => facts.data(field),
-            Expr::EventTime => facts.event_time().map(Scalar::Time),
-            Expr::Now => Some(Scalar::Time(facts.now())),
-            Expr::DaysSince(since) => match since.scalar(facts)? {
+            Expr::Context(path) => inputs.context(path),
+            Expr::Data(field) => inputs.data(field),
+            Expr::EventTime => inputs.event_time().map(Scalar::Time),
+            Expr::Now => Some(Scalar::Time(inputs.now())),
+            Expr::DaysSince(since) => match since.scalar(inputs)? {
                 Scalar::Time(since) => {
-                    Some(Scalar::Number(facts.now().since_ms(since) as f64 / DAY_MS as f64))
+                    Some(Scalar::Number(inputs.now().since_ms(since) as f64 / DAY_MS as f64))
                 }
                 _ => None,
             },
             Expr::Arithmetic(operation, left, right) => {
-                computed(*operation, left.scalar(facts)?, right.scalar(facts)?)
+                apply_arithmetic(*operation, left.scalar(inputs)?, right.scalar(inputs)?)
             }
-            Expr::Negate(inner) => match inner.scalar(facts)? {
+            Expr::Negate(inner) => match inner.scalar(inputs)? {
                 Scalar::Int(int) => {
                     Some(int.checked_neg().map_or(Scalar::Number(-(int as f64)), Scalar::Int))
                 }
                 Scalar::Number(number) => Some(Scalar::Number(-number)),
                 _ => None,
             },
-            _ => self.holds(facts).map(Scalar::Bool),
+            _ => self.holds(inputs).map(Scalar::Bool),
         }
     }
 }
@@ -91,20 +91,20 @@ impl Literal {
     }
 }
 
-/// Three-valued `||` if `DECISIVE` is true, and `&&` if not: one part with that value decides, even beside unknown ones.
-fn junction<const DECISIVE: bool>(parts: &[Expr], facts: &impl Facts) -> Option<bool> {
-    let mut answer = Some(!DECISIVE);
-    for part in parts {
-        match part.holds(facts) {
+/// Three-valued `||` if `DECISIVE` is true, and `&&` otherwise. One operand with that value decides the result, even if others are unknown.
+fn junction<const DECISIVE: bool>(operands: &[Expr], inputs: &impl RuleInputs) -> Option<bool> {
+    let mut result = Some(!DECISIVE);
+    for operand in operands {
+        match operand.holds(inputs) {
             Some(holds) if holds == DECISIVE => return Some(DECISIVE),
             Some(_) => {}
-            None => answer = None,
+            None => result = None,
         }
     }
-    answer
+    result
 }
 
-/// A tag's value, but an enum's: its number means nothing outside the dictionary.
+/// Converts a tag's value. Returns `None` for an enum, whose number is meaningless without the dictionary.
 pub(super) fn tag_scalar(value: &TagValue) -> Option<Scalar<'_>> {
     match value {
         TagValue::Int(value) => Some(Scalar::Int(*value)),
@@ -118,7 +118,7 @@ pub(super) fn tag_scalar(value: &TagValue) -> Option<Scalar<'_>> {
 
 /// Values of different types are not equal and have no order.
 #[inline]
-pub(super) fn compared(comparison: Comparison, left: Scalar<'_>, right: Scalar<'_>) -> Option<bool> {
+pub(super) fn compare(comparison: Comparison, left: Scalar<'_>, right: Scalar<'_>) -> Option<bool> {
     match order(left, right) {
         Some(order) => Some(comparison.accepts(order)),
         None if comparison.is_equality() => Some(comparison == Comparison::NotEqual),
@@ -127,7 +127,7 @@ pub(super) fn compared(comparison: Comparison, left: Scalar<'_>, right: Scalar<'
 }
 
 #[inline]
-pub(super) fn among(value: Scalar<'_>, literals: &[Literal]) -> bool {
+pub(super) fn is_among(value: Scalar<'_>, literals: &[Literal]) -> bool {
     literals.iter().any(|literal| order(value, literal.scalar()) == Some(Ordering::Equal))
 }
 
@@ -136,8 +136,8 @@ fn order(left: Scalar<'_>, right: Scalar<'_>) -> Option<Ordering> {
     match (left, right) {
         (Scalar::Int(left), Scalar::Int(right)) => Some(left.cmp(&right)),
         (Scalar::Text(left), Scalar::Text(right)) => Some(left.cmp(right)),
-        (Scalar::Word(left), Scalar::Text(right) | Scalar::Word(right))
-        | (Scalar::Text(left), Scalar::Word(right)) => Some(match is_same_name(left, right) {
+        (Scalar::Name(left), Scalar::Text(right) | Scalar::Name(right))
+        | (Scalar::Text(left), Scalar::Name(right)) => Some(match is_same_name(left, right) {
             true => Ordering::Equal,
             false => left.cmp(right),
         }),
@@ -148,7 +148,7 @@ fn order(left: Scalar<'_>, right: Scalar<'_>) -> Option<Ordering> {
 }
 
 impl Scalar<'_> {
-    /// Its value, if it is numeric.
+    /// The value as `f64`, if it is numeric.
     #[inline]
     pub fn as_number(self) -> Option<f64> {
         match self {
@@ -159,16 +159,16 @@ impl Scalar<'_> {
     }
 }
 
-fn computed<'a>(operation: Operation, left: Scalar<'_>, right: Scalar<'_>) -> Option<Scalar<'a>> {
+fn apply_arithmetic<'a>(operation: Operation, left: Scalar<'_>, right: Scalar<'_>) -> Option<Scalar<'a>> {
     if let (Scalar::Int(left), Scalar::Int(right)) = (left, right) {
-        let whole = match operation {
+        let exact = match operation {
             Operation::Add => left.checked_add(right),
             Operation::Subtract => left.checked_sub(right),
             Operation::Multiply => left.checked_mul(right),
             Operation::Divide => None,
         };
-        if let Some(whole) = whole {
-            return Some(Scalar::Int(whole));
+        if let Some(exact) = exact {
+            return Some(Scalar::Int(exact));
         }
     }
     let (left, right) = (left.as_number()?, right.as_number()?);

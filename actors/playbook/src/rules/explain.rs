@@ -1,42 +1,45 @@
-//! Why a rule does not hold, for people: the predicate that failed, what it needed and what was found.
+//! Explains why a rule failed: the failing predicate and the actual values.
 //!
-//! Runs only after a rule failed, so it may take its time. A private tag is neither named nor is its value or the
-//! value asked for spelt out.
+//! This runs only after a failure, so it need not be fast. A private tag's name, actual value and expected value are all redacted.
 
 use super::expr::{Expr, Literal};
-use super::lower::{Code, Predicate, Test};
-use super::{Facts, Scalar, Verdict};
+use super::lower::{LoweredRule, Predicate, Test};
+use super::{RuleInputs, Scalar, Verdict};
 use crate::audiences::TAG_PREFIX;
 use crate::dictionary::{Dictionary, TagNumber, TagValue};
 
-/// How tags are named.
-pub(super) struct TagNames<'a> {
+/// Formats expressions with tag names, redacting private tags.
+pub(super) struct ExprFormatter<'a> {
     dictionary: &'a Dictionary,
     private: &'a [TagNumber],
 }
 
-const A_PRIVATE_TAG: &str = "a private tag";
+const REDACTED_TAG: &str = "a private tag";
 /// Replaces a condition that reads a private tag.
-pub(super) const A_PRIVATE_CONDITION: &str = "a condition on a private tag";
+pub(super) const REDACTED_CONDITION: &str = "a condition on a private tag";
 /// Replaces an actual value that would reveal a private tag.
-pub const PRIVATE_IS_OTHERWISE: &str = "a private tag is otherwise";
+pub const REDACTED_VALUE: &str = "a private tag is otherwise";
 
 /// The verdict on a rule that does not hold.
-pub(super) fn explain(code: &Code, facts: &impl Facts, words: &TagNames<'_>) -> Verdict {
+pub(super) fn explain(
+    code: &LoweredRule,
+    inputs: &impl RuleInputs,
+    formatter: &ExprFormatter<'_>,
+) -> Verdict {
     let parts: Vec<Expr> = code.predicates.iter().map(as_expr).chain(code.rest.as_deref().cloned()).collect();
-    let whole = Expr::All(parts.into());
-    let culprit = culprit(&whole, facts);
-    if culprit.holds(facts).is_none()
-        && let Some(name) = missing(culprit, facts, words)
+    let root = Expr::All(parts.into());
+    let culprit = culprit(&root, inputs);
+    if culprit.holds(inputs).is_none()
+        && let Some(name) = missing(culprit, inputs, formatter)
     {
         return Verdict::Missing { name };
     }
-    let operands = operands(culprit, facts, words);
-    let actual = match culprit.holds(facts) {
+    let operands = operands(culprit, inputs, formatter);
+    let actual = match culprit.holds(inputs) {
         None => format!("can't be computed: {operands}"),
         Some(_) => operands,
     };
-    Verdict::Fail { needed: words.needed(culprit), actual }
+    Verdict::Fail { needed: formatter.format_redacted(culprit), actual }
 }
 
 fn as_expr(predicate: &Predicate) -> Expr {
@@ -59,71 +62,73 @@ fn as_expr(predicate: &Predicate) -> Expr {
 }
 
 /// The first part of a conjunction that fails, or else the first that is unknown.
-fn culprit<'a>(expr: &'a Expr, facts: &impl Facts) -> &'a Expr {
+fn culprit<'a>(expr: &'a Expr, inputs: &impl RuleInputs) -> &'a Expr {
     let Expr::All(parts) = expr else { return expr };
-    let failing = parts.iter().find(|part| part.holds(facts) == Some(false));
-    match failing.or_else(|| parts.iter().find(|part| part.holds(facts).is_none())) {
-        Some(part) => culprit(part, facts),
+    let failing = parts.iter().find(|part| part.holds(inputs) == Some(false));
+    match failing.or_else(|| parts.iter().find(|part| part.holds(inputs).is_none())) {
+        Some(part) => culprit(part, inputs),
         None => expr,
     }
 }
 
-/// The first thing whose absence leaves the expression unknown.
-fn missing(expr: &Expr, facts: &impl Facts, words: &TagNames<'_>) -> Option<String> {
+/// The name of the first missing input that makes the expression unknown.
+fn missing(expr: &Expr, inputs: &impl RuleInputs, formatter: &ExprFormatter<'_>) -> Option<String> {
     match expr {
         Expr::Tag(..) | Expr::EnumText(..) | Expr::EnumIn { .. } | Expr::Context(_) | Expr::Data(_) => {
-            (value(expr, facts, words).is_none()).then(|| words.name(expr))
+            (value(expr, inputs, formatter).is_none()).then(|| formatter.name(expr))
         }
-        Expr::Listed(_) | Expr::Responded(_) => expr.holds(facts).is_none().then(|| words.name(expr)),
-        Expr::EventTime => facts.event_time().is_none().then(|| "event.time".into()),
+        Expr::InListAudience(_) | Expr::Responded(_) => {
+            expr.holds(inputs).is_none().then(|| formatter.name(expr))
+        }
+        Expr::EventTime => inputs.event_time().is_none().then(|| "event.time".into()),
         Expr::All(parts) | Expr::Any(parts) => parts
             .iter()
-            .filter(|part| part.holds(facts).is_none())
-            .find_map(|part| missing(part, facts, words)),
+            .filter(|part| part.holds(inputs).is_none())
+            .find_map(|part| missing(part, inputs, formatter)),
         Expr::Compare(_, left, right) | Expr::Arithmetic(_, left, right) => {
-            missing(left, facts, words).or_else(|| missing(right, facts, words))
+            missing(left, inputs, formatter).or_else(|| missing(right, inputs, formatter))
         }
         Expr::Not(inner)
         | Expr::Negate(inner)
         | Expr::Owns(inner)
         | Expr::DaysSince(inner)
-        | Expr::In(inner, _) => missing(inner, facts, words),
+        | Expr::In(inner, _) => missing(inner, inputs, formatter),
         _ => None,
     }
 }
 
-/// What was found, operand by operand: `t.age is 16, c.channel is sms`.
-fn operands(expr: &Expr, facts: &impl Facts, words: &TagNames<'_>) -> String {
+/// Describes the actual value of each operand: `t.age is 16, c.channel is sms`.
+fn operands(expr: &Expr, inputs: &impl RuleInputs, formatter: &ExprFormatter<'_>) -> String {
     let mut found: Vec<String> = Vec::new();
-    expr.visit(&mut |part| {
-        let line = match part {
-            _ if words.is_private(part) => PRIVATE_IS_OTHERWISE.into(),
+    expr.visit(&mut |node| {
+        let line = match node {
+            _ if formatter.is_private(node) => REDACTED_VALUE.into(),
             Expr::Tag(..) | Expr::EnumText(..) | Expr::EnumIn { .. } | Expr::Context(_) | Expr::Data(_) => {
-                match value(part, facts, words) {
-                    Some(value) => format!("{} is {value}", words.name(part)),
-                    None => format!("{} is missing", words.name(part)),
+                match value(node, inputs, formatter) {
+                    Some(value) => format!("{} is {value}", formatter.name(node)),
+                    None => format!("{} is missing", formatter.name(node)),
                 }
             }
-            Expr::HasTag(_) | Expr::HasContext(_) | Expr::HasData(_) => match part.holds(facts) {
-                Some(true) if words.is_read_elsewhere(part, expr) => return,
-                Some(true) => format!("{} is there", words.name(part)),
-                _ => format!("{} is missing", words.name(part)),
+            Expr::HasTag(_) | Expr::HasContext(_) | Expr::HasData(_) => match node.holds(inputs) {
+                Some(true) if formatter.is_read_elsewhere(node, expr) => return,
+                Some(true) => format!("{} is there", formatter.name(node)),
+                _ => format!("{} is missing", formatter.name(node)),
             },
-            Expr::Listed(_) | Expr::Responded(_) => match part.holds(facts) {
-                Some(is_listed) => format!("{} is {is_listed}", words.name(part)),
-                None => format!("{} is unknown", words.name(part)),
+            Expr::InListAudience(_) | Expr::Responded(_) => match node.holds(inputs) {
+                Some(result) => format!("{} is {result}", formatter.name(node)),
+                None => format!("{} is unknown", formatter.name(node)),
             },
-            Expr::Owns(product) => match (product.scalar(facts), part.holds(facts)) {
-                (Some(Scalar::Text(product) | Scalar::Word(product)), Some(true)) => {
+            Expr::Owns(product) => match (product.scalar(inputs), node.holds(inputs)) {
+                (Some(Scalar::Text(product) | Scalar::Name(product)), Some(true)) => {
                     format!("{product} is owned")
                 }
-                (Some(Scalar::Text(product) | Scalar::Word(product)), Some(false)) => {
+                (Some(Scalar::Text(product) | Scalar::Name(product)), Some(false)) => {
                     format!("{product} is not owned")
                 }
                 _ => return,
             },
-            Expr::DaysSince(_) => match part.scalar(facts) {
-                Some(Scalar::Number(days)) if !words.reads_private(part) => {
+            Expr::DaysSince(_) => match node.scalar(inputs) {
+                Some(Scalar::Number(days)) if !formatter.reads_private(node) => {
                     format!("that is {days:.1} days ago")
                 }
                 _ => return,
@@ -137,10 +142,10 @@ fn operands(expr: &Expr, facts: &impl Facts, words: &TagNames<'_>) -> String {
     found.join(", ")
 }
 
-fn value(expr: &Expr, facts: &impl Facts, words: &TagNames<'_>) -> Option<String> {
-    if let Some(tag) = expr.own_tag() {
-        return Some(match facts.tag(tag)? {
-            TagValue::Enum(value) => words.enum_text(tag, *value),
+fn value(expr: &Expr, inputs: &impl RuleInputs, formatter: &ExprFormatter<'_>) -> Option<String> {
+    if let Some(tag) = expr.direct_tag() {
+        return Some(match inputs.tag(tag)? {
+            TagValue::Enum(value) => formatter.enum_text(tag, *value),
             TagValue::Int(value) => value.to_string(),
             TagValue::Number(value) => value.to_string(),
             TagValue::Bool(value) => value.to_string(),
@@ -148,55 +153,57 @@ fn value(expr: &Expr, facts: &impl Facts, words: &TagNames<'_>) -> Option<String
             TagValue::Time(value) => value.to_string(),
         });
     }
-    Some(match expr.scalar(facts)? {
+    Some(match expr.scalar(inputs)? {
         Scalar::Bool(value) => value.to_string(),
         Scalar::Int(value) => value.to_string(),
         Scalar::Number(value) => value.to_string(),
-        Scalar::Text(value) | Scalar::Word(value) => value.to_owned(),
+        Scalar::Text(value) | Scalar::Name(value) => value.to_owned(),
         Scalar::Time(value) => value.to_string(),
     })
 }
 
-impl<'a> TagNames<'a> {
+impl<'a> ExprFormatter<'a> {
     pub(super) fn new(dictionary: &'a Dictionary, private: &'a [TagNumber]) -> Self {
-        TagNames { dictionary, private }
+        ExprFormatter { dictionary, private }
     }
 
-    fn is_private(&self, part: &Expr) -> bool {
-        part.own_tag().is_some_and(|tag| self.private.contains(&tag))
+    fn is_private(&self, node: &Expr) -> bool {
+        node.direct_tag().is_some_and(|tag| self.private.contains(&tag))
     }
 
     /// If a value is reported, its presence need not be.
-    fn is_read_elsewhere(&self, asked: &Expr, whole: &Expr) -> bool {
+    fn is_read_elsewhere(&self, presence_test: &Expr, root: &Expr) -> bool {
         let mut read = false;
-        whole.visit(&mut |part| {
-            read |= part != asked && part.own_tag().is_some() && part.own_tag() == asked.own_tag();
+        root.visit(&mut |node| {
+            read |= node != presence_test
+                && node.direct_tag().is_some()
+                && node.direct_tag() == presence_test.direct_tag();
         });
         read
     }
 
     fn reads_private(&self, expr: &Expr) -> bool {
         let mut private = false;
-        expr.visit(&mut |part| private |= self.is_private(part));
+        expr.visit(&mut |node| private |= self.is_private(node));
         private
     }
 
-    fn needed(&self, expr: &Expr) -> String {
+    fn format_redacted(&self, expr: &Expr) -> String {
         if self.reads_private(expr) {
-            return A_PRIVATE_CONDITION.into();
+            return REDACTED_CONDITION.into();
         }
-        self.written(expr)
+        self.format(expr)
     }
 
-    fn name(&self, part: &Expr) -> String {
-        match part {
-            _ if self.is_private(part) => A_PRIVATE_TAG.into(),
+    fn name(&self, node: &Expr) -> String {
+        match node {
+            _ if self.is_private(node) => REDACTED_TAG.into(),
             Expr::Context(path) | Expr::HasContext(path) => format!("c.{path}"),
             Expr::Data(field) | Expr::HasData(field) => format!("data.{field}"),
             Expr::Responded(past) => {
                 format!("responded('{}', '{}', {})", past.kind.as_str(), past.offer, past.days)
             }
-            _ => match part.own_tag().and_then(|tag| self.dictionary.id(tag)) {
+            _ => match node.direct_tag().and_then(|tag| self.dictionary.id(tag)) {
                 Some(id) => match id.strip_prefix(TAG_PREFIX) {
                     Some(list) => format!("in_audience('{list}')"),
                     None => format!("t.{id}"),
@@ -210,56 +217,56 @@ impl<'a> TagNames<'a> {
         self.dictionary.enum_text(tag, value).map_or_else(|| value.to_string(), |text| text.to_string())
     }
 
-    fn written(&self, expr: &Expr) -> String {
+    fn format(&self, expr: &Expr) -> String {
         match expr {
             Expr::Literal(literal) => quoted(literal),
             Expr::Tag(..) | Expr::EnumText(..) | Expr::Context(_) | Expr::Data(_) => self.name(expr),
-            Expr::Listed(_) | Expr::Responded(_) => self.name(expr),
+            Expr::InListAudience(_) | Expr::Responded(_) => self.name(expr),
             Expr::EventTime => "event.time".into(),
             Expr::Now => "now()".into(),
             Expr::HasTag(_) | Expr::HasContext(_) | Expr::HasData(_) => format!("has({})", self.name(expr)),
-            Expr::Owns(product) => format!("owns({})", self.written(product)),
-            Expr::DaysSince(since) => format!("days_since({})", self.written(since)),
+            Expr::Owns(product) => format!("owns({})", self.format(product)),
+            Expr::DaysSince(since) => format!("days_since({})", self.format(since)),
             Expr::EnumIn { tag, values, negated } => {
                 let texts: Vec<String> =
                     values.iter().map(|v| format!("'{}'", self.enum_text(*tag, *v))).collect();
                 match (texts.as_slice(), negated) {
-                    ([one], false) => format!("{} == {one}", self.name(expr)),
-                    ([one], true) => format!("{} != {one}", self.name(expr)),
+                    ([single], false) => format!("{} == {single}", self.name(expr)),
+                    ([single], true) => format!("{} != {single}", self.name(expr)),
                     (many, false) => format!("{} in [{}]", self.name(expr), many.join(", ")),
                     (many, true) => format!("!({} in [{}])", self.name(expr), many.join(", ")),
                 }
             }
             Expr::In(inner, literals) => {
                 let list: Vec<String> = literals.iter().map(quoted).collect();
-                format!("{} in [{}]", self.inner(inner), list.join(", "))
+                format!("{} in [{}]", self.format_operand(inner), list.join(", "))
             }
-            Expr::Not(inner) => format!("!{}", self.inner(inner)),
-            Expr::Negate(inner) => format!("-{}", self.inner(inner)),
-            Expr::All(parts) => self.joined(parts, " && "),
-            Expr::Any(parts) => self.joined(parts, " || "),
-            Expr::Compare(sign, left, right) => {
-                format!("{} {} {}", self.inner(left), sign.as_str(), self.inner(right))
+            Expr::Not(inner) => format!("!{}", self.format_operand(inner)),
+            Expr::Negate(inner) => format!("-{}", self.format_operand(inner)),
+            Expr::All(parts) => self.format_joined(parts, " && "),
+            Expr::Any(parts) => self.format_joined(parts, " || "),
+            Expr::Compare(operator, left, right) => {
+                format!("{} {} {}", self.format_operand(left), operator.as_str(), self.format_operand(right))
             }
-            Expr::Arithmetic(sign, left, right) => {
-                format!("{} {} {}", self.inner(left), sign.as_str(), self.inner(right))
+            Expr::Arithmetic(operator, left, right) => {
+                format!("{} {} {}", self.format_operand(left), operator.as_str(), self.format_operand(right))
             }
         }
     }
 
-    fn joined(&self, parts: &[Expr], sign: &str) -> String {
-        let written: Vec<String> = parts
+    fn format_joined(&self, parts: &[Expr], operator: &str) -> String {
+        let formatted: Vec<String> = parts
             .iter()
             .map(|part| match part {
-                Expr::All(_) | Expr::Any(_) => self.inner(part),
-                _ => self.written(part),
+                Expr::All(_) | Expr::Any(_) => self.format_operand(part),
+                _ => self.format(part),
             })
             .collect();
-        written.join(sign)
+        formatted.join(operator)
     }
 
-    /// In parentheses, unless it is one word.
-    fn inner(&self, expr: &Expr) -> String {
+    /// Formats an operand, in parentheses if it is compound.
+    fn format_operand(&self, expr: &Expr) -> String {
         match expr {
             Expr::All(_)
             | Expr::Any(_)
@@ -268,8 +275,8 @@ impl<'a> TagNames<'a> {
             | Expr::In(..)
             | Expr::EnumIn { .. }
             | Expr::Not(_)
-            | Expr::Negate(_) => format!("({})", self.written(expr)),
-            _ => self.written(expr),
+            | Expr::Negate(_) => format!("({})", self.format(expr)),
+            _ => self.format(expr),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A typed expression: what a rule says, with tags by number.
+//! The typed expression tree of a rule, with tags resolved to numbers.
 
 use crate::base::response::ResponseKind;
 use crate::base::value::Name;
@@ -30,7 +30,7 @@ pub enum Expr {
     /// `owns('x')`
     Owns(Box<Expr>),
     /// `in_audience('x')` of a list, by its reserved tag.
-    Listed(TagNumber),
+    InListAudience(TagNumber),
     /// `responded('accepted', 'x', 30)`
     Responded(Box<PastResponse>),
     /// `days_since(t.x)`
@@ -40,7 +40,6 @@ pub enum Expr {
         tag: TagNumber,
         /// Sorted numbers of the values.
         values: Box<[u16]>,
-        /// None of them instead of one of them.
         negated: bool,
     },
     /// `x in [..]`
@@ -62,7 +61,7 @@ pub enum Expr {
 /// The response that `responded()` looks for.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PastResponse {
-    /// One of [`ResponseKind::MAY_SUPPRESS`]: customers keep no others.
+    /// One of [`ResponseKind::MAY_SUPPRESS`], the only kinds stored per customer.
     pub kind: ResponseKind,
     /// An offer's id, or [`ANY_OFFER`].
     pub offer: Name,
@@ -70,7 +69,7 @@ pub struct PastResponse {
     pub days: i64,
 }
 
-/// Stands for every offer in `responded()`.
+/// The wildcard offer in `responded()`.
 pub const ANY_OFFER: &str = "*";
 
 /// A value written in a rule.
@@ -121,7 +120,7 @@ impl Comparison {
         }
     }
 
-    /// Whether it holds of two values in this order.
+    /// Whether the comparison is true for operands with this ordering.
     #[inline]
     pub fn accepts(self, order: Ordering) -> bool {
         match self {
@@ -142,41 +141,43 @@ impl Comparison {
 
 impl Expr {
     /// Visits all subexpressions in preorder.
-    pub fn visit<'a>(&'a self, see: &mut impl FnMut(&'a Expr)) {
-        see(self);
+    pub fn visit<'a>(&'a self, visitor: &mut impl FnMut(&'a Expr)) {
+        visitor(self);
         match self {
-            Expr::Owns(part)
-            | Expr::DaysSince(part)
-            | Expr::Not(part)
-            | Expr::Negate(part)
-            | Expr::In(part, _) => {
-                part.visit(see);
+            Expr::Owns(child)
+            | Expr::DaysSince(child)
+            | Expr::Not(child)
+            | Expr::Negate(child)
+            | Expr::In(child, _) => {
+                child.visit(visitor);
             }
-            Expr::All(parts) | Expr::Any(parts) => parts.iter().for_each(|part| part.visit(see)),
+            Expr::All(children) | Expr::Any(children) => {
+                children.iter().for_each(|child| child.visit(visitor))
+            }
             Expr::Compare(_, left, right) | Expr::Arithmetic(_, left, right) => {
-                left.visit(see);
-                right.visit(see);
+                left.visit(visitor);
+                right.visit(visitor);
             }
             _ => {}
         }
     }
 
     /// The direct children.
-    pub fn parts(&self) -> Vec<&Expr> {
+    pub fn children(&self) -> Vec<&Expr> {
         match self {
-            Expr::Owns(part)
-            | Expr::DaysSince(part)
-            | Expr::Not(part)
-            | Expr::Negate(part)
-            | Expr::In(part, _) => vec![part],
-            Expr::All(parts) | Expr::Any(parts) => parts.iter().collect(),
+            Expr::Owns(child)
+            | Expr::DaysSince(child)
+            | Expr::Not(child)
+            | Expr::Negate(child)
+            | Expr::In(child, _) => vec![child],
+            Expr::All(children) | Expr::Any(children) => children.iter().collect(),
             Expr::Compare(_, left, right) | Expr::Arithmetic(_, left, right) => vec![left, right],
             _ => Vec::new(),
         }
     }
 
-    /// Whether this part itself reads anything: a tag, the context, the clock, what is owned.
-    pub fn is_read(&self) -> bool {
+    /// Whether this node itself reads an input, such as a tag, the context, the clock or owned products.
+    pub fn reads_input(&self) -> bool {
         matches!(
             self,
             Expr::Tag(..)
@@ -189,7 +190,7 @@ impl Expr {
                 | Expr::HasContext(_)
                 | Expr::HasData(_)
                 | Expr::Owns(_)
-                | Expr::Listed(_)
+                | Expr::InListAudience(_)
                 | Expr::Responded(_)
                 | Expr::DaysSince(_)
                 | Expr::EnumIn { .. }
@@ -197,30 +198,30 @@ impl Expr {
     }
 
     /// Whether the condition can evaluate to `outcome` only if the tag is present.
-    pub fn demands(&self, tag: TagNumber, outcome: bool) -> bool {
+    pub fn requires_tag(&self, tag: TagNumber, outcome: bool) -> bool {
         match self {
-            Expr::HasTag(asked) => outcome && *asked == tag,
-            Expr::Not(part) => part.demands(tag, !outcome),
-            // All have to hold, and one that does not is enough.
-            Expr::All(parts) if outcome => parts.iter().any(|part| part.demands(tag, outcome)),
-            Expr::Any(parts) if !outcome => parts.iter().any(|part| part.demands(tag, outcome)),
-            Expr::All(parts) | Expr::Any(parts) => parts.iter().all(|part| part.demands(tag, outcome)),
+            Expr::HasTag(tested) => outcome && *tested == tag,
+            Expr::Not(part) => part.requires_tag(tag, !outcome),
+            // Every operand must have this outcome, so it suffices that one of them requires the tag.
+            Expr::All(parts) if outcome => parts.iter().any(|part| part.requires_tag(tag, outcome)),
+            Expr::Any(parts) if !outcome => parts.iter().any(|part| part.requires_tag(tag, outcome)),
+            Expr::All(parts) | Expr::Any(parts) => parts.iter().all(|part| part.requires_tag(tag, outcome)),
             other => {
                 let mut reads = false;
-                let asks = |part: &Expr| matches!(part, Expr::HasTag(_) | Expr::Listed(_));
-                other.visit(&mut |part| reads |= part.own_tag() == Some(tag) && !asks(part));
+                let tests_presence = |part: &Expr| matches!(part, Expr::HasTag(_) | Expr::InListAudience(_));
+                other.visit(&mut |part| reads |= part.direct_tag() == Some(tag) && !tests_presence(part));
                 reads
             }
         }
     }
 
-    /// The tag this part reads itself.
-    pub fn own_tag(&self) -> Option<TagNumber> {
+    /// The tag that this node reads, ignoring its children.
+    pub fn direct_tag(&self) -> Option<TagNumber> {
         match self {
             Expr::Tag(tag, _)
             | Expr::EnumText(tag, _)
             | Expr::HasTag(tag)
-            | Expr::Listed(tag)
+            | Expr::InListAudience(tag)
             | Expr::EnumIn { tag, .. } => Some(*tag),
             _ => None,
         }

@@ -1,53 +1,49 @@
-//! From typed expression to the form that is evaluated: comparisons of one tag with literals, all of which must
-//! hold, and a tree for what is more than that.
+//! Lowers a typed expression to a flat conjunction of single-tag predicates, plus an expression tree for the remainder.
 //!
-//! The flat part takes a few nanoseconds a comparison and is what an index of offers can be built from.
+//! A predicate takes a few nanoseconds to evaluate, and the offer index is built from them.
 
-use super::Facts;
-use super::eval::{among, compared, tag_scalar};
+use super::RuleInputs;
+use super::eval::{compare, is_among, tag_scalar};
 use super::expr::{Comparison, Expr, Literal};
 use crate::dictionary::{TagNumber, TagValue};
 
-/// A rule, ready to be evaluated: all predicates hold, and the rest.
+/// A lowered rule: the conjunction of `predicates` and `rest`.
 #[derive(Clone, Debug)]
-pub struct Code {
+pub struct LoweredRule {
     /// Comparisons of one tag each.
     pub(super) predicates: Box<[Predicate]>,
-    /// What is no such comparison.
+    /// The conjuncts that are not single-tag predicates.
     pub(super) rest: Option<Box<Expr>>,
 }
 
-/// One tag and what must hold of it.
+/// A test of a single tag.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Predicate {
     pub tag: TagNumber,
-    /// What must hold.
     pub test: Test,
 }
 
-/// What must hold of a tag. Of a missing tag only [`Test::Present`] and [`Test::AbsentOr`] are known.
+/// A test of a tag's value. For a missing tag, only [`Test::Present`] and [`Test::AbsentOr`] have a known result.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Test {
-    /// It compares so with the literal.
+    /// Compares the value with a literal.
     Compare(Comparison, Literal),
     In(Box<[Literal]>),
-    /// It is one of the enum values (sorted numbers), or, negated, none of them.
+    /// The value is one of these enum values or, if `negated`, none of them.
     Enum {
         /// Sorted numbers of the values.
         values: Box<[u16]>,
-        /// None of them.
         negated: bool,
     },
-    /// It is true (or false).
+    /// The value equals this boolean.
     Is(bool),
-    /// It is there.
     Present,
-    /// It is missing, or this holds: `!has(t.x) || t.x < 3`.
+    /// The tag is missing or passes the inner test: `!has(t.x) || t.x < 3`.
     AbsentOr(Box<Test>),
 }
 
 /// Splits a condition into predicates and the rest.
-pub(super) fn lower(expr: Expr) -> Code {
+pub(super) fn lower(expr: Expr) -> LoweredRule {
     let parts = match expr {
         Expr::All(parts) => parts.into_vec(),
         other => vec![other],
@@ -65,7 +61,7 @@ pub(super) fn lower(expr: Expr) -> Code {
         1 => rest.pop(),
         _ => Some(Expr::All(rest.into())),
     };
-    Code { predicates: predicates.into(), rest: rest.map(Box::new) }
+    LoweredRule { predicates: predicates.into(), rest: rest.map(Box::new) }
 }
 
 fn predicate(part: &Expr) -> Option<Predicate> {
@@ -101,37 +97,37 @@ fn predicate(part: &Expr) -> Option<Predicate> {
     Some(Predicate { tag, test })
 }
 
-/// The usual way to ask about a tag that not every customer has.
+/// Recognises `!has(t.x) || TEST`, the idiom for an optional tag.
 fn absent_or(parts: &[Expr]) -> Option<Predicate> {
-    let ([Expr::Not(asked), other] | [other, Expr::Not(asked)]) = parts else { return None };
-    let Expr::HasTag(tag) = **asked else { return None };
+    let ([Expr::Not(negated), other] | [other, Expr::Not(negated)]) = parts else { return None };
+    let Expr::HasTag(tag) = **negated else { return None };
     let inner = predicate(other).filter(|inner| inner.tag == tag && inner.test != Test::Present)?;
     Some(Predicate { tag, test: Test::AbsentOr(Box::new(inner.test)) })
 }
 
-impl Code {
-    /// Three-valued conjunction: one no is no, else one unknown is unknown.
-    pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
-        let mut known = true;
+impl LoweredRule {
+    /// Three-valued conjunction: false if any part is false, and otherwise unknown if any part is unknown.
+    pub fn holds(&self, inputs: &impl RuleInputs) -> Option<bool> {
+        let mut all_known = true;
         for predicate in &self.predicates {
-            match predicate.holds(facts) {
+            match predicate.holds(inputs) {
                 Some(true) => {}
                 Some(false) => return Some(false),
-                None => known = false,
+                None => all_known = false,
             }
         }
-        match self.rest.as_ref().map_or(Some(true), |rest| rest.holds(facts)) {
+        match self.rest.as_ref().map_or(Some(true), |rest| rest.holds(inputs)) {
             Some(false) => Some(false),
-            Some(true) if known => Some(true),
+            Some(true) if all_known => Some(true),
             _ => None,
         }
     }
 }
 
 impl Predicate {
-    /// Whether it holds of the customer; `None`: the tag is missing.
-    pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
-        match (facts.tag(self.tag), &self.test) {
+    /// Evaluates the predicate; `None` if the result is unknown because the tag is missing.
+    pub fn holds(&self, inputs: &impl RuleInputs) -> Option<bool> {
+        match (inputs.tag(self.tag), &self.test) {
             (Some(value), test) => test.accepts(value),
             (None, Test::Present) => Some(false),
             (None, Test::AbsentOr(_)) => Some(true),
@@ -141,17 +137,17 @@ impl Predicate {
 }
 
 impl Test {
-    /// Whether it holds of a value; `None`: the value is of another type than the tag's.
+    /// Tests a value; `None` if it has the wrong type.
     pub fn accepts(&self, value: &TagValue) -> Option<bool> {
         match (self, value) {
             (Test::Enum { values, negated }, TagValue::Enum(value)) => {
                 Some(values.binary_search(value).is_ok() != *negated)
             }
-            (Test::Is(wanted), TagValue::Bool(value)) => Some(value == wanted),
+            (Test::Is(expected), TagValue::Bool(value)) => Some(value == expected),
             (Test::Compare(comparison, literal), value) => {
-                compared(*comparison, tag_scalar(value)?, literal.scalar())
+                compare(*comparison, tag_scalar(value)?, literal.scalar())
             }
-            (Test::In(literals), value) => Some(among(tag_scalar(value)?, literals)),
+            (Test::In(literals), value) => Some(is_among(tag_scalar(value)?, literals)),
             (Test::Present, _) => Some(true),
             (Test::AbsentOr(test), value) => test.accepts(value),
             _ => None,

@@ -1,6 +1,6 @@
 //! The same answers as the `cel` crate's interpreter, for random expressions over tags that are there.
 
-use super::facts_map::FactsMap;
+use super::inputs_map::InputsMap;
 use super::*;
 use crate::dictionary::Declaration;
 use proptest::prelude::*;
@@ -75,7 +75,7 @@ proptest! {
         let dictionary = Dictionary::default().extended_by(declared).unwrap();
         let scope = kinds.fold(Scope::new(&dictionary), |scope, (id, kind)| scope.with_tag(id, kind));
         let numbers = numbers.map(|number| f64::from(number) / 2.0);
-        let mut facts = FactsMap::at(Timestamp::from_ms(0));
+        let mut facts = InputsMap::new(Timestamp::from_ms(0));
         for (id, value) in NUMBERS.iter().zip(numbers) {
             facts = facts.with_tag(&dictionary, id, TagValue::Number(value));
         }
@@ -98,13 +98,13 @@ proptest! {
         let dictionary = Dictionary::default().extended_by(declared).unwrap();
         let scope = values.clone().fold(Scope::new(&dictionary), |scope, (id, kind, _)| scope.with_tag(id, kind));
         let known = values.clone().enumerate().filter(|(place, _)| *place != lacks);
-        let facts = known.fold(FactsMap::at(Timestamp::from_ms(0)), |facts, (_, (id, _, value))| {
+        let facts = known.fold(InputsMap::new(Timestamp::from_ms(0)), |facts, (_, (id, _, value))| {
             facts.with_tag(&dictionary, id, value)
         });
         let (id, kind, _) = values.clone().nth(lacks).unwrap();
         let tag = dictionary.number(id, kind).unwrap();
         let rule = Rule::compile(&text, &scope).map_err(|faults| TestCaseError::fail(format!("{text}: {faults:?}")))?;
-        prop_assert!(!rule.demands(tag) || rule.holds(&facts) != Some(true), "{} without {}", text, id);
+        prop_assert!(!rule.requires_tag(tag) || rule.holds(&facts) != Some(true), "{} without {}", text, id);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 mod lex;
 
-use super::Fault;
+use super::RuleError;
 use super::expr::{Comparison, Operation};
 use crate::base::version::{ClusterVersion, VersionedNames, introduced_in};
 use lex::Token;
@@ -21,16 +21,16 @@ pub const FUNCTIONS: &VersionedNames = &[
     ("test_release", ClusterVersion::TEST),
 ];
 
-/// A rule of this length fills a screen; longer ones hold a list that belongs into a tag.
+/// About a screenful. A longer rule usually contains a list that should be a tag.
 pub const RULE_BYTES_MAX: usize = 4096;
-/// Parentheses, lists and calls inside each other.
+/// The nesting limit for parentheses, lists and calls.
 const NESTING_MAX: usize = 24;
-/// Operations inside each other, those of a chain (`a + b + c`) included, and steps of a path.
+/// The limit on the tree's height. Each operator of a chain (`a + b + c`) and each step of a path counts.
 const HEIGHT_MAX: usize = 97;
-/// What an author may use, for messages.
-const LANGUAGE: &str = "use comparisons, && || !, in, + - * /, has(), owns(), days_since(), now()";
+/// A summary of the supported syntax, for error messages.
+const SYNTAX_HINT: &str = "use comparisons, && || !, in, + - * /, has(), owns(), days_since(), now()";
 
-/// A rule as written: names are not looked up yet.
+/// The syntax tree of a rule, before name resolution.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RuleTree {
     /// `true`
@@ -65,46 +65,48 @@ pub enum RuleTree {
     In(Box<RuleTree>, Box<RuleTree>),
 }
 
-/// Reads a rule or formula.
+/// Parses a rule or formula.
 ///
 /// # Errors
-/// When it is too long, too deep, broken, or outside the subset.
-pub fn parse(text: &str) -> Result<RuleTree, Fault> {
+/// The text is too long, too deeply nested, malformed, or outside the supported subset.
+pub fn parse(text: &str) -> Result<RuleTree, RuleError> {
     if text.len() > RULE_BYTES_MAX {
-        let what = format!("a rule is {} bytes long", text.len());
-        return Err(fault(what, "keep it within 4096 bytes, for instance by deriving a tag"));
+        let message = format!("a rule is {} bytes long", text.len());
+        return Err(rule_error(message, "keep it within 4096 bytes, for instance by deriving a tag"));
     }
-    let words = lex::words(text)?;
-    if words.is_empty() {
-        return Err(fault("a rule is empty".into(), "write a condition, or leave the key out"));
+    let tokens = lex::tokenize(text)?;
+    if tokens.is_empty() {
+        return Err(rule_error("a rule is empty".into(), "write a condition, or leave the key out"));
     }
-    let mut reader = Reader { text, words: words.into_iter(), nesting: 0 };
-    let whole = reader.any()?;
-    match reader.words.next() {
-        None => Ok(whole.tree),
-        Some(word) => Err(reader
-            .broken(&format!("found {} where an operator or the end was expected", describe_token(&word)))),
+    let mut parser = Parser { text, tokens: tokens.into_iter(), nesting: 0 };
+    let root = parser.disjunction()?;
+    match parser.tokens.next() {
+        None => Ok(root.tree),
+        Some(token) => Err(parser.syntax_error(&format!(
+            "found {} where an operator or the end was expected",
+            describe_token(&token)
+        ))),
     }
 }
 
 /// Rejects a rule or formula that calls a function newer than `version`. Call it on new input only: stored rules must always load.
-pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), Fault> {
+pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), RuleError> {
     if version >= ClusterVersion::supported() {
         return Ok(());
     }
-    for tokens in lex::words(text).unwrap_or_default().windows(2) {
-        if let [Token::Name(name), Token::Sign("(")] = tokens
+    for tokens in lex::tokenize(text).unwrap_or_default().windows(2) {
+        if let [Token::Name(name), Token::Symbol("(")] = tokens
             && let Some(since) = introduced_in(FUNCTIONS, name).filter(|since| *since > version)
         {
-            return Err(Fault::needs_version(&format!("the function {name}()"), since));
+            return Err(RuleError::needs_version(&format!("the function {name}()"), since));
         }
     }
     Ok(())
 }
 
-struct Reader<'a> {
+struct Parser<'a> {
     text: &'a str,
-    words: std::vec::IntoIter<Token>,
+    tokens: std::vec::IntoIter<Token>,
     nesting: usize,
 }
 
@@ -114,14 +116,14 @@ struct SubTree {
     height: usize,
 }
 
-type ParseResult = Result<SubTree, Fault>;
+type ParseResult = Result<SubTree, RuleError>;
 
-impl Reader<'_> {
+impl Parser<'_> {
     /// `a || b || ..`
-    fn any(&mut self) -> ParseResult {
+    fn disjunction(&mut self) -> ParseResult {
         self.chain(
             "||",
-            Reader::all,
+            Parser::conjunction,
             |parts| match parts {
                 RuleTree::Any(parts) => Ok(parts),
                 other => Err(other),
@@ -131,10 +133,10 @@ impl Reader<'_> {
     }
 
     /// `a && b && ..`
-    fn all(&mut self) -> ParseResult {
+    fn conjunction(&mut self) -> ParseResult {
         self.chain(
             "&&",
-            Reader::comparison,
+            Parser::comparison,
             |parts| match parts {
                 RuleTree::All(parts) => Ok(parts),
                 other => Err(other),
@@ -143,29 +145,29 @@ impl Reader<'_> {
         )
     }
 
-    /// Parts joined by one sign, as one flat list: `(a && b) && c` is three.
+    /// Parses operands joined by one operator into a flat list, so `(a && b) && c` has three.
     fn chain(
         &mut self,
-        sign: &'static str,
-        part: impl Fn(&mut Self) -> ParseResult,
-        open: impl Fn(RuleTree) -> Result<Vec<RuleTree>, RuleTree>,
-        close: impl Fn(Vec<RuleTree>) -> RuleTree,
+        symbol: &'static str,
+        parse_operand: impl Fn(&mut Self) -> ParseResult,
+        flatten: impl Fn(RuleTree) -> Result<Vec<RuleTree>, RuleTree>,
+        build: impl Fn(Vec<RuleTree>) -> RuleTree,
     ) -> ParseResult {
-        let first = part(self)?;
-        if !self.next_is(sign) {
+        let first = parse_operand(self)?;
+        if !self.next_is(symbol) {
             return Ok(first);
         }
         let mut height = first.height;
-        let mut parts = open(first.tree).unwrap_or_else(|one| vec![one]);
-        while self.take(sign) {
-            let next = part(self)?;
+        let mut parts = flatten(first.tree).unwrap_or_else(|operand| vec![operand]);
+        while self.eat(symbol) {
+            let next = parse_operand(self)?;
             height = height.max(next.height);
-            match open(next.tree) {
+            match flatten(next.tree) {
                 Ok(more) => parts.extend(more),
-                Err(one) => parts.push(one),
+                Err(operand) => parts.push(operand),
             }
         }
-        above(height, close(parts))
+        parent_node(height, build(parts))
     }
 
     /// `a < b`, `a in b`
@@ -173,17 +175,17 @@ impl Reader<'_> {
         let mut left = self.sum()?;
         loop {
             let comparison = match self.peek() {
-                Some(Token::Sign("==")) => Some(Comparison::Equal),
-                Some(Token::Sign("!=")) => Some(Comparison::NotEqual),
-                Some(Token::Sign("<")) => Some(Comparison::Less),
-                Some(Token::Sign("<=")) => Some(Comparison::LessOrEqual),
-                Some(Token::Sign(">")) => Some(Comparison::Greater),
-                Some(Token::Sign(">=")) => Some(Comparison::GreaterOrEqual),
+                Some(Token::Symbol("==")) => Some(Comparison::Equal),
+                Some(Token::Symbol("!=")) => Some(Comparison::NotEqual),
+                Some(Token::Symbol("<")) => Some(Comparison::Less),
+                Some(Token::Symbol("<=")) => Some(Comparison::LessOrEqual),
+                Some(Token::Symbol(">")) => Some(Comparison::Greater),
+                Some(Token::Symbol(">=")) => Some(Comparison::GreaterOrEqual),
                 Some(Token::Name(name)) if name == "in" => None,
                 _ => return Ok(left),
             };
-            self.words.next();
-            left = joined(left, self.sum()?, |left, right| match comparison {
+            self.tokens.next();
+            left = binary_node(left, self.sum()?, |left, right| match comparison {
                 Some(comparison) => RuleTree::Compare(comparison, left, right),
                 None => RuleTree::In(left, right),
             })?;
@@ -192,107 +194,121 @@ impl Reader<'_> {
 
     /// `a + b`, `a - b`
     fn sum(&mut self) -> ParseResult {
-        self.arithmetic([("+", Operation::Add), ("-", Operation::Subtract)], Reader::product)
+        self.arithmetic([("+", Operation::Add), ("-", Operation::Subtract)], Parser::product)
     }
 
     /// `a * b`, `a / b`
     fn product(&mut self) -> ParseResult {
-        self.arithmetic([("*", Operation::Multiply), ("/", Operation::Divide)], Reader::signed)
+        self.arithmetic([("*", Operation::Multiply), ("/", Operation::Divide)], Parser::unary)
     }
 
     fn arithmetic(
         &mut self,
         operations: [(&'static str, Operation); 2],
-        part: impl Fn(&mut Self) -> ParseResult,
+        parse_operand: impl Fn(&mut Self) -> ParseResult,
     ) -> ParseResult {
-        let mut left = part(self)?;
+        let mut left = parse_operand(self)?;
         while let Some(operation) =
-            operations.iter().find_map(|(sign, operation)| self.take(sign).then_some(*operation))
+            operations.iter().find_map(|(symbol, operation)| self.eat(symbol).then_some(*operation))
         {
-            left = joined(left, part(self)?, |left, right| RuleTree::Arithmetic(operation, left, right))?;
+            left = binary_node(left, parse_operand(self)?, |left, right| {
+                RuleTree::Arithmetic(operation, left, right)
+            })?;
         }
         Ok(left)
     }
 
-    /// `!x`, `-x`. Two of them undo each other; the minus of a plain number belongs to the number.
-    fn signed(&mut self) -> ParseResult {
-        if let [Token::Sign("-"), Token::Int(_) | Token::Number(_), ..] = self.words.as_slice() {
+    /// `!x`, `-x`. Repeated operators cancel in pairs. A minus before a number is part of the literal.
+    fn unary(&mut self) -> ParseResult {
+        if let [Token::Symbol("-"), Token::Int(_) | Token::Number(_), ..] = self.tokens.as_slice() {
             return self.member();
         }
-        for (sign, wrap) in [("!", RuleTree::Not as fn(Box<RuleTree>) -> RuleTree), ("-", RuleTree::Negate)] {
+        for (symbol, wrap) in [("!", RuleTree::Not as fn(Box<RuleTree>) -> RuleTree), ("-", RuleTree::Negate)]
+        {
             let mut count = 0;
-            while self.take(sign) {
+            while self.eat(symbol) {
                 count += 1;
             }
             if count > HEIGHT_MAX {
-                return Err(fault(format!("a rule has {count} times `{sign}` in a row"), "one is enough"));
+                return Err(rule_error(
+                    format!("a rule has {count} times `{symbol}` in a row"),
+                    "one is enough",
+                ));
             }
             if count > 0 {
-                let part = self.member()?;
-                return if count % 2 == 1 { above(part.height, wrap(Box::new(part.tree))) } else { Ok(part) };
+                let subtree = self.member()?;
+                return if count % 2 == 1 {
+                    parent_node(subtree.height, wrap(Box::new(subtree.tree)))
+                } else {
+                    Ok(subtree)
+                };
             }
         }
         self.member()
     }
 
-    /// A value, and the fields below it.
+    /// A primary expression followed by field accesses.
     fn member(&mut self) -> ParseResult {
-        let mut part = self.value()?;
-        while let Some(Token::Sign(sign @ ("." | "["))) = self.peek() {
-            if *sign == "[" {
-                return Err(fault(
+        let mut subtree = self.primary()?;
+        while let Some(Token::Symbol(symbol @ ("." | "["))) = self.peek() {
+            if *symbol == "[" {
+                return Err(rule_error(
                     "`x[..]` is not part of the rule language".into(),
                     "name the field: c.a.b",
                 ));
             }
-            self.words.next();
-            let Some(Token::Name(field)) = self.words.next() else {
-                return Err(self.broken("a field name is expected after the `.`"));
+            self.tokens.next();
+            let Some(Token::Name(field)) = self.tokens.next() else {
+                return Err(self.syntax_error("a field name is expected after the `.`"));
             };
             if matches!(field.as_str(), "true" | "false" | "null" | "in") {
-                return Err(self.broken(&format!("`{field}` can't name a field")));
+                return Err(self.syntax_error(&format!("`{field}` can't name a field")));
             }
             if self.next_is("(") {
-                return Err(fault(format!("`.{field}(..)` is not part of the rule language"), LANGUAGE));
+                return Err(rule_error(
+                    format!("`.{field}(..)` is not part of the rule language"),
+                    SYNTAX_HINT,
+                ));
             }
-            let RuleTree::Path(path) = &mut part.tree else {
-                let what = "a `.` follows something without fields".into();
-                return Err(fault(what, "write t.<tag>, c.<path> or data.<field>"));
+            let RuleTree::Path(path) = &mut subtree.tree else {
+                let message = "a `.` follows something without fields".into();
+                return Err(rule_error(message, "write t.<tag>, c.<path> or data.<field>"));
             };
             path.push(field);
-            part = bounded(part.height + 1, part.tree)?;
+            subtree = check_height(subtree.height + 1, subtree.tree)?;
         }
-        Ok(part)
+        Ok(subtree)
     }
 
-    fn value(&mut self) -> ParseResult {
-        match self.words.next() {
+    fn primary(&mut self) -> ParseResult {
+        match self.tokens.next() {
             Some(Token::Int(int)) => self.int(i64::try_from(int).ok()),
             Some(Token::Number(number)) => Ok(leaf(RuleTree::Number(number))),
-            Some(Token::Sign("-")) => match self.words.next() {
+            Some(Token::Symbol("-")) => match self.tokens.next() {
                 Some(Token::Int(int)) => self.int(0i64.checked_sub_unsigned(int)),
                 Some(Token::Number(number)) => Ok(leaf(RuleTree::Number(-number))),
-                _ => Err(self.broken("found `-` where a value was expected")),
+                _ => Err(self.syntax_error("found `-` where a value was expected")),
             },
             Some(Token::Text(text)) => Ok(leaf(RuleTree::Text(text))),
-            Some(Token::Sign("(")) => self.inside(|reader| {
-                let part = reader.any()?;
-                reader.needs(")")?;
-                Ok(part)
+            Some(Token::Symbol("(")) => self.nested(|parser| {
+                let subtree = parser.disjunction()?;
+                parser.expect(")")?;
+                Ok(subtree)
             }),
-            Some(Token::Sign("[")) => self.inside(|reader| reader.listed("]", RuleTree::List)),
+            Some(Token::Symbol("[")) => self.nested(|parser| parser.comma_separated("]", RuleTree::List)),
             Some(Token::Name(name)) => match name.as_str() {
                 "true" => Ok(leaf(RuleTree::Bool(true))),
                 "false" => Ok(leaf(RuleTree::Bool(false))),
-                "null" => Err(fault("null is not a value here".into(), "use has(..) instead")),
-                "in" => Err(self.broken("found `in` where a value was expected")),
-                _ if self.take("(") => self.inside(|reader| reader.call(name)),
+                "null" => Err(rule_error("null is not a value here".into(), "use has(..) instead")),
+                "in" => Err(self.syntax_error("found `in` where a value was expected")),
+                _ if self.eat("(") => self.nested(|parser| parser.call(name)),
                 _ => Ok(leaf(RuleTree::Path(vec![name]))),
             },
-            Some(word) => {
-                Err(self.broken(&format!("found {} where a value was expected", describe_token(&word))))
+            Some(token) => {
+                Err(self
+                    .syntax_error(&format!("found {} where a value was expected", describe_token(&token))))
             }
-            None => Err(self.broken("it ends where a value was expected")),
+            None => Err(self.syntax_error("it ends where a value was expected")),
         }
     }
 
@@ -300,78 +316,83 @@ impl Reader<'_> {
         if introduced_in(FUNCTIONS, &name).is_none() {
             let supported = FUNCTIONS.iter().filter(|(_, since)| since.is_supported());
             let names = Vec::from_iter(supported.map(|(name, _)| *name)).join(", ");
-            return Err(fault(
+            return Err(rule_error(
                 format!("there is no function {name}()"),
                 &format!("the functions are {names}"),
             ));
         }
-        let call = self.listed(")", |args| RuleTree::Call(name, args))?;
+        let call = self.comma_separated(")", |args| RuleTree::Call(name, args))?;
         match call.tree {
             RuleTree::Call(name, args) if name == "has" => match <[RuleTree; 1]>::try_from(args) {
                 Ok([RuleTree::Path(path)]) if path.len() > 1 => Ok(leaf(RuleTree::Has(path))),
-                Ok(_) => Err(self.broken("has(..) takes a field, such as t.age")),
+                Ok(_) => Err(self.syntax_error("has(..) takes a field, such as t.age")),
                 Err(args) => Ok(leaf(RuleTree::Call(name, args))),
             },
             _ => Ok(call),
         }
     }
 
-    /// `a, b, ..` up to the closing sign.
-    fn listed(&mut self, end: &'static str, close: impl FnOnce(Vec<RuleTree>) -> RuleTree) -> ParseResult {
+    /// `a, b, ..` up to the closing delimiter.
+    fn comma_separated(
+        &mut self,
+        end: &'static str,
+        build: impl FnOnce(Vec<RuleTree>) -> RuleTree,
+    ) -> ParseResult {
         let mut parts = Vec::new();
         let mut height = 0;
         while !self.next_is(end) {
-            let part = self.any()?;
-            height = height.max(part.height);
-            parts.push(part.tree);
-            if !self.take(",") {
+            let subtree = self.disjunction()?;
+            height = height.max(subtree.height);
+            parts.push(subtree.tree);
+            if !self.eat(",") {
                 break;
             }
             if end == ")" && self.next_is(end) {
-                return Err(self.broken("a value is expected after the last `,`"));
+                return Err(self.syntax_error("a value is expected after the last `,`"));
             }
         }
-        self.needs(end)?;
-        above(height, close(parts))
+        self.expect(end)?;
+        parent_node(height, build(parts))
     }
 
-    /// What stands between parentheses, brackets, or those of a call.
-    fn inside(&mut self, read: impl FnOnce(&mut Self) -> ParseResult) -> ParseResult {
+    /// Parses the contents of parentheses or brackets, enforcing the nesting limit.
+    fn nested(&mut self, parse_inner: impl FnOnce(&mut Self) -> ParseResult) -> ParseResult {
         self.nesting += 1;
         if self.nesting >= NESTING_MAX {
-            let what = format!("a rule has more than {} levels of parentheses", NESTING_MAX - 1);
-            return Err(fault(what, "split it"));
+            let message = format!("a rule has more than {} levels of parentheses", NESTING_MAX - 1);
+            return Err(rule_error(message, "split it"));
         }
-        let part = read(self)?;
+        let subtree = parse_inner(self)?;
         self.nesting -= 1;
-        Ok(part)
+        Ok(subtree)
     }
 
     fn int(&self, int: Option<i64>) -> ParseResult {
-        int.map(|int| leaf(RuleTree::Int(int))).ok_or_else(|| self.broken("a whole number is too large"))
+        int.map(|int| leaf(RuleTree::Int(int)))
+            .ok_or_else(|| self.syntax_error("a whole number is too large"))
     }
 
     fn peek(&self) -> Option<&Token> {
-        self.words.as_slice().first()
+        self.tokens.as_slice().first()
     }
 
-    fn next_is(&self, sign: &'static str) -> bool {
-        self.peek() == Some(&Token::Sign(sign))
+    fn next_is(&self, symbol: &'static str) -> bool {
+        self.peek() == Some(&Token::Symbol(symbol))
     }
 
-    fn take(&mut self, sign: &'static str) -> bool {
-        self.next_is(sign) && self.words.next().is_some()
+    fn eat(&mut self, symbol: &'static str) -> bool {
+        self.next_is(symbol) && self.tokens.next().is_some()
     }
 
-    fn needs(&mut self, sign: &'static str) -> Result<(), Fault> {
-        match self.take(sign) {
+    fn expect(&mut self, symbol: &'static str) -> Result<(), RuleError> {
+        match self.eat(symbol) {
             true => Ok(()),
-            false => Err(self.broken(&format!("a `{sign}` is missing"))),
+            false => Err(self.syntax_error(&format!("a `{symbol}` is missing"))),
         }
     }
 
-    fn broken(&self, why: &str) -> Fault {
-        fault(format!("`{}` can't be read: {why}", self.text), "correct the expression")
+    fn syntax_error(&self, reason: &str) -> RuleError {
+        rule_error(format!("`{}` can't be read: {reason}", self.text), "correct the expression")
     }
 }
 
@@ -379,42 +400,42 @@ fn leaf(tree: RuleTree) -> SubTree {
     SubTree { tree, height: 1 }
 }
 
-/// An operation over parts of this height.
-fn above(height: usize, tree: RuleTree) -> ParseResult {
-    bounded(height + 1, tree)
+/// Builds a node whose tallest child has this height.
+fn parent_node(height: usize, tree: RuleTree) -> ParseResult {
+    check_height(height + 1, tree)
 }
 
-fn joined(
+fn binary_node(
     left: SubTree,
     right: SubTree,
     join: impl FnOnce(Box<RuleTree>, Box<RuleTree>) -> RuleTree,
 ) -> ParseResult {
-    above(left.height.max(right.height), join(Box::new(left.tree), Box::new(right.tree)))
+    parent_node(left.height.max(right.height), join(Box::new(left.tree), Box::new(right.tree)))
 }
 
-fn bounded(height: usize, tree: RuleTree) -> ParseResult {
+fn check_height(height: usize, tree: RuleTree) -> ParseResult {
     match height <= HEIGHT_MAX {
         true => Ok(SubTree { tree, height }),
         false => {
-            let what = format!("a rule has more than {} nested operations", HEIGHT_MAX - 1);
-            Err(fault(what, "split it"))
+            let message = format!("a rule has more than {} nested operations", HEIGHT_MAX - 1);
+            Err(rule_error(message, "split it"))
         }
     }
 }
 
 /// Describes a token for error messages.
-fn describe_token(word: &Token) -> String {
-    match word {
+fn describe_token(token: &Token) -> String {
+    match token {
         Token::Name(name) => format!("`{name}`"),
         Token::Int(int) => format!("`{int}`"),
         Token::Number(number) => format!("`{number}`"),
         Token::Text(text) => format!("'{text}'"),
-        Token::Sign(sign) => format!("`{sign}`"),
+        Token::Symbol(symbol) => format!("`{symbol}`"),
     }
 }
 
-fn fault(what: String, fix: &str) -> Fault {
-    Fault { what, fix: fix.into() }
+fn rule_error(message: String, fix: &str) -> RuleError {
+    RuleError { message, fix: fix.into() }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Rules as their authors see them: what holds, what is unknown, what is refused, what is said.
 
-use super::facts_map::FactsMap;
+use super::inputs_map::InputsMap;
 use super::*;
 use crate::base::timestamp::DAY_MS;
 use crate::base::value::Value;
@@ -41,14 +41,14 @@ fn scope(dictionary: &Dictionary) -> Scope<'_> {
         .with_tag("contract", TagKind::Enum)
 }
 
-fn facts(dictionary: &Dictionary) -> FactsMap {
+fn facts(dictionary: &Dictionary) -> InputsMap {
     let context: BTreeMap<String, Value> = [
         ("channel".to_owned(), Value::Text("sms".into())),
         ("visits".to_owned(), Value::Int(3)),
         ("place".to_owned(), Value::Map([("lat".to_owned(), Value::Number(52.5))].into())),
     ]
     .into();
-    let mut facts = FactsMap::at(Timestamp::from_ms(NOW))
+    let mut facts = InputsMap::new(Timestamp::from_ms(NOW))
         .with_tag(dictionary, "age", TagValue::Int(16))
         .with_tag(dictionary, "mb", TagValue::Number(2.5))
         .with_tag(dictionary, "vip", TagValue::Bool(true))
@@ -137,7 +137,7 @@ fn a_rule_demands_the_tags_without_which_it_holds_for_nobody() {
     let dictionary = dictionary();
     let age = dictionary.number("age", TagKind::Int).unwrap();
     let check = |text: &str, expected: bool| {
-        assert_eq!(Rule::compile(text, &scope(&dictionary)).unwrap().demands(age), expected, "{text}");
+        assert_eq!(Rule::compile(text, &scope(&dictionary)).unwrap().requires_tag(age), expected, "{text}");
     };
     check("t.age >= 18", true);
     check("has(t.age)", true);
@@ -194,7 +194,7 @@ fn a_rule_says_why_it_does_not_hold() {
 fn a_missing_private_tag_is_not_named() {
     let dictionary = dictionary();
     let rule = Rule::compile("t.income > 2000", &scope(&dictionary)).unwrap();
-    let verdict = rule.check(&FactsMap::at(Timestamp::from_ms(NOW)), &dictionary);
+    let verdict = rule.check(&InputsMap::new(Timestamp::from_ms(NOW)), &dictionary);
     assert_eq!(verdict, Verdict::Missing { name: "a private tag".into() });
 }
 
@@ -224,7 +224,7 @@ fn faulty_rules_are_refused_with_a_fix() {
         ("foo('x')", "there is no function foo()", "owns"),
     ] {
         let faults = Rule::compile(text, &scope(&dictionary)).expect_err(text);
-        let found = faults.iter().any(|fault| fault.what.contains(what) && fault.fix.contains(fix));
+        let found = faults.iter().any(|fault| fault.message.contains(what) && fault.fix.contains(fix));
         assert!(found, "{text}: {faults:?}");
     }
     let all =

@@ -228,7 +228,7 @@ impl<'a> Terms<'a> {
     pub fn scope(&self) -> Scope<'a> {
         let visible = self.playbook.tags.values().filter(|tag| !self.mask.hides(tag));
         if self.is_partner {
-            Scope::of_tags(&self.playbook.dictionary, visible)
+            Scope::from_tags(&self.playbook.dictionary, visible)
         } else {
             self.playbook.scope()
         }

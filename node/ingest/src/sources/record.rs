@@ -132,9 +132,9 @@ impl SourceRecord {
         let word = |path: &Name| word_at(&record, path);
         let kind = match &mapping.kind {
             RecordType::Fixed(kind) => kind.to_string(),
-            RecordType::Field { path, words } => {
+            RecordType::Field { path, type_names } => {
                 let word = word(path)?.ok_or_else(|| missing(path, "the event's type"))?;
-                words.get(word.as_str()).map_or(word, Name::to_string)
+                type_names.get(word.as_str()).map_or(word, Name::to_string)
             }
         };
         let customer = match &mapping.customer {
@@ -298,7 +298,7 @@ mod tests {
 
     fn mapping() -> RecordMapping {
         RecordMapping {
-            kind: RecordType::Field { path: "kind".into(), words: [("U".into(), "t".into())].into() },
+            kind: RecordType::Field { path: "kind".into(), type_names: [("U".into(), "t".into())].into() },
             customer: Some("who.msisdn".into()),
             id: Some("uid".into()),
             time: Some("at".into()),

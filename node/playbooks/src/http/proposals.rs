@@ -142,7 +142,8 @@ pub async fn audience(
     let (partner, written) = (view.partner, words(&query.matches).collect());
     let unreadable = |(what, fix)| Problem::invalid("bad_segment", format!("segment: {what}; {fix}"));
     let rule = Rule::compile(&query.matches, &active.playbook.scope()).map_err(|faults| {
-        let (mut what, mut fix) = faults.into_iter().next().map(|it| (it.what, it.fix)).unwrap_or_default();
+        let (mut what, mut fix) =
+            faults.into_iter().next().map(|it| (it.message, it.fix)).unwrap_or_default();
         view.redact(&mut what, &mut fix, &written);
         unreadable((what, fix))
     })?;

@@ -239,7 +239,7 @@ pub(crate) struct CurrentEvent<'a> {
 pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Option<Option<Name>> {
     let Reentry::PerKey(key) = &journey.entry.reentry else { return Some(None) };
     let text = match key.scalar(inputs)? {
-        Scalar::Text(text) | Scalar::Word(text) => text.to_owned(),
+        Scalar::Text(text) | Scalar::Name(text) => text.to_owned(),
         Scalar::Int(int) => int.to_string(),
         Scalar::Number(number) => number.to_string(),
         Scalar::Bool(bool) => bool.to_string(),

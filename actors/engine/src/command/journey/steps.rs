@@ -25,7 +25,7 @@ use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, OfferStep, StepTarget};
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
-use playbook::{Facts, Journey, Playbook, Rule, Scalar, TagNumber, TagValue};
+use playbook::{Journey, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue};
 use std::sync::Arc;
 
 /// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.
@@ -68,13 +68,13 @@ impl<'a> JourneyInputs<'a> {
     }
 }
 
-impl Facts for JourneyInputs<'_> {
+impl RuleInputs for JourneyInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::of(self.event?.data.at(path)?)
+        Scalar::from_value(self.event?.data.at(path)?)
     }
 
     fn event_time(&self) -> Option<Timestamp> {

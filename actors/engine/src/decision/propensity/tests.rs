@@ -6,7 +6,7 @@ use learning::audience::Impression;
 use learning::{EvidenceTable, OutcomeChange, OutcomeCounts, Outcomes};
 use playbook::affinity::tag_as_f64;
 use playbook::base::timestamp::Timestamp;
-use playbook::rules::facts_map::FactsMap;
+use playbook::rules::inputs_map::InputsMap;
 use playbook::{Dictionary, Playbook, TagValue};
 use proptest::prelude::*;
 
@@ -53,12 +53,16 @@ fn number_tag(playbook: &Playbook, id: &str) -> TagNumber {
     playbook.tag(id).expect("declared").number
 }
 
-fn seen<'a>(playbook: &'a Playbook, channel: &'a str, facts: &'a FactsMap) -> PropensityInput<'a, FactsMap> {
+fn seen<'a>(
+    playbook: &'a Playbook,
+    channel: &'a str,
+    facts: &'a InputsMap,
+) -> PropensityInput<'a, InputsMap> {
     PropensityInput { offer: &playbook.offers[0], offer_ix: 0, channel, inputs: facts, seed: "d-1" }
 }
 
-fn facts(playbook: &Playbook, usage: Option<f64>, prepaid: Option<bool>) -> FactsMap {
-    let mut facts = FactsMap::at(Timestamp::from_ms(0));
+fn facts(playbook: &Playbook, usage: Option<f64>, prepaid: Option<bool>) -> InputsMap {
+    let mut facts = InputsMap::new(Timestamp::from_ms(0));
     if let Some(usage) = usage {
         facts.tags.insert(number_tag(playbook, "usage"), TagValue::Number(usage));
     }
@@ -148,11 +152,11 @@ impl PropensityModel for Linear {
         "linear".into()
     }
 
-    fn prior_logit(&self, _seen: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, _seen: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.bias
     }
 
-    fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
+    fn contributions(&self, seen: &PropensityInput<'_, impl RuleInputs>, mut each: impl FnMut(Term, f64)) {
         for (tag, weight) in &self.weights {
             if let Some(x) = seen.inputs.tag(*tag).and_then(tag_as_f64) {
                 each(Term::Tag(*tag), weight * x);
@@ -174,11 +178,11 @@ impl PropensityModel for Trees {
         "trees".into()
     }
 
-    fn prior_logit(&self, _seen: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, _seen: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.base
     }
 
-    fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
+    fn contributions(&self, seen: &PropensityInput<'_, impl RuleInputs>, mut each: impl FnMut(Term, f64)) {
         let heavy = seen.inputs.tag(self.usage).and_then(tag_as_f64).is_some_and(|x| x > self.threshold);
         each(Term::Tag(self.usage), if heavy { 0.7 } else { -0.2 });
         let prepaid = seen.inputs.tag(self.prepaid) == Some(&TagValue::Bool(true));
@@ -201,11 +205,11 @@ impl PropensityModel for Bandit<'_> {
         "bandit".into()
     }
 
-    fn prior_logit(&self, seen: &PropensityInput<'_, impl Facts>) -> f64 {
+    fn prior_logit(&self, seen: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.priors.prior_logit(seen.offer_ix, seen.channel)
     }
 
-    fn contributions(&self, seen: &PropensityInput<'_, impl Facts>, mut each: impl FnMut(Term, f64)) {
+    fn contributions(&self, seen: &PropensityInput<'_, impl RuleInputs>, mut each: impl FnMut(Term, f64)) {
         let draw = playbook::arms::tie_break(&seen.offer.id, seen.seed) as f64 / u64::MAX as f64;
         each(Term::Named("draw"), (draw - 0.5) * self.width);
     }
@@ -213,7 +217,7 @@ impl PropensityModel for Bandit<'_> {
 
 #[test]
 fn every_model_adds_up() {
-    fn check(model: &impl PropensityModel, seen: &PropensityInput<'_, FactsMap>) {
+    fn check(model: &impl PropensityModel, seen: &PropensityInput<'_, InputsMap>) {
         let mut sum = model.prior_logit(seen);
         model.contributions(seen, |_, contribution| sum += contribution);
         let p = model.propensity(seen);

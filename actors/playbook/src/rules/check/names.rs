@@ -22,12 +22,12 @@ impl Checker<'_> {
                 Some((Expr::Tag(tag, kind), found))
             }
             [root, rest @ ..] if root == "c" && !rest.is_empty() => {
-                let known = match rest {
-                    [field] => TEXT_FIELDS.iter().find(|known| is_same_name(known, field)),
+                let builtin = match rest {
+                    [field] => TEXT_FIELDS.iter().find(|candidate| is_same_name(candidate, field)),
                     _ => None,
                 };
-                Some(match known {
-                    Some(known) => (Expr::Context((*known).into()), ExprType::Text),
+                Some(match builtin {
+                    Some(name) => (Expr::Context((*name).into()), ExprType::Text),
                     None => (Expr::Context(rest.join(".").into()), ExprType::Any),
                 })
             }
@@ -39,33 +39,32 @@ impl Checker<'_> {
                 Some((Expr::Data(field.as_str().into()), found))
             }
             _ => {
-                let what = format!("{} is not known", path.join("."));
+                let message = format!("{} is not known", path.join("."));
                 let fix = match self.scope.data {
                     Some(_) => "write t.<tag>, c.<path>, data.<field> or event.time, and text in quotes",
                     None => "write t.<tag> or c.<path>, and text in quotes",
                 };
-                self.fault(what, fix)
+                self.fail(message, fix)
             }
         }
     }
 
     pub(super) fn presence(&mut self, path: &[String]) -> Option<(Expr, ExprType)> {
-        let asked = match self.operand(path)?.0 {
+        let expr = match self.operand(path)?.0 {
             Expr::Tag(tag, _) => Expr::HasTag(tag),
             Expr::Context(path) => Expr::HasContext(path),
             Expr::Data(field) => Expr::HasData(field),
-            _ => return self.fault(format!("has({}) is always true", path.join(".")), "remove it"),
+            _ => return self.fail(format!("has({}) is always true", path.join(".")), "remove it"),
         };
-        Some((asked, ExprType::Bool))
+        Some((expr, ExprType::Bool))
     }
 
     pub(super) fn audience(&mut self, id: &str) -> Option<Expr> {
         if let Some(found) = self.scope.audiences.get(id) {
             return Some(found.clone());
         }
-        let fix =
-            suggest(id, self.scope.audiences.keys().map(|known| &**known), "declare it under audiences");
-        self.fault(format!("unknown audience {id}"), fix)
+        let fix = suggest(id, self.scope.audiences.keys().map(|name| &**name), "declare it under audiences");
+        self.fail(format!("unknown audience {id}"), fix)
     }
 
     fn tag(&mut self, id: &str) -> Option<(TagNumber, TagKind)> {
@@ -73,15 +72,15 @@ impl Checker<'_> {
             return Some(*found);
         }
         let fix = match nearest(id, self.scope.tags.keys().copied()) {
-            Some(near) => format!("did you mean t.{near}?"),
+            Some(suggestion) => format!("did you mean t.{suggestion}?"),
             None => "declare it under tags".into(),
         };
-        self.fault(format!("unknown tag t.{id}"), fix)
+        self.fail(format!("unknown tag t.{id}"), fix)
     }
 
     fn field(&mut self, name: &str) -> Option<ExprType> {
         let Some(fields) = self.scope.data else {
-            return self.fault(format!("data.{name} is read outside an event"), "use a tag");
+            return self.fail(format!("data.{name} is read outside an event"), "use a tag");
         };
         match fields.get(name).map(|field| field.kind) {
             Some(TagKind::Int | TagKind::Number) => Some(ExprType::Number),
@@ -90,10 +89,10 @@ impl Checker<'_> {
             Some(TagKind::Time) => Some(ExprType::Time),
             None => {
                 let fix = match nearest(name, fields.keys().map(|key| &**key)) {
-                    Some(near) => format!("did you mean data.{near}?"),
+                    Some(suggestion) => format!("did you mean data.{suggestion}?"),
                     None => "declare it under the event's data".into(),
                 };
-                self.fault(format!("the event has no field data.{name}"), fix)
+                self.fail(format!("the event has no field data.{name}"), fix)
             }
         }
     }

@@ -1,68 +1,68 @@
 //! The lexer for rules: names, numbers, strings and operators.
 
-use super::{Fault, LANGUAGE, fault};
+use super::{RuleError, SYNTAX_HINT, rule_error};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
     /// `t`, `age`, `in`, `true`
     Name(String),
-    /// `18`; without its sign, so that the smallest whole number fits.
+    /// `18`. Unsigned, so that the magnitude of `i64::MIN` fits.
     Int(u64),
     /// `29.9`
     Number(f64),
     /// `'sms'`
     Text(String),
     /// `&&`, `<=`, `(`
-    Sign(&'static str),
+    Symbol(&'static str),
 }
 
 /// Operators and punctuation, longest first.
-const SIGNS: [&str; 19] =
+const SYMBOLS: [&str; 19] =
     ["&&", "||", "==", "!=", "<=", ">=", "<", ">", "!", "+", "-", "*", "/", "(", ")", "[", "]", ",", "."];
 
 /// Splits a text into tokens.
-pub(super) fn words(text: &str) -> Result<Vec<Token>, Fault> {
+pub(super) fn tokenize(text: &str) -> Result<Vec<Token>, RuleError> {
     let mut rest = text;
-    let mut words = Vec::new();
+    let mut tokens = Vec::new();
     loop {
-        rest = without_blanks(rest);
-        let Some(first) = rest.chars().next() else { return Ok(words) };
-        let (word, length) = match first {
-            '\'' | '"' => quoted(rest, first)?,
-            _ if first.is_ascii_digit() => number(rest)?,
+        rest = skip_trivia(rest);
+        let Some(first) = rest.chars().next() else { return Ok(tokens) };
+        let (token, length) = match first {
+            '\'' | '"' => lex_string(rest, first)?,
+            _ if first.is_ascii_digit() => lex_number(rest)?,
             '.' if rest[1..].starts_with(|next: char| next.is_ascii_digit())
-                && !matches!(words.last(), Some(Token::Name(_))) =>
+                && !matches!(tokens.last(), Some(Token::Name(_))) =>
             {
-                number(rest)?
+                lex_number(rest)?
             }
-            _ if first.is_ascii_alphabetic() || first == '_' => name(rest)?,
-            _ => sign(rest, first)?,
+            _ if first.is_ascii_alphabetic() || first == '_' => lex_name(rest)?,
+            _ => lex_symbol(rest, first)?,
         };
-        words.push(word);
+        tokens.push(token);
         rest = &rest[length..];
     }
 }
 
-/// Blanks, line ends, and `// ..` to the end of its line.
-fn without_blanks(text: &str) -> &str {
+/// Skips whitespace and `//` comments.
+fn skip_trivia(text: &str) -> &str {
     let rest = text.trim_start_matches([' ', '\t', '\n', '\r']);
     match rest.strip_prefix("//") {
-        Some(comment) => without_blanks(comment.find('\n').map_or("", |end| &comment[end..])),
+        Some(comment) => skip_trivia(comment.find('\n').map_or("", |end| &comment[end..])),
         None => rest,
     }
 }
 
-fn sign(rest: &str, first: char) -> Result<(Token, usize), Fault> {
-    match SIGNS.iter().find(|sign| rest.starts_with(**sign)) {
-        Some(sign) => Ok((Token::Sign(sign), sign.len())),
-        None => Err(fault(format!("`{first}` is not part of the rule language"), LANGUAGE)),
+fn lex_symbol(rest: &str, first: char) -> Result<(Token, usize), RuleError> {
+    match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
+        Some(symbol) => Ok((Token::Symbol(symbol), symbol.len())),
+        None => Err(rule_error(format!("`{first}` is not part of the rule language"), SYNTAX_HINT)),
     }
 }
 
-fn name(rest: &str) -> Result<(Token, usize), Fault> {
-    let length = length_of(rest, |sign| sign.is_ascii_alphanumeric() || sign == '_');
+fn lex_name(rest: &str) -> Result<(Token, usize), RuleError> {
+    let length = prefix_length(rest, |ch| ch.is_ascii_alphanumeric() || ch == '_');
     if rest[length..].starts_with(['\'', '"']) {
-        return Err(fault(
+        return Err(rule_error(
             format!("`{}` is not allowed before a quote", &rest[..length]),
             "write plain quotes: 'x'",
         ));
@@ -71,52 +71,52 @@ fn name(rest: &str) -> Result<(Token, usize), Fault> {
 }
 
 /// `18`, `0x1f`, `29.9`, `.5`, `1e3`
-fn number(rest: &str) -> Result<(Token, usize), Fault> {
-    let whole = length_of(rest, |sign| sign.is_ascii_digit());
+fn lex_number(rest: &str) -> Result<(Token, usize), RuleError> {
+    let integer_length = prefix_length(rest, |ch| ch.is_ascii_digit());
     if let Some(digits) = rest.strip_prefix("0x").or_else(|| rest.strip_prefix("0X")) {
-        let length = 2 + length_of(digits, |sign| sign.is_ascii_hexdigit());
-        let word = u64::from_str_radix(&rest[2..length], 16).ok().map(Token::Int);
-        return ended(word, rest, length);
+        let length = 2 + prefix_length(digits, |ch| ch.is_ascii_hexdigit());
+        let token = u64::from_str_radix(&rest[2..length], 16).ok().map(Token::Int);
+        return finish_number(token, rest, length);
     }
-    let mut length = whole;
+    let mut length = integer_length;
     if let Some(fraction) = rest[length..].strip_prefix('.') {
-        let digits = length_of(fraction, |sign| sign.is_ascii_digit());
+        let digits = prefix_length(fraction, |ch| ch.is_ascii_digit());
         length += if digits > 0 { 1 + digits } else { 0 };
     }
     if rest[length..].starts_with(['e', 'E']) {
-        let signed = usize::from(rest[length + 1..].starts_with(['+', '-']));
-        let digits = length_of(&rest[length + 1 + signed..], |sign| sign.is_ascii_digit());
-        length += if digits > 0 { 1 + signed + digits } else { 0 };
+        let sign_length = usize::from(rest[length + 1..].starts_with(['+', '-']));
+        let digits = prefix_length(&rest[length + 1 + sign_length..], |ch| ch.is_ascii_digit());
+        length += if digits > 0 { 1 + sign_length + digits } else { 0 };
     }
     let text = &rest[..length];
-    let word = match length == whole {
+    let token = match length == integer_length {
         true => text.parse().ok().map(Token::Int),
         false => text.parse().ok().filter(|number: &f64| number.is_finite()).map(Token::Number),
     };
-    ended(word, rest, length)
+    finish_number(token, rest, length)
 }
 
-/// A number ends where no letter follows.
-fn ended(word: Option<Token>, rest: &str, length: usize) -> Result<(Token, usize), Fault> {
-    let more = length_of(&rest[length..], |sign| sign.is_ascii_alphanumeric() || sign == '_');
-    match word {
-        Some(word) if more == 0 => Ok((word, length)),
+/// Rejects a number that is invalid or directly followed by an identifier character.
+fn finish_number(token: Option<Token>, rest: &str, length: usize) -> Result<(Token, usize), RuleError> {
+    let suffix_length = prefix_length(&rest[length..], |ch| ch.is_ascii_alphanumeric() || ch == '_');
+    match token {
+        Some(token) if suffix_length == 0 => Ok((token, length)),
         _ => {
-            let written = &rest[..length + more];
-            Err(fault(format!("`{written}` is not a valid number"), "write 18, 29.9 or 1e6"))
+            let literal = &rest[..length + suffix_length];
+            Err(rule_error(format!("`{literal}` is not a valid number"), "write 18, 29.9 or 1e6"))
         }
     }
 }
 
 /// Text between quotes. One line; escapes as in JSON, and `\'`.
-fn quoted(rest: &str, quote: char) -> Result<(Token, usize), Fault> {
+fn lex_string(rest: &str, quote: char) -> Result<(Token, usize), RuleError> {
     let mut text = String::new();
-    let mut signs = rest.char_indices().skip(1);
-    while let Some((ix, sign)) = signs.next() {
-        match sign {
-            _ if sign == quote => return Ok((Token::Text(text), ix + 1)),
+    let mut chars = rest.char_indices().skip(1);
+    while let Some((ix, ch)) = chars.next() {
+        match ch {
+            _ if ch == quote => return Ok((Token::Text(text), ix + 1)),
             '\\' => {
-                let Some((at, escape)) = signs.next() else { break };
+                let Some((at, escape)) = chars.next() else { break };
                 let digits = match escape {
                     'x' | 'X' => 2,
                     'u' => 4,
@@ -124,23 +124,23 @@ fn quoted(rest: &str, quote: char) -> Result<(Token, usize), Fault> {
                     _ => 0,
                 };
                 let code = rest.get(at + 1..at + 1 + digits).unwrap_or("");
-                match escaped(escape, code) {
-                    Some(sign) => text.push(sign),
+                match unescape(escape, code) {
+                    Some(ch) => text.push(ch),
                     None => {
-                        let what = format!("`\\{escape}{code}` is not a valid escape");
-                        return Err(fault(what, "write \\\\, \\', \\\", \\n, \\t, \\r or \\u00e9"));
+                        let message = format!("`\\{escape}{code}` is not a valid escape");
+                        return Err(rule_error(message, "write \\\\, \\', \\\", \\n, \\t, \\r or \\u00e9"));
                     }
                 }
-                signs.by_ref().take(digits).for_each(drop);
+                chars.by_ref().take(digits).for_each(drop);
             }
             '\n' | '\r' => break,
-            _ => text.push(sign),
+            _ => text.push(ch),
         }
     }
-    Err(fault(format!("a text has no closing {quote}"), "close it on the same line"))
+    Err(rule_error(format!("a text has no closing {quote}"), "close it on the same line"))
 }
 
-fn escaped(escape: char, code: &str) -> Option<char> {
+fn unescape(escape: char, code: &str) -> Option<char> {
     match escape {
         'n' => Some('\n'),
         't' => Some('\t'),
@@ -153,6 +153,6 @@ fn escaped(escape: char, code: &str) -> Option<char> {
     }
 }
 
-fn length_of(text: &str, belongs: impl Fn(char) -> bool) -> usize {
-    text.find(|sign| !belongs(sign)).unwrap_or(text.len())
+fn prefix_length(text: &str, predicate: impl Fn(char) -> bool) -> usize {
+    text.find(|ch| !predicate(ch)).unwrap_or(text.len())
 }

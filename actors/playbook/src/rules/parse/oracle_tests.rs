@@ -1,7 +1,7 @@
 //! The same trees as the `cel` crate's parser reads. The only file that knows its parser.
 
-use super::{LANGUAGE, RuleTree, fault, parse};
-use crate::rules::Fault;
+use super::{RuleTree, SYNTAX_HINT, parse, rule_error};
+use crate::rules::RuleError;
 use crate::rules::expr::{Comparison, Operation};
 use cel::common::ast::{Expr as CelExpr, IdedExpr, LiteralValue, operators};
 use proptest::prelude::*;
@@ -127,7 +127,7 @@ proptest! {
     }
 }
 
-fn tree(expr: IdedExpr) -> Result<RuleTree, Fault> {
+fn tree(expr: IdedExpr) -> Result<RuleTree, RuleError> {
     match expr.expr {
         CelExpr::Literal(value) => literal(&value),
         CelExpr::Ident(name) => Ok(RuleTree::Path(vec![name])),
@@ -138,40 +138,41 @@ fn tree(expr: IdedExpr) -> Result<RuleTree, Fault> {
         }
         CelExpr::List(list) => Ok(RuleTree::List(trees(list.elements)?)),
         CelExpr::Call(call) if call.target.is_none() => operation(&call.func_name, trees(call.args)?),
-        CelExpr::Call(call) => {
-            Err(fault(format!("`.{}(..)` is not part of the rule language", call.func_name), LANGUAGE))
-        }
-        _ => Err(fault("a rule uses a part of CEL that playbooks do without".into(), LANGUAGE)),
+        CelExpr::Call(call) => Err(rule_error(
+            format!("`.{}(..)` is not part of the rule language", call.func_name),
+            SYNTAX_HINT,
+        )),
+        _ => Err(rule_error("a rule uses a part of CEL that playbooks do without".into(), SYNTAX_HINT)),
     }
 }
 
-fn trees(exprs: Vec<IdedExpr>) -> Result<Vec<RuleTree>, Fault> {
+fn trees(exprs: Vec<IdedExpr>) -> Result<Vec<RuleTree>, RuleError> {
     exprs.into_iter().map(tree).collect()
 }
 
-fn path(expr: IdedExpr) -> Result<Vec<String>, Fault> {
+fn path(expr: IdedExpr) -> Result<Vec<String>, RuleError> {
     match tree(expr)? {
         RuleTree::Path(path) => Ok(path),
-        _ => Err(fault(
+        _ => Err(rule_error(
             "a `.` follows something without fields".into(),
             "write t.<tag>, c.<path> or data.<field>",
         )),
     }
 }
 
-fn literal(value: &LiteralValue) -> Result<RuleTree, Fault> {
+fn literal(value: &LiteralValue) -> Result<RuleTree, RuleError> {
     match value {
         LiteralValue::Boolean(value) => Ok(RuleTree::Bool(*value.inner())),
         LiteralValue::Int(value) => Ok(RuleTree::Int(*value.inner())),
         LiteralValue::Double(value) if value.inner().is_finite() => Ok(RuleTree::Number(*value.inner())),
         LiteralValue::String(value) => Ok(RuleTree::Text(value.inner().to_owned())),
-        LiteralValue::Null => Err(fault("null is not a value here".into(), "use has(..) instead")),
-        _ => Err(fault("a literal is no number, text, true or false".into(), "use one of these")),
+        LiteralValue::Null => Err(rule_error("null is not a value here".into(), "use has(..) instead")),
+        _ => Err(rule_error("a literal is no number, text, true or false".into(), "use one of these")),
     }
 }
 
 /// An operator or function, as the parser names them.
-fn operation(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, Fault> {
+fn operation(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleError> {
     let compare =
         |comparison, args| pair(args).map(|(left, right)| RuleTree::Compare(comparison, left, right));
     let arithmetic =
@@ -200,20 +201,20 @@ fn operation(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, Fault> {
         }))),
         "owns" | "days_since" | "now" | "has" => Ok(RuleTree::Call(name.to_owned(), args)),
         operators::INDEX => {
-            Err(fault("`x[..]` is not part of the rule language".into(), "name the field: c.a.b"))
+            Err(rule_error("`x[..]` is not part of the rule language".into(), "name the field: c.a.b"))
         }
-        _ if name.starts_with(|first: char| first.is_ascii_alphabetic()) => Err(fault(
+        _ if name.starts_with(|first: char| first.is_ascii_alphabetic()) => Err(rule_error(
             format!("there is no function {name}()"),
             "the functions are has, owns, days_since and now",
         )),
-        _ => Err(fault(format!("the operator {} is not known", name.replace('_', "")), LANGUAGE)),
+        _ => Err(rule_error(format!("the operator {} is not known", name.replace('_', "")), SYNTAX_HINT)),
     }
 }
 
-fn pair(args: Vec<RuleTree>) -> Result<(Box<RuleTree>, Box<RuleTree>), Fault> {
+fn pair(args: Vec<RuleTree>) -> Result<(Box<RuleTree>, Box<RuleTree>), RuleError> {
     match <[RuleTree; 2]>::try_from(args) {
         Ok([left, right]) => Ok((Box::new(left), Box::new(right))),
-        Err(_) => Err(fault("an operator lacks a side".into(), "write both sides")),
+        Err(_) => Err(rule_error("an operator lacks a side".into(), "write both sides")),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn on_a_small_stack(text: String) -> Result<RuleTree, Fault> {
+fn on_a_small_stack(text: String) -> Result<RuleTree, RuleError> {
     std::thread::Builder::new().stack_size(2 << 20).spawn(move || parse(&text)).unwrap().join().unwrap()
 }
 

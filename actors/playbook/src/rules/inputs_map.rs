@@ -1,15 +1,15 @@
-//! Facts in a map, for tests of rules and of what uses them.
+//! A map-backed implementation of `RuleInputs`, for tests.
 
-use super::{Facts, Scalar};
+use super::{RuleInputs, Scalar};
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Value;
 use crate::base::value_map::ValueMap;
 use crate::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Facts that own what they know.
+/// Owned rule inputs.
 #[derive(Clone, Debug)]
-pub struct FactsMap {
+pub struct InputsMap {
     /// `t.*`
     pub tags: BTreeMap<TagNumber, TagValue>,
     /// `c.*`, a map
@@ -24,21 +24,21 @@ pub struct FactsMap {
     pub now: Timestamp,
 }
 
-impl FactsMap {
-    /// Knows nothing but the time.
-    pub fn at(now: Timestamp) -> Self {
-        let nothing = Value::Map(ValueMap::default());
-        FactsMap {
+impl InputsMap {
+    /// Creates empty inputs with the given current time.
+    pub fn new(now: Timestamp) -> Self {
+        let empty = Value::Map(ValueMap::default());
+        InputsMap {
             tags: BTreeMap::new(),
-            context: nothing.clone(),
-            data: nothing,
+            context: empty.clone(),
+            data: empty,
             event_time: None,
             owned: BTreeSet::new(),
             now,
         }
     }
 
-    /// Knows this tag, when the dictionary does; of the value's type.
+    /// Sets a tag, if the dictionary has it with the value's type.
     #[must_use]
     pub fn with_tag(mut self, dictionary: &Dictionary, id: &str, value: TagValue) -> Self {
         let kind = match value {
@@ -54,17 +54,17 @@ impl FactsMap {
     }
 }
 
-impl Facts for FactsMap {
+impl RuleInputs for InputsMap {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.tags.get(&tag)
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::of(self.context.at(path)?)
+        Scalar::from_value(self.context.at(path)?)
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::of(self.data.at(path)?)
+        Scalar::from_value(self.data.at(path)?)
     }
 
     fn event_time(&self) -> Option<Timestamp> {
