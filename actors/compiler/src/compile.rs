@@ -3,9 +3,9 @@
 //! The stages are files -> nodes ([`crate::text`]) -> source ([`crate::source`]) -> playbook. The canonical form is the
 //! serialised source, so stored playbooks and files share the last stage.
 
-mod look_up;
+mod context;
 mod vocabulary;
-mod rule_words;
+mod rule_names;
 mod tags;
 mod alias_kinds;
 mod web;
@@ -51,7 +51,7 @@ pub use times::{DAYS, duration_ms, span_minutes};
 
 use crate::source::{self, Source};
 use crate::text::{self, FilePosition, Findings, VersionLimit};
-use look_up::LookUp;
+use context::LookUp;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::base::{msgpack, typed_text};
@@ -74,7 +74,7 @@ const APPROVALS_MAX: usize = 5;
 /// A compiled playbook with its warnings.
 #[derive(Debug)]
 pub struct CompiledPlaybook {
-    /// The playbook; its dictionary is the extended one.
+    /// The playbook, with the dictionary extended by its tags.
     pub playbook: Playbook,
     /// The bytes from which [`from_canonical`] rebuilds the playbook. They are as large as the playbook, and needed only to store
     /// or display it.
@@ -106,23 +106,25 @@ pub fn compile_stored(
 fn compile_with(
     files: &[(String, String)],
     dictionary: &Dictionary,
-    mut findings: Findings,
+    mut sink: Findings,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
-    let nodes = text::read_all(files, &mut findings);
+    let nodes = text::read_all(files, &mut sink);
     // A file that fails to parse can cause follow-up errors in other files.
-    let unread = findings.diagnostics.len();
-    let findings = RefCell::new(findings);
-    let source = source::read(&nodes, &findings);
+    let parse_error_count = sink.diagnostics.len();
+    let sink = RefCell::new(sink);
+    let source = source::read(&nodes, &sink);
     drop(nodes);
-    let mut findings = findings.into_inner();
-    let lowered = lower(source, dictionary, &mut findings);
-    let advice = if findings.has_errors() { Vec::new() } else { findings.advice };
-    let mut diagnostics = findings.diagnostics;
-    diagnostics[unread..].iter_mut().for_each(name_typography);
+    let mut sink = sink.into_inner();
+    let lowered = lower(source, dictionary, &mut sink);
+    let advice = if sink.has_errors() { Vec::new() } else { sink.advice };
+    let mut diagnostics = sink.diagnostics;
+    diagnostics[parse_error_count..].iter_mut().for_each(annotate_typography);
     diagnostics.extend(advice);
-    let place = |file: &str| files.iter().position(|(name, _)| name == file);
-    diagnostics[..unread].shared_sort_by_key(|diagnostic| (place(&diagnostic.file), diagnostic.line));
-    diagnostics[unread..].shared_sort_by_key(|diagnostic| (place(&diagnostic.file), diagnostic.line));
+    let file_index = |file: &str| files.iter().position(|(name, _)| name == file);
+    diagnostics[..parse_error_count]
+        .shared_sort_by_key(|diagnostic| (file_index(&diagnostic.file), diagnostic.line));
+    diagnostics[parse_error_count..]
+        .shared_sort_by_key(|diagnostic| (file_index(&diagnostic.file), diagnostic.line));
     match lowered {
         Some((playbook, canonical))
             if diagnostics.iter().all(|diagnostic| diagnostic.severity == Severity::Warning) =>
@@ -134,22 +136,22 @@ fn compile_with(
 }
 
 /// Points out a typographic character in the value that an error quotes, since it looks like the right one.
-fn name_typography(diagnostic: &mut Diagnostic) {
+fn annotate_typography(diagnostic: &mut Diagnostic) {
     if diagnostic.severity == Severity::Error
-        && let Some(letter) = diagnostic.message.chars().find_map(typed_text::describe)
+        && let Some(description) = diagnostic.message.chars().find_map(typed_text::describe)
     {
-        diagnostic.message += &format!(" (it contains {letter})");
+        diagnostic.message += &format!(" (it contains {description})");
     }
 }
 
 /// Computes the playbook's id; `None` if the files can't be read. Skips validation, which takes most of [`compile`]'s time.
 pub fn id_of(files: &[(String, String)]) -> Option<Name> {
-    let mut findings = Findings::of_stored();
-    let nodes = text::read_all(files, &mut findings);
-    let findings = RefCell::new(findings);
-    let mut source = source::read(&nodes, &findings);
+    let mut diagnostics = Findings::of_stored();
+    let nodes = text::read_all(files, &mut diagnostics);
+    let diagnostics = RefCell::new(diagnostics);
+    let mut source = source::read(&nodes, &diagnostics);
     source.sort();
-    let is_read = !findings.into_inner().has_errors();
+    let is_read = !diagnostics.into_inner().has_errors();
     is_read.then(|| id(&canonical(&source)))
 }
 
@@ -159,17 +161,17 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
 /// # Errors
 /// The bytes are not a valid playbook, or its tags do not fit in the dictionary.
 pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook, Vec<Diagnostic>> {
-    let mut findings = Findings::of_stored();
-    findings.file("canonical form");
+    let mut diagnostics = Findings::of_stored();
+    diagnostics.file("canonical form");
     let at = FilePosition { file: 0, line: 1 };
     let source: Option<Source> = match msgpack::from_slice(bytes) {
         Ok(source) if bytes.len() <= CANONICAL_BYTES_MAX => Some(source),
         Ok(_) => {
-            findings.error(at, "the playbook is too large", "split it across several tenants");
+            diagnostics.error(at, "the playbook is too large", "split it across several tenants");
             None
         }
         Err(error) => {
-            findings.error(
+            diagnostics.error(
                 at,
                 format!("the bytes are not a playbook: {error}"),
                 "read them again from the store",
@@ -177,10 +179,10 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
             None
         }
     };
-    let lowered = source.and_then(|source| lower(source, dictionary, &mut findings));
+    let lowered = source.and_then(|source| lower(source, dictionary, &mut diagnostics));
     match lowered {
-        Some((playbook, _)) if !findings.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
-        _ => Err(findings.diagnostics),
+        Some((playbook, _)) if !diagnostics.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
+        _ => Err(diagnostics.diagnostics),
     }
 }
 
@@ -189,7 +191,7 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
 pub struct Outline {
     #[serde(default)]
     journeys: Vec<source::Journey>,
-    /// Without those of a product catalogue.
+    /// Excludes offers from a product catalogue.
     pub offers: Vec<OfferOutline>,
 }
 
@@ -212,71 +214,71 @@ impl Outline {
 fn lower(
     mut source: Source,
     dictionary: &Dictionary,
-    findings: &mut Findings,
+    diagnostics: &mut Findings,
 ) -> Option<(Playbook, Arc<[u8]>)> {
     source.sort();
-    let beginning = FilePosition { file: 0, line: 1 };
+    let start_of_file = FilePosition { file: 0, line: 1 };
     if source.tags.is_empty() {
-        findings.error(beginning, "the playbook declares no tags", "add a section `tags:`");
+        diagnostics.error(start_of_file, "the playbook declares no tags", "add a section `tags:`");
     }
     if source.offers.is_empty() {
-        findings.error(beginning, "the playbook has no offers", "add a section `offers:`");
+        diagnostics.error(start_of_file, "the playbook has no offers", "add a section `offers:`");
     }
-    let dictionary = tags::dictionary(&source, dictionary, findings)?;
+    let dictionary = tags::dictionary(&source, dictionary, diagnostics)?;
     // Serialising and hashing a large catalogue is slow, so it runs in parallel with compilation.
     let source = &source;
     std::thread::scope(|scope| {
-        let written = scope.spawn(|| {
+        let serialiser = scope.spawn(|| {
             let canonical: Arc<[u8]> = canonical(source).into();
             (id(&canonical), canonical)
         });
-        let playbook = compiled(source, dictionary, findings);
-        let (id, canonical) = written.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        let playbook = compile_sections(source, dictionary, diagnostics);
+        let (id, canonical) = serialiser.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         if canonical.len() > CANONICAL_BYTES_MAX {
-            // Stored, it could not be read again.
-            findings.error(beginning, "the playbook is too large", "split it across several tenants");
+            // It could be stored, but not loaded again.
+            diagnostics.error(start_of_file, "the playbook is too large", "split it across several tenants");
         }
         Some((Playbook { id, ..playbook }, canonical))
     })
 }
 
-/// The playbook without its id.
-fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Findings) -> Playbook {
-    let mut declared = tags::declared(source, &dictionary, findings);
+/// Compiles all sections into a playbook that has no id yet.
+fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &mut Findings) -> Playbook {
+    let mut declared = tags::declared(source, &dictionary, diagnostics);
     let vocabulary = vocabulary::vocabulary(source);
-    let mut look_up = LookUp::new(source, &dictionary, &declared, &vocabulary, findings);
-    let audiences = audiences::audiences(source, &mut look_up);
-    let tenant = policy::tenant(source, &mut look_up);
-    let (events, derived) = events::events(source, &mut look_up);
-    let life_cycle = stages::life_cycle(source, &events, &mut look_up);
-    let pauses = stages::pauses(source, &mut look_up);
-    let fences = policy::fences(source, &mut look_up);
-    let channels = channels::channels(source, &mut look_up);
-    let blocklists = addresses::blocklists(source, &mut look_up);
-    let default_bases = addresses::default_bases(source, &mut look_up);
-    let billing = channels::billing(source, &mut look_up);
-    let sources = sources::sources(source, &mut look_up);
-    let folders = folders::folders(source, &mut look_up);
-    let feeds = channels::feeds(source, &mut look_up);
-    let off_limits = channels::off_limits(source, &mut look_up);
-    let preferred_channel = channels::preferred(source, &mut look_up);
-    let calendar = policy::calendar(source, &tenant.zone, &mut look_up);
+    let mut cx = LookUp::new(source, &dictionary, &declared, &vocabulary, diagnostics);
+    let audiences = audiences::audiences(source, &mut cx);
+    let tenant = policy::tenant(source, &mut cx);
+    let (events, derived) = events::events(source, &mut cx);
+    let life_cycle = stages::life_cycle(source, &events, &mut cx);
+    let pauses = stages::pauses(source, &mut cx);
+    let fences = policy::fences(source, &mut cx);
+    let channels = channels::channels(source, &mut cx);
+    let blocklists = addresses::blocklists(source, &mut cx);
+    let default_bases = addresses::default_bases(source, &mut cx);
+    let billing = channels::billing(source, &mut cx);
+    let sources = sources::sources(source, &mut cx);
+    let folders = folders::folders(source, &mut cx);
+    let feeds = channels::feeds(source, &mut cx);
+    let off_limits = channels::off_limits(source, &mut cx);
+    let preferred_channel = channels::preferred(source, &mut cx);
+    let calendar = policy::calendar(source, &tenant.zone, &mut cx);
     let kpis = offers::kpis(source);
-    let kpi = offers::kpi(source, &kpis, &mut look_up);
-    let fits = extras::fit_rules(source, &mut look_up);
-    let partners = partners::partners(source, &mut look_up);
-    let plans = price_plans::price_plans(source, &tenant.currency, &mut look_up);
-    let use_cases = policy::use_cases(source, &mut look_up);
-    let aliases = alias_kinds::alias_kinds(source, &mut look_up);
-    let web = web::web(source, &events, &mut look_up);
-    let texts = shared_texts::SharedTexts::of(source, &mut look_up);
-    mails::check_layouts(source, &mut look_up);
-    let vouchers = vouchers::vouchers(source, &mut look_up);
-    let orders = orders::orders(source, &events, &channels, &vouchers, &mut look_up);
-    let around = offers::OfferDependencies {
+    let kpi = offers::kpi(source, &kpis, &mut cx);
+    let fit_rules = extras::fit_rules(source, &mut cx);
+    let partners = partners::partners(source, &mut cx);
+    let plans = price_plans::price_plans(source, &tenant.currency, &mut cx);
+    let use_cases = policy::use_cases(source, &mut cx);
+    let aliases = alias_kinds::alias_kinds(source, &mut cx);
+    let web = web::web(source, &events, &mut cx);
+    let texts = shared_texts::SharedTexts::of(source, &mut cx);
+    mails::check_layouts(source, &mut cx);
+    let vouchers = vouchers::vouchers(source, &mut cx);
+    let orders = orders::orders(source, &events, &channels, &vouchers, &mut cx);
+    let offer_dependencies = offers::OfferDependencies {
         kpi: &kpi,
         zone: &tenant.zone,
-        fits: &fits,
+        fits: &fit_rules,
         plans: &plans,
         partners: &partners,
         use_cases: &use_cases,
@@ -285,31 +287,31 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         orders: &orders,
         events: &events,
     };
-    let (mut offers, mut affinities) = offers::offers(source, &around, &mut look_up);
-    let models = models::models(source, &mut look_up);
+    let (mut offers, mut affinities) = offers::offers(source, &offer_dependencies, &mut cx);
+    let models = models::models(source, &mut cx);
     models::give_to_offers(&models, &mut offers, &mut affinities);
-    let languages = languages::languages(source, &mut look_up);
-    let replies = replies::replies(source, &mut look_up);
-    let best_hour = times::best_hour(source, &mut look_up);
-    let scoping = policy::Scoping::of(source);
-    let context_weights = policy::context_weights(source, &scoping, &mut look_up);
-    let caps = policy::caps(source, &mut look_up);
-    let suppress = policy::suppress(source, &mut look_up);
-    let quiet_hours = times::quiet_hours(source, &mut look_up);
-    let holdouts = policy::holdouts(source, &mut look_up);
-    let results = outcomes::results(source, &events, &mut look_up);
+    let languages = languages::languages(source, &mut cx);
+    let replies = replies::replies(source, &mut cx);
+    let best_hour = times::best_hour(source, &mut cx);
+    let scope_resolver = policy::Scoping::of(source);
+    let context_weights = policy::context_weights(source, &scope_resolver, &mut cx);
+    let caps = policy::caps(source, &mut cx);
+    let suppress = policy::suppress(source, &mut cx);
+    let quiet_hours = times::quiet_hours(source, &mut cx);
+    let holdouts = policy::holdouts(source, &mut cx);
+    let results = outcomes::results(source, &events, &mut cx);
     let experiments = experiments::experiments(
         source,
-        &scoping,
+        &scope_resolver,
         &tenant.zone,
         &results.contact_costs,
         &texts,
-        &mut look_up,
+        &mut cx,
     );
-    let explore = policy::explore(source, &mut look_up);
-    let family_max = family_max(source, &mut look_up);
-    let approvals = approvals(source, &mut look_up);
-    let ways = journeys::JourneyDependencies {
+    let explore = policy::explore(source, &mut cx);
+    let family_max = family_max(source, &mut cx);
+    let approvals = approvals(source, &mut cx);
+    let journey_dependencies = journeys::JourneyDependencies {
         events: &events,
         zone: &tenant.zone,
         use_cases: &use_cases,
@@ -319,25 +321,26 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         experiments: &experiments,
         orders: &orders,
     };
-    // Each message step keeps its own, since it may outlive this playbook.
-    let conditions = std::mem::take(&mut look_up.conditions);
-    let journeys = journeys::journeys(source, &ways, &mut look_up);
-    orders::advise_dead_ends(source, &offers, &journeys, &mut look_up);
-    let learning = policy::learning(source, &mut look_up);
-    let objective = policy::objective(source, &results, &mut look_up);
-    let large_contents = std::mem::take(&mut look_up.large_contents);
-    let has_unsubscribe_links = look_up.has_unsubscribe_links;
-    drop(look_up);
-    for (tag, how) in derived {
+    // Each message step keeps its own conditions, since it may outlive this playbook.
+    let conditions = std::mem::take(&mut cx.conditions);
+    let journeys = journeys::journeys(source, &journey_dependencies, &mut cx);
+    orders::advise_dead_ends(source, &offers, &journeys, &mut cx);
+    let learning = policy::learning(source, &mut cx);
+    let objective = policy::objective(source, &results, &mut cx);
+    let large_contents = std::mem::take(&mut cx.large_contents);
+    let has_unsubscribe_links = cx.has_unsubscribe_links;
+    drop(cx);
+    for (tag, origin) in derived {
         if let Some(tag) = declared.get_mut(&tag) {
-            (tag.derived, tag.is_accumulated) = (how.derived, how.is_accumulated);
+            (tag.derived, tag.is_accumulated) = (origin.derived, origin.is_accumulated);
         }
     }
     let tag_numbers = declared.values().map(|tag| (tag.id.clone(), tag.number)).collect();
-    let is_placed = |extras: &Extras| extras.location.is_some() || !extras.hours.is_empty();
-    let placed = |(ix, offer): (usize, &Offer)| offer.extras.as_deref().is_some_and(is_placed).then_some(ix);
-    let content_places = content_places(&offers);
-    let placed = offers.iter().enumerate().filter_map(placed).collect();
+    let has_location = |extras: &Extras| extras.location.is_some() || !extras.hours.is_empty();
+    let located_ix =
+        |(ix, offer): (usize, &Offer)| offer.extras.as_deref().is_some_and(has_location).then_some(ix);
+    let content_placements = content_placements(&offers);
+    let located_offers = offers.iter().enumerate().filter_map(located_ix).collect();
     let mut playbook = Playbook {
         id: "".into(),
         tenant,
@@ -386,8 +389,8 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         has_calendar_tags: false,
         consent_tags: Vec::new(),
         read_tags: HashSet::new(),
-        located_offers: placed,
-        content_placements: content_places,
+        located_offers,
+        content_placements,
         partners,
         languages,
         conditions,
@@ -396,43 +399,44 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         layouts: source.layouts.iter().map(|layout| layout.id.value.as_str().into()).collect(),
         replies,
         vocabulary,
-        unknown_name_warnings: std::mem::take(&mut findings.tolerated),
+        unknown_name_warnings: std::mem::take(&mut diagnostics.tolerated),
         best_hour,
         index: OfferIndex::default(),
     };
     playbook.has_calendar_tags = playbook.tags.values().any(|tag| {
         matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. }))
     });
-    let on_consent = |tag: &&playbook::Tag| tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some());
-    playbook.consent_tags = playbook.tags.values().filter(on_consent).map(|tag| tag.number).collect();
+    let requires_consent =
+        |tag: &&playbook::Tag| tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some());
+    playbook.consent_tags = playbook.tags.values().filter(requires_consent).map(|tag| tag.number).collect();
     playbook.consent_tags.sort_unstable();
-    tag_advice::advise_use_cases(source, &playbook, &affinities, findings);
+    tag_advice::advise_use_cases(source, &playbook, &affinities, diagnostics);
     playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook.read_tags = read_tags(&playbook);
     playbook
 }
 
 /// Placements for which some offer has a content of its own.
-fn content_places(offers: &[Offer]) -> BTreeSet<Name> {
+fn content_placements(offers: &[Offer]) -> BTreeSet<Name> {
     let variants =
         offers.iter().filter_map(|offer| offer.extras.as_ref()).flat_map(|extras| &extras.variants);
     let contents = offers.iter().map(|offer| &offer.content).chain(variants.map(|variant| &variant.content));
     contents.flat_map(|content| content.keys()).filter(|key| key.contains(':')).map(Name::from).collect()
 }
 
-fn family_max(source: &Source, look_up: &mut LookUp<'_>) -> usize {
-    let Some(written) = &source.family_max else { return FAMILY_MAX_DEFAULT };
-    usize::try_from(written.value).ok().filter(|max| (1..=1000).contains(max)).unwrap_or_else(|| {
-        look_up.error(written.at, format!("family_max is {}", written.value), "give a number from 1");
+fn family_max(source: &Source, cx: &mut LookUp<'_>) -> usize {
+    let Some(raw) = &source.family_max else { return FAMILY_MAX_DEFAULT };
+    usize::try_from(raw.value).ok().filter(|max| (1..=1000).contains(max)).unwrap_or_else(|| {
+        cx.error(raw.at, format!("family_max is {}", raw.value), "give a number from 1");
         FAMILY_MAX_DEFAULT
     })
 }
 
-fn approvals(source: &Source, look_up: &mut LookUp<'_>) -> usize {
-    let Some(written) = &source.approvals else { return 0 };
-    usize::try_from(written.value).ok().filter(|count| *count <= APPROVALS_MAX).unwrap_or_else(|| {
+fn approvals(source: &Source, cx: &mut LookUp<'_>) -> usize {
+    let Some(raw) = &source.approvals else { return 0 };
+    usize::try_from(raw.value).ok().filter(|count| *count <= APPROVALS_MAX).unwrap_or_else(|| {
         let fix = format!("give a number from 0 to {APPROVALS_MAX}");
-        look_up.error(written.at, format!("approvals is {}", written.value), fix);
+        cx.error(raw.at, format!("approvals is {}", raw.value), fix);
         0
     })
 }
@@ -449,15 +453,16 @@ fn id(canonical: &[u8]) -> Name {
 fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
     let mut tags: HashSet<_> = playbook.index.affinity.features.iter().map(|feature| feature.tag).collect();
     for offer in &playbook.offers {
-        add_tags_of(offer, playbook, &mut tags);
+        collect_offer_tags(offer, playbook, &mut tags);
     }
     let weights = playbook.context_weights.iter().map(|weight| &weight.when);
     let caps = playbook.caps.iter().map(|cap| &cap.matches);
     let quiet = playbook.quiet_hours.iter().map(|quiet| &quiet.matches);
     let segments = playbook.calendar.iter().filter_map(|entry| entry.segment.as_ref());
     let pauses = playbook.pauses.iter().map(|pause| &pause.when);
-    let tested = playbook.experiments.iter().filter_map(|experiment| experiment.segment.as_ref());
-    for rule in weights.chain(caps).chain(quiet).chain(segments).chain(pauses).chain(tested) {
+    let experiment_segments =
+        playbook.experiments.iter().filter_map(|experiment| experiment.segment.as_ref());
+    for rule in weights.chain(caps).chain(quiet).chain(segments).chain(pauses).chain(experiment_segments) {
         tags.extend(rule.reads_tags());
     }
     tags.extend(playbook.caps.iter().filter_map(|cap| match cap.subject {
@@ -469,8 +474,8 @@ fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
     tags
 }
 
-/// Tags that an offer reads, but for its affinity.
-fn add_tags_of(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
+/// Adds the tags that an offer reads, apart from its affinities.
+fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
     let tag = |id: &str| playbook.tag_numbers.get(id).copied();
     for rule in [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten() {
         tags.extend(rule.reads_tags());

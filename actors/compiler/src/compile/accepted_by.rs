@@ -1,9 +1,9 @@
 //! `accepted_by` of an offer: the events that accept it.
 
-use super::look_up::{LookUp, optional};
+use super::context::{LookUp, optional};
 use super::offers::OfferDependencies;
 use super::orders;
-use crate::source::{Offer as WrittenOffer, Text, extras as written};
+use crate::source::{Offer as RawOffer, Text, extras as raw};
 use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
@@ -14,84 +14,83 @@ use std::collections::HashMap;
 
 /// Compiles the key, if the offer has it.
 pub fn accepted_by(
-    extras: &written::Extras,
-    around: &OfferDependencies<'_>,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    extras: &raw::Extras,
+    dependencies: &OfferDependencies<'_>,
+    label: &str,
+    cx: &mut LookUp<'_>,
 ) -> Option<Box<AcceptedBy>> {
-    let written = extras.accepted_by.as_ref()?;
+    let raw = extras.accepted_by.as_ref()?;
     if let Some(time) = extras.answer_within.values().next() {
-        look_up.warning(time.at, format!("{about}: accepted_by.within replaces answer_within"), "remove it");
+        cx.warning(time.at, format!("{label}: accepted_by.within replaces answer_within"), "remove it");
     }
-    let about = format!("{about}, accepted_by");
-    let within_ms = look_up.duration(&written.within, &about)?;
+    let label = format!("{label}, accepted_by");
+    let within_ms = cx.duration(&raw.within, &label)?;
     if within_ms > RESPONSE_WINDOW_MS_MAX {
         let fix = format!("give a time of at most {}d", RESPONSE_WINDOW_MS_MAX / DAY_MS);
-        look_up.error(written.within.at, format!("{about}: within is {}", written.within.value), fix);
+        cx.error(raw.within.at, format!("{label}: within is {}", raw.within.value), fix);
     }
-    let (event, when, sum) = counted(&written.event, written, around.events, &about, look_up)?;
-    let reversed_by = match &written.reversed_by {
-        Some(text) if text.value == written.event.value => {
+    let (event, when, sum) = compile_event(&raw.event, raw, dependencies.events, &label, cx)?;
+    let reversed_by = match &raw.reversed_by {
+        Some(text) if text.value == raw.event.value => {
             let fix = "remove it: an event with a negative sum is a reversal";
-            look_up.fail(text.at, format!("{about}: reversed_by names the same event as accepted_by"), fix)
+            cx.fail(text.at, format!("{label}: reversed_by names the same event as accepted_by"), fix)
         }
-        Some(text) => Some(counted(text, written, around.events, &about, look_up)?.0),
+        Some(text) => Some(compile_event(text, raw, dependencies.events, &label, cx)?.0),
         None => None,
     };
-    let at_least =
-        optional(&written.at_least, |text| look_up.number(text, format_args!("{about}, at_least")))?;
+    let at_least = optional(&raw.at_least, |text| cx.number(text, format_args!("{label}, at_least")))?;
     let on_reversal =
-        written.on_reversal.as_ref().and_then(|it| orders::named(it, around.orders, &about, look_up));
+        raw.on_reversal.as_ref().and_then(|order| orders::named(order, dependencies.orders, &label, cx));
     Some(Box::new(AcceptedBy { event, reversed_by, when, sum, at_least, within_ms, on_reversal }))
 }
 
-/// The offer's rule `suitable`, extended so that a customer whose target can't be computed does not get the offer. The target is so
-/// also subject to all that limits which tags an offer's rules read.
-pub fn suitable(offer: &WrittenOffer, compiled: Option<&AcceptedBy>) -> Option<Text> {
-    let written = offer.extras.as_ref().and_then(|it| it.accepted_by.as_ref()?.at_least.as_ref());
-    let is_variable = |it: &&Formula| it.reads_tags().next().is_some() || !it.reads_context().is_empty();
-    let Some((written, _)) = written.zip(compiled.and_then(|it| it.at_least.as_ref()).filter(is_variable))
-    else {
+/// The offer's `suitable` rule, extended to exclude customers whose target cannot be computed. This also subjects the target to the
+/// restrictions on which tags an offer's rules may read.
+pub fn suitable(offer: &RawOffer, compiled: Option<&AcceptedBy>) -> Option<Text> {
+    let raw = offer.extras.as_ref().and_then(|extras| extras.accepted_by.as_ref()?.at_least.as_ref());
+    let is_variable =
+        |formula: &&Formula| formula.reads_tags().next().is_some() || !formula.reads_context().is_empty();
+    let Some((raw, _)) = raw.zip(compiled.and_then(|rule| rule.at_least.as_ref()).filter(is_variable)) else {
         return offer.suitable.clone();
     };
-    let is_known = format!("({}) >= 0", written.value);
+    let target_check = format!("({}) >= 0", raw.value);
     Some(match &offer.suitable {
-        Some(own) => Text { value: format!("({}) && {is_known}", own.value), at: own.at },
-        None => Text { value: is_known, at: written.at },
+        Some(rule) => Text { value: format!("({}) && {target_check}", rule.value), at: rule.at },
+        None => Text { value: target_check, at: raw.at },
     })
 }
 
 /// An event type, with `when` and `sum` checked against its data.
-fn counted(
-    named: &Text,
-    written: &written::AcceptedBy,
+fn compile_event(
+    event_name: &Text,
+    raw: &raw::AcceptedBy,
     events: &HashMap<Name, EventType>,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    label: &str,
+    cx: &mut LookUp<'_>,
 ) -> Option<(Name, Option<Rule>, Option<Formula>)> {
-    let (name, kind) = event_type(named, events, about, look_up)?;
-    let when = optional(&written.when, |text| look_up.rule_with_data(text, &kind.data, about))?;
-    let sum = match &written.sum {
+    let (name, kind) = event_type(event_name, events, label, cx)?;
+    let when = optional(&raw.when, |text| cx.rule_with_data(text, &kind.data, label))?;
+    let sum = match &raw.sum {
         Some(text) => {
-            let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
-            Some(look_up.sound(compiled, text, about)?)
+            let compiled = Formula::number(&text.value, &cx.scope().with_data(&kind.data));
+            Some(cx.sound(compiled, text, label)?)
         }
         None => None,
     };
     Some((Name::clone(name), when, sum))
 }
 
-/// A declared event type.
+/// Looks up a declared event type, reporting an error if it is unknown.
 pub fn event_type<'a>(
-    named: &Text,
+    event_name: &Text,
     events: &'a HashMap<Name, EventType>,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    label: &str,
+    cx: &mut LookUp<'_>,
 ) -> Option<(&'a Name, &'a EventType)> {
-    let found = events.get_key_value(named.value.as_str());
+    let found = events.get_key_value(event_name.value.as_str());
     if found.is_none() {
-        let fix = suggest(&named.value, events.keys().map(|known| &**known), "declare it under events");
-        look_up.error(named.at, format!("{about}: unknown event {}", named.value), fix);
+        let fix = suggest(&event_name.value, events.keys().map(|name| &**name), "declare it under events");
+        cx.error(event_name.at, format!("{label}: unknown event {}", event_name.value), fix);
     }
     found
 }

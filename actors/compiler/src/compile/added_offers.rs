@@ -1,7 +1,7 @@
 //! Adds offers from an external catalogue to a stored playbook. An invalid offer is skipped with a reason, and affects neither
 //! the playbook nor the other offers.
 
-use super::{compiled, tags};
+use super::{compile_sections, tags};
 use crate::edition::resolve_defaults;
 use crate::source::{self, Source};
 use crate::text::{FilePosition, Findings, Node, NodeKind, VersionLimit};
@@ -28,8 +28,8 @@ pub struct AddedOffer {
 }
 
 /// The position that all nodes of the added offer at this index must have.
-pub fn position_of(place: usize) -> FilePosition {
-    FilePosition { file: ADDED, line: u32::try_from(place).unwrap_or(u32::MAX) }
+pub fn position_of(index: usize) -> FilePosition {
+    FilePosition { file: ADDED, line: u32::try_from(index).unwrap_or(u32::MAX) }
 }
 
 /// The playbook, without an id, with those of the offers that fit.
@@ -41,81 +41,82 @@ pub fn compile_with_added(
     let limit =
         VersionLimit::PerLine { file: ADDED, versions: offers.iter().map(|offer| offer.version).collect() };
     let (ids, nodes): (Vec<Name>, Vec<Node>) = offers.into_iter().map(|offer| (offer.id, offer.node)).unzip();
-    let mut sieve = OfferSieve { ids, limit, left_out: BTreeMap::new() };
-    sieve.add(nodes, &mut source);
+    let mut filter = AddedOfferFilter { ids, limit, rejected: BTreeMap::new() };
+    filter.add(nodes, &mut source);
     // Uses an empty dictionary: the stored one grows, and a replay must skip the same offers.
-    let (_, strictly) = sieve.compile(&mut source, &Dictionary::default(), Findings::default());
-    sieve.note(&strictly.diagnostics);
+    let (_, strict_sink) = filter.compile(&mut source, &Dictionary::default(), Findings::default());
+    filter.reject_invalid(&strict_sink.diagnostics);
     let mut diagnostics = Vec::new();
     for round in 1..=ROUNDS_MAX {
-        let (playbook, findings) = sieve.compile(&mut source, dictionary, Findings::of_stored());
-        if let Some(playbook) = playbook.filter(|_| !findings.has_errors()) {
-            return Ok(Playbook { catalogue_offers: sieve.finish(), ..playbook });
+        let (playbook, sink) = filter.compile(&mut source, dictionary, Findings::of_stored());
+        if let Some(playbook) = playbook.filter(|_| !sink.has_errors()) {
+            return Ok(Playbook { catalogue_offers: filter.finish(), ..playbook });
         }
-        diagnostics = findings.diagnostics;
-        sieve.note(&diagnostics);
+        diagnostics = sink.diagnostics;
+        filter.reject_invalid(&diagnostics);
         // For example a cycle of relations, which may be reported at one of the playbook's own offers.
         for diagnostic in errors(&diagnostics) {
-            let named: HashSet<&str> = diagnostic.message.split([' ', ':', ',']).collect();
-            sieve.leave_out(|id| named.contains(id) || round + 1 == ROUNDS_MAX, &reason(diagnostic));
+            let mentioned: HashSet<&str> = diagnostic.message.split([' ', ':', ',']).collect();
+            filter.reject_if(|id| mentioned.contains(id) || round + 1 == ROUNDS_MAX, &reason(diagnostic));
         }
     }
     Err(diagnostics)
 }
 
-struct OfferSieve {
+struct AddedOfferFilter {
     ids: Vec<Name>,
     limit: VersionLimit,
-    left_out: BTreeMap<Name, String>,
+    rejected: BTreeMap<Name, String>,
 }
 
-impl OfferSieve {
+impl AddedOfferFilter {
     fn add(&mut self, nodes: Vec<Node>, source: &mut Source) {
-        let written: HashSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
-        self.leave_out(
-            |id| written.contains(id),
+        let declared: HashSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
+        self.reject_if(
+            |id| declared.contains(id),
             "the playbook already has an offer with this id, which takes precedence",
         );
         let node = |kind| Node { at: FilePosition::default(), kind };
         let file = node(NodeKind::Map(vec![("offers".to_owned(), node(NodeKind::List(nodes)))]));
-        let findings = RefCell::new(Findings::default().errors_only(&FILES).with_limit(self.limit.clone()));
-        source.offers.extend(source::read(&[file], &findings).offers);
+        let diagnostics =
+            RefCell::new(Findings::default().errors_only(&FILES).with_limit(self.limit.clone()));
+        source.offers.extend(source::read(&[file], &diagnostics).offers);
         resolve_defaults(source);
         source.sort();
-        self.note(&findings.into_inner().diagnostics);
+        self.reject_invalid(&diagnostics.into_inner().diagnostics);
     }
 
     fn compile(
         &self,
         source: &mut Source,
         dictionary: &Dictionary,
-        findings: Findings,
+        diagnostics: Findings,
     ) -> (Option<Playbook>, Findings) {
-        let is_left_out = |id: &source::Text| id.at.file == ADDED && self.left_out.contains_key(&*id.value);
-        source.offers.retain(|offer| !is_left_out(&offer.id));
-        let mut findings = findings.errors_only(&FILES).with_limit(self.limit.clone());
-        let dictionary = tags::dictionary(source, dictionary, &mut findings);
-        (dictionary.map(|dictionary| compiled(source, dictionary, &mut findings)), findings)
+        let is_rejected = |id: &source::Text| id.at.file == ADDED && self.rejected.contains_key(&*id.value);
+        source.offers.retain(|offer| !is_rejected(&offer.id));
+        let mut diagnostics = diagnostics.errors_only(&FILES).with_limit(self.limit.clone());
+        let dictionary = tags::dictionary(source, dictionary, &mut diagnostics);
+        (dictionary.map(|dictionary| compile_sections(source, dictionary, &mut diagnostics)), diagnostics)
     }
 
     /// Excludes the offers in which these errors occur.
-    fn note(&mut self, diagnostics: &[Diagnostic]) {
+    fn reject_invalid(&mut self, diagnostics: &[Diagnostic]) {
         for diagnostic in errors(diagnostics).filter(|diagnostic| diagnostic.file == FILES[ADDED as usize]) {
             if let Some(id) = self.ids.get(diagnostic.line) {
-                self.left_out.entry(Name::clone(id)).or_insert_with(|| reason(diagnostic));
+                self.rejected.entry(Name::clone(id)).or_insert_with(|| reason(diagnostic));
             }
         }
     }
 
-    fn leave_out(&mut self, is_meant: impl Fn(&str) -> bool, reason: &str) {
-        for id in self.ids.iter().filter(|id| is_meant(id)) {
-            self.left_out.entry(Name::clone(id)).or_insert_with(|| reason.to_owned());
+    fn reject_if(&mut self, predicate: impl Fn(&str) -> bool, reason: &str) {
+        for id in self.ids.iter().filter(|id| predicate(id)) {
+            self.rejected.entry(Name::clone(id)).or_insert_with(|| reason.to_owned());
         }
     }
 
     fn finish(self) -> AddedOffers {
-        let taken = self.ids.into_iter().filter(|id| !self.left_out.contains_key(id)).collect();
-        AddedOffers { accepted: taken, rejected: self.left_out }
+        let accepted = self.ids.into_iter().filter(|id| !self.rejected.contains_key(id)).collect();
+        AddedOffers { accepted, rejected: self.rejected }
     }
 }
 

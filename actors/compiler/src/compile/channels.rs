@@ -1,8 +1,8 @@
 //! Compiles channels and their adapters, billing, feeds and the preferred channel.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use super::orders::channels_for_orders;
-use super::rule_words::ContactOrigin;
+use super::rule_names::ContactOrigin;
 use crate::source::{Channel as Written, Feed as WrittenFeed, Source, Text};
 use crate::text::FilePosition;
 use playbook::TagKind;

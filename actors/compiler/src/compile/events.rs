@@ -2,7 +2,7 @@
 
 mod derivation;
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{CHANGES, Event, Source, Text, Update as WrittenUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;

@@ -7,8 +7,8 @@ mod mentions;
 
 pub use extractor::Extractor;
 
+use super::context::LookUp;
 use super::journeys::JourneyDependencies;
-use super::look_up::LookUp;
 use super::offers::OfferDependencies;
 use super::orders::OrderCatalogue;
 use super::shared_texts::SharedTexts;

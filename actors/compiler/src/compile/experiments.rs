@@ -1,6 +1,6 @@
 //! Compiles `experiments`. Arm shares must sum to 1, and referenced offers must exist.
 
-use super::look_up::{LookUp, optional};
+use super::context::{LookUp, optional};
 use super::mails::{Readers, lay_out};
 use super::offers::{contents, names_of, templates};
 use super::policy::Scoping;

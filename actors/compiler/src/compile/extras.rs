@@ -3,7 +3,7 @@
 //! For relations, see [`super::relations`]. For partners' access to tags, see [`super::partners`].
 
 use super::accepted_by::accepted_by;
-use super::look_up::LookUp;
+use super::context::LookUp;
 use super::offers::{OfferDependencies, contents, names_of};
 use super::texts::{Names, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};

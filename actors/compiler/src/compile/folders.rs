@@ -1,6 +1,6 @@
 //! Sources of the kind `folder`. Their mapping is an import mapping, which the node checks with the code that reads it.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{EventSource as Written, Source};
 use playbook::Destination;
 use playbook::base::timestamp::HOUR_MS;

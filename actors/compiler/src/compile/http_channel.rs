@@ -1,6 +1,6 @@
 //! Checks a channel of `kind: http`, and compiles its templates.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::http_channel::{HttpKeys, ResponseRule as WrittenRule, TextMap};
 use crate::source::{Channel as Written, Text};
 use crate::text::{FilePosition, nearest};

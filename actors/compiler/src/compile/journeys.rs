@@ -2,8 +2,8 @@
 
 mod step_graph;
 
+use super::context::{LookUp, optional};
 use super::extras::use_case;
-use super::look_up::{LookUp, optional};
 use super::mails::{Readers, lay_out};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;

@@ -1,6 +1,6 @@
 //! The section `languages`: which tags choose the words, and the fixed words of each language.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{Source, Text};
 use playbook::base::value::Name;
 use playbook::extras::LanguagePhrases;

@@ -2,7 +2,7 @@
 //!
 //! Stored messages refer to the result by its hash, so the HTML for existing input must never change. Add a new layout instead.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{Layout, Located, Offer, Source, Text};
 use playbook::Value;
 use playbook::conditions::{Token, tokens};

@@ -1,6 +1,6 @@
 //! Compiles `models`. A model's output tag must be at least as restricted as its inputs.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{Model, Source, Text};
 use playbook::affinity::logit;
 use playbook::base::timestamp::Timestamp;

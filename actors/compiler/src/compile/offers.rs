@@ -1,8 +1,8 @@
 //! The offer section: defaults, ranges, rules, values in the active KPI, affinities and templates.
 
 use super::accepted_by;
+use super::context::LookUp;
 use super::extras::{FitRule, extras};
-use super::look_up::LookUp;
 use super::orders::OrderCatalogue;
 use super::price_plans::PlanCatalogue;
 use super::shared_texts::SharedTexts;

@@ -1,6 +1,6 @@
 //! Compiles `orders` and resolves references to them from offers and journeys.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
 use crate::source::{Order as Written, Source, Text};

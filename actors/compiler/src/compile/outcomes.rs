@@ -1,7 +1,7 @@
 //! The section `outcomes`: events that are declared, and what each offer belongs to in a report.
 
 use super::accepted_by::event_type;
-use super::look_up::{LookUp, optional};
+use super::context::{LookUp, optional};
 use crate::source::{Channel, Outcome as Written, Segment, Source, Text};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;

@@ -1,8 +1,8 @@
 //! Restricts each partner's offers to its permitted tags. Partners never see customer data; this also keeps them from targeting
 //! by it.
 
+use super::context::LookUp;
 use super::extras::audience_min;
-use super::look_up::LookUp;
 use super::texts::tags_read;
 use crate::source::{Offer as WrittenOffer, Source};
 use crate::text::FilePosition;

@@ -1,7 +1,7 @@
 //! Tenant and the rules of contact: weights, caps, suppressions, calendar, holdouts, exploration.
 
 use super::campaigns::check_exclusive;
-use super::look_up::{LookUp, optional};
+use super::context::{LookUp, optional};
 use super::tenant_default;
 use super::times::{Edge, moment};
 use crate::edition::Edition;

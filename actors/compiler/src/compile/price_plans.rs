@@ -1,6 +1,6 @@
 //! Compiles `price_plans`. Formulas may read only the customer; steps and bounds are fixed-point numbers.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{Located, Measure as WrittenMeasure, Offer, PricePlan as Written, Source};
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;

@@ -1,6 +1,6 @@
 //! Validates a partner's proposed offers by substituting them for its current ones in the active playbook.
 
-use super::{compiled, tags};
+use super::{compile_sections, tags};
 use crate::edition::resolve_defaults;
 use crate::source::{self, Offer, Source};
 use crate::text::{self, FilePosition, Findings, NodeKind, VersionLimit};
@@ -57,7 +57,7 @@ pub fn propose(
     if !findings.has_errors()
         && let Some(dictionary) = tags::dictionary(&active, dictionary, &mut findings)
     {
-        compiled(&active, dictionary, &mut findings);
+        compile_sections(&active, dictionary, &mut findings);
     }
     // What the rest of the playbook could do better is not the partner's business.
     let has_errors = findings.has_errors();

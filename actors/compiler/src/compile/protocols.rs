@@ -1,6 +1,6 @@
 //! The keys of channels of kind `smpp` and `smtp`.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{Channel as Written, Source, Text};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::value::Name;

@@ -1,6 +1,6 @@
 //! Checks relations between offers for cycles and contradictions, and adds the inverse relations.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::extras::Extras as Written;
 use crate::source::{Offer as WrittenOffer, Source, Text};
 use crate::text::nearest;

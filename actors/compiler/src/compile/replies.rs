@@ -1,6 +1,6 @@
 //! Compiles `replies`. Keywords must be non-empty and unambiguous.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::Source;
 use playbook::base::value::Name;
 use playbook::replies::{Replies, ReplyIntent, normalize_keyword};

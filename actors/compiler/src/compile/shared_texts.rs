@@ -3,7 +3,7 @@
 //! Before validation, a reference is replaced by the text for the same channel. Sibling fields are kept. For placeholder checks,
 //! see [`super::texts`].
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use super::texts::content_key;
 use crate::source::{Located, Offer, SharedText, Source};
 use crate::text::nearest;

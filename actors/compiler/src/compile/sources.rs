@@ -1,7 +1,7 @@
 //! Compiles Kafka event sources.
 
 use super::channels::{brokers, topic};
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{EventSource as Written, RecordMapping as WrittenMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::nearest::suggest;

@@ -1,7 +1,7 @@
 //! The life cycle and the pauses.
 
 use super::accepted_by::event_type;
-use super::look_up::{LookUp, optional};
+use super::context::{LookUp, optional};
 use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
 use playbook::base::case_folding::fold_name;
 use playbook::base::nearest::suggest;

@@ -1,7 +1,7 @@
 //! Warns of tags that a use case's offers read but that it does not list, since missing data would go unnoticed. Use cases that
 //! list no tags are skipped.
 
-use super::add_tags_of;
+use super::collect_offer_tags;
 use crate::source::Source;
 use crate::text::Findings;
 use playbook::base::value::Name;
@@ -23,7 +23,7 @@ pub fn advise_use_cases(
         let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
         let Some(use_case) = use_case.filter(|one| !one.tags.is_empty()) else { continue };
         let tags = read.entry(&use_case.id).or_default();
-        add_tags_of(offer, playbook, tags);
+        collect_offer_tags(offer, playbook, tags);
         tags.extend(affinity.iter().map(|term| match term {
             Affinity::Number { tag, .. } | Affinity::Odds { tag, .. } | Affinity::Equals { tag, .. } => *tag,
         }));

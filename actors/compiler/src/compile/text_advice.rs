@@ -2,8 +2,8 @@
 //!
 //! They need declared channels. For placeholder errors, see [`super::texts`].
 
+use super::context::LookUp;
 use super::journeys::JourneyDependencies;
-use super::look_up::LookUp;
 use crate::source::{Located, Offer as WrittenOffer, journeys as written};
 use playbook::base::value::{Name, Value};
 use playbook::channels::Channel;

@@ -1,7 +1,7 @@
 //! Validates the placeholders and conditions in the texts of offers and journeys.
 
-use super::look_up::LookUp;
-use super::rule_words::ContactOrigin;
+use super::context::LookUp;
+use super::rule_names::ContactOrigin;
 use crate::source::Text;
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::{Name, Value};

@@ -1,6 +1,6 @@
 //! Dates, zones and times of day.
 
-use super::look_up::{LookUp, optional};
+use super::context::{LookUp, optional};
 use crate::source::{Located, Source, Text};
 use crate::text::Findings;
 use jiff::civil::Date;

@@ -1,6 +1,6 @@
 //! The section `vouchers`, and the pools that orders name.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::{Source, Text, Voucher as Written};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::nearest::suggest;

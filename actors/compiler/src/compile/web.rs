@@ -1,6 +1,6 @@
 //! The section `web`: it opens declared events and tags only.
 
-use super::look_up::LookUp;
+use super::context::LookUp;
 use crate::source::Source;
 use crate::text::nearest;
 use playbook::EventType;

@@ -1,7 +1,7 @@
 //! Determines how an update derives its tag, and validates the update's parameters.
 
 use super::UpdateSource;
-use crate::compile::look_up::LookUp;
+use crate::compile::context::LookUp;
 use crate::source::Text;
 use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, MonthPick, WindowFold};

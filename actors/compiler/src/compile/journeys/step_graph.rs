@@ -1,7 +1,7 @@
 //! Checks a journey's step graph.
 
 use super::place_of;
-use crate::compile::look_up::LookUp;
+use crate::compile::context::LookUp;
 use crate::source::journeys as written;
 use playbook::journeys::{Action, Journey, JourneyStep, StepTarget, WaitCondition};
 use std::collections::BTreeSet;

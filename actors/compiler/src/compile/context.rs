@@ -1,6 +1,6 @@
 //! Name resolution and rule compilation, shared by all sections. Failed look-ups are recorded as diagnostics.
 
-use super::rule_words::{ContactOrigin, RuleWords};
+use super::rule_names::{ContactOrigin, RuleWords};
 use super::times::duration;
 use crate::edition::Edition;
 use crate::parallel::in_halves;
