@@ -10,7 +10,7 @@ use authored::AuthoredUrls;
 use find::{links_in, visit_link_fields};
 use learning::active::Active;
 use playbook::base::value::{Name, Value};
-use playbook::text_message::{count_parts, texts_of};
+use playbook::text_message::{collect_texts, count_parts};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 
@@ -66,7 +66,7 @@ pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Val
 
 pub fn has_unsigned_link(content: &Value) -> bool {
     let mut texts = Vec::new();
-    texts_of(content, &mut texts);
+    collect_texts(content, &mut texts);
     texts.iter().any(|text| text.contains(UNSIGNED_LINK) || text.contains(ENCODED_LINK))
 }
 

@@ -10,7 +10,7 @@ use crate::fitted_q::{ActionValues, Experience, Transition, best};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::statistics::means::Amounts;
+use playbook::statistics::means::AmountStats;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -164,7 +164,7 @@ impl CentralPolicy {
                 let place = one.occasion.options.iter().position(|it| Some(&it.family) == family);
                 ours - one.credit(place.or(Some(0)))
             });
-            Amounts {
+            AmountStats {
                 customers: self.judged,
                 sum: gains.clone().sum(),
                 squares: gains.map(|it| it * it).sum(),
@@ -172,11 +172,11 @@ impl CentralPolicy {
         };
         let below = gain_over(None);
         let mut constants = self.families.0.iter().map(Some).map(gain_over);
-        let is_beaten = constants.any(|gain| gain.mean() < -ERRORS_MIN * gain.error());
+        let is_beaten = constants.any(|gain| gain.mean() < -ERRORS_MIN * gain.standard_error());
         CentralPolicy {
             gain: below.mean(),
-            gain_error: Some(below.error()),
-            leads: below.mean() > ERRORS_MIN * below.error() && !is_beaten,
+            gain_error: Some(below.standard_error()),
+            leads: below.mean() > ERRORS_MIN * below.standard_error() && !is_beaten,
             ..self
         }
     }

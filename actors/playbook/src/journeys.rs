@@ -117,7 +117,7 @@ impl Journey {
 
     /// Whether the rollout of the journey's use case includes the customer.
     pub fn is_rolled_out_to(&self, customer: &str) -> bool {
-        self.use_case.as_ref().is_none_or(|use_case| use_case.lets_in(customer))
+        self.use_case.as_ref().is_none_or(|use_case| use_case.is_rolled_out_to(customer))
     }
 
     /// Whether this is a service or regulatory journey, which reads tags regardless of consent.

@@ -73,7 +73,7 @@ pub use orders::OrderTemplate;
 pub use replies::Replies;
 pub use rules::{Formula, Rule, RuleInputs, Scalar, Verdict};
 pub use sources::EventSource;
-pub use updates::{DataField, Derived, EventChange, EventType, Folding, MonthPick, Update, WindowFold};
+pub use updates::{DataField, Derived, EventChange, EventType, FoldOp, MonthSelector, Update, WindowFold};
 pub use use_cases::UseCase;
 pub use vocabulary::Vocabulary;
 pub use vouchers::VoucherPool;

@@ -3,7 +3,7 @@
 use crate::base::decision_request::Direction;
 use crate::base::value::Name;
 use crate::rules::{Formula, Rule};
-use crate::statistics::difference::Wanted;
+use crate::statistics::difference::DesiredDirection;
 use std::collections::{BTreeMap, HashMap};
 
 /// The playbook's measurement settings.
@@ -47,7 +47,7 @@ pub struct OutcomeDefinition {
     /// The length of the outcome window, which starts at a customer's exposure.
     pub within_ms: i64,
     /// Whether more or fewer outcomes are better.
-    pub desired_direction: Wanted,
+    pub desired_direction: DesiredDirection,
     /// The scoring method, for survey responses.
     pub score: Option<SurveyScore>,
 }

@@ -7,38 +7,38 @@ use crate::Playbook;
 use crate::base::value::Value;
 use crate::protocols::Alphabet;
 
-/// Letters and signs of the basic alphabet, in the order of their codes. The escape, code 27, is left out.
+/// The GSM basic character set, in code order, without the escape (code 27).
 pub const BASIC: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿\
                      abcdefghijklmnopqrstuvwxyzäöñüà";
-/// Its signs that count as two characters.
-pub const DOUBLE: &str = "^{}\\[~]|€\u{c}";
+/// The GSM extension table, whose characters count as two.
+pub const EXTENDED: &str = "^{}\\[~]|€\u{c}";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextMessageLength {
     /// Characters, as networks count them.
     pub characters: usize,
-    /// Messages that are paid for.
+    /// The number of billable segments.
     pub parts: usize,
     /// The first non-GSM character, which forces UCS-2.
-    pub rare_letter: Option<char>,
+    pub non_gsm_char: Option<char>,
 }
 
 impl TextMessageLength {
     /// The length of a text as it is sent.
-    pub fn of(text: &str) -> Self {
-        let rare_letter = text.chars().find(|letter| !BASIC.contains(*letter) && !DOUBLE.contains(*letter));
-        let coding = if rare_letter.is_some() { Coding::Ucs2 } else { Coding::Gsm };
+    pub fn from_text(text: &str) -> Self {
+        let non_gsm_char = text.chars().find(|ch| !BASIC.contains(*ch) && !EXTENDED.contains(*ch));
+        let coding = if non_gsm_char.is_some() { Coding::Ucs2 } else { Coding::Gsm };
         let (characters, parts) = (coding.length(text), coding.split(text).count());
-        TextMessageLength { characters, parts, rare_letter }
+        TextMessageLength { characters, parts, non_gsm_char }
     }
 
     /// The capacity of a single-part message, in characters.
-    pub fn alone_max(rare_letter: Option<char>) -> usize {
-        if rare_letter.is_some() { 70 } else { 160 }
+    pub fn single_part_capacity(non_gsm_char: Option<char>) -> usize {
+        if non_gsm_char.is_some() { 70 } else { 160 }
     }
 }
 
-/// How the network carries a text.
+/// The encoding of a text message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coding {
     /// In the basic alphabet.
@@ -48,26 +48,26 @@ pub enum Coding {
 }
 
 impl Coding {
-    /// How a text travels through an SMSC with this alphabet.
-    pub fn of(text: &str, alphabet: Alphabet) -> Self {
+    /// The encoding that a text needs at an SMSC with this alphabet.
+    pub fn for_text(text: &str, alphabet: Alphabet) -> Self {
         let highest = match alphabet {
             Alphabet::Gsm => char::MAX,
             Alphabet::Latin1 => '\u{ff}',
             Alphabet::Ascii => '\u{7f}',
         };
-        let fits = |letter| letter <= highest && (BASIC.contains(letter) || DOUBLE.contains(letter));
-        if text.chars().all(fits) { Coding::Gsm } else { Coding::Ucs2 }
+        let is_encodable = |ch| ch <= highest && (BASIC.contains(ch) || EXTENDED.contains(ch));
+        if text.chars().all(is_encodable) { Coding::Gsm } else { Coding::Ucs2 }
     }
 
     /// Cuts a text into its parts, of which there is at least one. No escape sequence or surrogate pair is cut in two.
     pub fn split(self, text: &str) -> impl Iterator<Item = &str> {
-        let (alone_max, part_max) = if self == Coding::Ucs2 { (70, 67) } else { (160, 153) };
-        let part_max = if self.length(text) <= alone_max { alone_max } else { part_max };
+        let (single_part_max, part_max) = if self == Coding::Ucs2 { (70, 67) } else { (160, 153) };
+        let part_max = if self.length(text) <= single_part_max { single_part_max } else { part_max };
         let mut rest = Some(text);
         std::iter::from_fn(move || {
             let (text, mut filled) = (rest.take()?, 0);
-            let overflow = text.char_indices().find(|(_, letter)| {
-                filled += self.length_of_letter(*letter);
+            let overflow = text.char_indices().find(|(_, ch)| {
+                filled += self.char_length(*ch);
                 filled > part_max
             });
             rest = overflow.map(|(at, _)| &text[at..]);
@@ -76,19 +76,19 @@ impl Coding {
     }
 
     fn length(self, text: &str) -> usize {
-        text.chars().map(|letter| self.length_of_letter(letter)).sum()
+        text.chars().map(|ch| self.char_length(ch)).sum()
     }
 
-    fn length_of_letter(self, letter: char) -> usize {
+    fn char_length(self, ch: char) -> usize {
         match self {
-            Coding::Gsm => 1 + usize::from(DOUBLE.contains(letter)),
-            Coding::Ucs2 => letter.len_utf16(),
+            Coding::Gsm => 1 + usize::from(EXTENDED.contains(ch)),
+            Coding::Ucs2 => ch.len_utf16(),
         }
     }
 }
 
 impl Playbook {
-    /// The alphabet of a channel's text messages; `None`: it sends something else.
+    /// The channel's SMS alphabet; `None` if it does not send SMS.
     pub fn sms_alphabet(&self, channel: &str) -> Option<Alphabet> {
         match self.channels.get(channel) {
             Some(declared) => declared.sms,
@@ -105,31 +105,32 @@ impl Playbook {
 /// The number of parts in which a content is sent as a text message.
 pub fn count_parts(content: &Value, alphabet: Alphabet) -> usize {
     let text = text_message(content, str::to_owned);
-    Coding::of(&text, alphabet).split(&text).count()
+    Coding::for_text(&text, alphabet).split(&text).count()
 }
 
-/// Whether a name has the word `sms`, as in `sms-premium`. It is the default for kinds of channels that can carry anything.
+/// Whether a channel's name contains the word `sms`, as in `sms-premium`. This is the default of the `sms` setting for generic channel
+/// kinds.
 pub fn is_named_sms(channel: &str) -> bool {
-    let mut words = channel.split(|letter: char| !letter.is_alphanumeric());
+    let mut words = channel.split(|ch: char| !ch.is_alphanumeric());
     words.any(|word| word.eq_ignore_ascii_case("sms"))
 }
 
-/// What a text message says: what stands under `text`; where nothing does, all there is.
+/// The body of a text message: the content's `text` field, or else all its strings joined by line breaks.
 pub fn text_message(content: &Value, mut render: impl FnMut(&str) -> String) -> String {
     if let Some(text) = content.at("text").and_then(Value::as_text) {
         return render(text);
     }
     let mut texts = Vec::new();
-    texts_of(content, &mut texts);
+    collect_texts(content, &mut texts);
     texts.into_iter().map(render).collect::<Vec<_>>().join("\n")
 }
 
-/// All texts of a content.
-pub fn texts_of<'a>(value: &'a Value, texts: &mut Vec<&'a str>) {
+/// Appends all strings in `value` to `texts`.
+pub fn collect_texts<'a>(value: &'a Value, texts: &mut Vec<&'a str>) {
     match value {
         Value::Text(text) => texts.push(text),
-        Value::List(items) => items.iter().for_each(|item| texts_of(item, texts)),
-        Value::Map(fields) => fields.values().for_each(|field| texts_of(field, texts)),
+        Value::List(items) => items.iter().for_each(|item| collect_texts(item, texts)),
+        Value::Map(fields) => fields.values().for_each(|field| collect_texts(field, texts)),
         _ => {}
     }
 }
@@ -140,9 +141,9 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_text_is_paid_for_by_its_parts() {
+    fn text_is_billed_per_part() {
         let check = |text: &str, characters: usize, parts: usize| {
-            let found = TextMessageLength::of(text);
+            let found = TextMessageLength::from_text(text);
             assert_eq!((found.characters, found.parts), (characters, parts), "{text}");
         };
         check("", 0, 1);
@@ -151,13 +152,13 @@ mod tests {
         check(&"a".repeat(306), 306, 2);
         check(&"a".repeat(307), 307, 3);
         check(&"€".repeat(80), 160, 1);
-        // 76 of them fill a part up to its last character, which takes no half of the next.
+        // 76 two-septet characters use 152 of a part's 153 septets, and the next one is not split.
         check(&"€".repeat(153), 306, 3);
         check(&"ł".repeat(70), 70, 1);
         check(&"ł".repeat(71), 71, 2);
         check(&"🙂".repeat(35), 70, 1);
         check(&"🙂".repeat(67), 134, 3);
-        assert_eq!(TextMessageLength::of("Zażółć").rare_letter, Some('ż'));
+        assert_eq!(TextMessageLength::from_text("Zażółć").non_gsm_char, Some('ż'));
     }
 
     #[test]
@@ -170,9 +171,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn parts_hold_the_whole_text_and_none_is_needless(text in "[a€ł🙂]{0,400}|[a€]{0,400}") {
-            let TextMessageLength { characters, parts, rare_letter } = TextMessageLength::of(&text);
-            let part_max = if rare_letter.is_some() { 67 } else { 153 };
+        fn part_count_is_sufficient_and_minimal(text in "[a€ł🙂]{0,400}|[a€]{0,400}") {
+            let TextMessageLength { characters, parts, non_gsm_char } = TextMessageLength::from_text(&text);
+            let part_max = if non_gsm_char.is_some() { 67 } else { 153 };
             prop_assert!(characters <= part_max * parts || parts == 1 && characters <= part_max + 7);
             prop_assert!(parts == 1 || characters > (part_max - 1) * (parts - 1));
         }

@@ -1,4 +1,4 @@
-//! What events change: their data, their updates, and the ways in which a tag is derived from them.
+//! Event types: their data fields, their updates, and the aggregations that derive tags from them.
 
 use super::{Formula, Playbook, Rule, TagKind, TagNumber};
 use crate::base::value::Name;
@@ -9,28 +9,21 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Derived {
     /// Sum, count or extreme over the last `window_ms`.
-    Window {
-        window_ms: i64,
-        /// How its events are folded.
-        fold: WindowFold,
-    },
+    Window { window_ms: i64, fold: WindowFold },
     /// The mean over the last `window_ms`.
     Mean { window_ms: i64 },
-    /// Exponentially weighted: what was added halves every `half_life_ms`.
-    Ewma {
-        /// Time in which a value halves.
-        half_life_ms: i64,
-    },
+    /// An exponentially decaying sum.
+    Ewma { half_life_ms: i64 },
     /// A distinct count, over the last `window_ms` or all time.
     Distinct {
-        /// Length of the window; `None`: ever.
+        /// `None` counts over all time.
         window_ms: Option<i64>,
     },
     /// Totals by billing month.
-    Months(MonthPick),
-    /// The highest threshold that an amount has crossed in the present period.
+    Months(MonthSelector),
+    /// The highest threshold that an amount has crossed in the current period.
     Crosses {
-        /// The thresholds, growing.
+        /// In ascending order.
         thresholds: Box<[f64]>,
         /// The period, in the customer's zone.
         per: CalendarUnit,
@@ -38,110 +31,109 @@ pub enum Derived {
     /// How many events over the last `window_ms` fell within `within_ms` of one of another kind.
     Near {
         window_ms: i64,
-        /// Between the two events at most, either way.
+        /// The maximum time between the two events, in either order.
         within_ms: i64,
     },
     /// A number that events both set and accumulate into. Its changes are replayed in order.
     Ledger,
-    /// The fence in which the customer stays: its id, since when, for how many minutes or whether, by the tag's type.
+    /// The customer's stay in a geofence. Depending on the tag's type, the value is the geofence's id, the start time, the minutes or a
+    /// flag.
     Dwell {
-        /// How long a stay has lasted before it counts.
+        /// The minimum duration of a stay.
         stay_ms: i64,
-        /// Only fences of this kind.
+        /// Restricts the tag to geofences of this group.
         group: Option<Name>,
     },
 }
 
-/// How the events of a window are folded.
+/// The aggregation of the events in a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WindowFold {
     Sum,
-    /// The smallest.
-    Least,
-    Largest,
+    Min,
+    Max,
 }
 
 /// Which billing months a tag shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MonthPick {
-    /// The one so many months back: 0 is the present one, so far.
+pub enum MonthSelector {
+    /// The month this many months ago. 0 is the current month to date.
     Back(u8),
-    /// The mean of so many complete months.
+    /// The mean of this many complete months.
     MeanOf(u8),
 }
 
 #[derive(Debug)]
 pub struct EventType {
-    /// Declared fields of its data.
+    /// The declared data fields.
     pub data: BTreeMap<Name, DataField>,
-    /// What it does, in the order of the files.
+    /// In file order.
     pub updates: Vec<Update>,
 }
 
 /// A declared field of an event's data. Every declared field must be there, unless optional.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DataField {
-    /// Its type: any but `Enum`.
+    /// Any type but `Enum`.
     pub kind: TagKind,
     /// May be left out (declared as `number?`).
     pub optional: bool,
 }
 
-/// What an event changes.
+/// A change that an event makes, with an optional condition.
 #[derive(Clone, Debug)]
 pub struct Update {
-    /// Only when this holds.
     pub when: Option<Rule>,
     pub change: EventChange,
 }
 
 impl Playbook {
     /// How events accumulate into a plain number tag, if they use one operation and nothing else changes it.
-    pub fn only_folding(&self, tag: TagNumber) -> Option<Folding> {
+    pub fn sole_fold_op(&self, tag: TagNumber) -> Option<FoldOp> {
         let changes = self.events.values().flat_map(|event| &event.updates).map(|update| &update.change);
-        let mut foldings =
-            changes.filter(|change| change.parts().0 == Some(tag)).map(|change| match change {
-                EventChange::Fold(_, folding, _) => Some(*folding),
+        let mut ops =
+            changes.filter(|change| change.tag_and_formulas().0 == Some(tag)).map(|change| match change {
+                EventChange::Fold(_, op, _) => Some(*op),
                 _ => None,
             });
-        let first = foldings.next().flatten()?;
-        foldings.all(|other| other == Some(first)).then_some(first)
+        let first = ops.next().flatten()?;
+        ops.all(|other| other == Some(first)).then_some(first)
     }
 }
 
 impl Update {
-    /// The tags that it reads or changes, some perhaps more than once.
+    /// The tags that the update reads or changes. May contain duplicates.
     pub fn tags(&self) -> impl Iterator<Item = TagNumber> {
-        let (changed, formulas) = self.change.parts();
+        let (changed, formulas) = self.change.tag_and_formulas();
         let read = formulas.into_iter().flatten().flat_map(Formula::reads_tags);
         self.when.iter().flat_map(Rule::reads_tags).chain(changed).chain(read)
     }
 }
 
 impl EventChange {
-    /// The tag in which something is noted; removals note nothing.
+    /// The tag that the change writes a value to; `None` for removals and product changes.
     #[inline]
-    pub fn noted(&self) -> Option<TagNumber> {
+    pub fn target_tag(&self) -> Option<TagNumber> {
         match self {
             EventChange::Unset(_) => None,
-            _ => self.parts().0,
+            _ => self.tag_and_formulas().0,
         }
     }
 
-    /// The tag that it changes, and the formulas that it reads.
-    fn parts(&self) -> (Option<TagNumber>, [Option<&Formula>; 2]) {
+    /// The changed tag and the formulas that are read.
+    fn tag_and_formulas(&self) -> (Option<TagNumber>, [Option<&Formula>; 2]) {
         match self {
             EventChange::Set(tag, formula)
             | EventChange::Fold(tag, _, formula)
             | EventChange::Amount(tag, formula)
-            | EventChange::Thing(tag, formula) => (Some(*tag), [Some(formula), None]),
-            EventChange::Towards { tag, amount, percent_of } => {
+            | EventChange::Distinct(tag, formula) => (Some(*tag), [Some(formula), None]),
+            EventChange::Crosses { tag, amount, percent_of } => {
                 (Some(*tag), [Some(amount), percent_of.as_ref()])
             }
-            EventChange::Counted { tag, key } | EventChange::Cause { tag, key } => {
+            EventChange::Near { tag, key } | EventChange::Cause { tag, key } => {
                 (Some(*tag), [key.as_ref(), None])
             }
-            EventChange::Seen { tag, lat, lon } => (Some(*tag), [Some(lat), Some(lon)]),
+            EventChange::Location { tag, lat, lon } => (Some(*tag), [Some(lat), Some(lon)]),
             EventChange::Unset(tag) => (Some(*tag), [None, None]),
             EventChange::Own(formula) | EventChange::Disown(formula) => (None, [Some(formula), None]),
         }
@@ -151,35 +143,35 @@ impl EventChange {
 /// A change made by an event.
 #[derive(Clone, Debug)]
 pub enum EventChange {
-    /// The tag becomes the value, unless a newer one is there (`set`, `last`).
+    /// Sets the tag, unless it has a newer value (`set`, `last`).
     Set(TagNumber, Formula),
     /// Accumulates the value into the tag (`add`, `take`, `max`, `min`; `sum` and `count` without a window).
-    Fold(TagNumber, Folding, Formula),
-    /// The value is an amount of the tag's window, fading sum or months.
+    Fold(TagNumber, FoldOp, Formula),
+    /// Adds an amount to the tag's window, decaying sum or monthly totals.
     Amount(TagNumber, Formula),
     /// Adds the value to the tag's distinct count (`distinct`).
-    Thing(TagNumber, Formula),
+    Distinct(TagNumber, Formula),
     /// The value counts towards the tag's thresholds (`crosses`).
-    Towards {
+    Crosses {
         tag: TagNumber,
         amount: Formula,
-        /// What thresholds are percents of; `None`: they are amounts.
+        /// The base of which the thresholds are percentages; `None` if they are absolute.
         percent_of: Option<Formula>,
     },
     /// The event is counted if it is near a cause (`near`).
-    Counted {
+    Near {
         tag: TagNumber,
-        /// What it must have in common with the cause.
+        /// A value that must equal the cause's key.
         key: Option<Formula>,
     },
-    /// The event is a cause that others are counted near to. No update is written so: it follows from the others' `near`.
+    /// Records the event as a cause for `near` counts. The compiler generates this from other events' `near` updates.
     Cause {
         tag: TagNumber,
-        /// What counted events must have in common with it.
+        /// A value that must equal the counted event's key.
         key: Option<Formula>,
     },
-    /// The customer was seen at a spot (`dwell`).
-    Seen {
+    /// Records the customer's location (`dwell`).
+    Location {
         tag: TagNumber,
         /// Degrees north.
         lat: Formula,
@@ -196,13 +188,10 @@ pub enum EventChange {
 
 /// How a value is accumulated into a plain number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Folding {
-    /// It grows by the value.
+pub enum FoldOp {
     Add,
-    /// It becomes the larger of itself and the value.
     Max,
-    /// It becomes the smaller of itself and the value.
     Min,
-    /// It shrinks by the value, not below zero.
+    /// Subtracts the value, saturating at zero.
     Take,
 }

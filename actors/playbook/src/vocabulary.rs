@@ -17,83 +17,83 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const PURPOSES: [&str; 6] = ["marketing", "service", "regulatory", "telesales", "location", "profiling"];
 /// The owner of offers that belong to no partner.
 pub const OWN: &str = "own";
-/// No channel is called so, whether channels are declared or not.
+/// Names that mean "all channels" in an opt-out, whether or not the playbook declares its channels.
 const EVERY_CHANNEL: [&str; 3] = ["*", "all", "every"];
-/// Words listed in a message at most.
+/// The maximum number of names listed in an error message.
 const LISTED_MAX: usize = 12;
 
-/// The words of a playbook.
+/// A playbook's channels, purposes and owners.
 #[derive(Debug, Default)]
 pub struct Vocabulary {
-    /// Channels: those that are declared, else those that offers name.
-    pub channels: WordList,
-    /// Purposes: those with a meaning of their own, and those that offers, journeys and tags name.
-    pub purposes: WordList,
+    /// The declared channels, or else those that offers name.
+    pub channels: NameSet,
+    /// The built-in purposes, and those that offers, journeys and tags name.
+    pub purposes: NameSet,
     /// `own`, and partners.
-    pub owners: WordList,
-    /// Whether each offer names its channels: then nothing can be shown in another one.
+    pub owners: NameSet,
+    /// Whether every offer lists its channels, so that no other channel can show anything.
     pub is_bound_to_channels: bool,
     /// Purposes that messages need consent for.
-    pub of_messages: BTreeSet<Name>,
+    pub messaging_purposes: BTreeSet<Name>,
 }
 
-/// Words of one kind, found in any spelling.
+/// A set of names, looked up ignoring case and whitespace.
 #[derive(Debug, Default)]
-pub struct WordList {
-    /// By the form that all spellings share.
-    words: BTreeMap<Box<str>, Vec<Name>>,
-    /// Whether there are no others.
+pub struct NameSet {
+    /// The spellings of each case-folded name.
+    names: BTreeMap<Box<str>, Vec<Name>>,
+    /// Whether names outside the set are invalid.
     pub is_closed: bool,
 }
 
-impl WordList {
-    /// These words, each in the spelling that comes first.
-    pub fn of<'a>(words: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut list = WordList { words: BTreeMap::new(), is_closed: true };
-        for word in words {
-            list.words.entry(fold_name(word).into()).or_insert_with(|| vec![word.into()]);
+impl NameSet {
+    /// Keeps the first spelling of each name.
+    pub fn from_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut list = NameSet { names: BTreeMap::new(), is_closed: true };
+        for name in names {
+            list.names.entry(fold_name(name).into()).or_insert_with(|| vec![name.into()]);
         }
         list
     }
 
-    /// Names that are declared: two that differ in spelling alone are two things.
-    pub fn of_declared<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut list = WordList { words: BTreeMap::new(), is_closed: true };
+    /// Keeps all spellings: declared names that differ only in case or whitespace are distinct.
+    pub fn from_declared<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut list = NameSet { names: BTreeMap::new(), is_closed: true };
         for name in names {
-            list.words.entry(fold_name(name).into()).or_default().push(name.into());
+            list.names.entry(fold_name(name).into()).or_default().push(name.into());
         }
         list
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &str> {
-        self.words.values().flatten().map(|word| &**word)
+        self.names.values().flatten().map(|name| &**name)
     }
 
-    /// The word as the playbook writes it.
+    /// The playbook's spelling of a name.
     #[inline]
-    pub fn find(&self, written: &str) -> Option<&Name> {
-        let spellings = self.words.get(&*fold_name(written))?;
-        spellings.iter().find(|known| ***known == *written).or_else(|| spellings.first())
+    pub fn find(&self, input: &str) -> Option<&Name> {
+        let spellings = self.names.get(&*fold_name(input))?;
+        spellings.iter().find(|spelling| ***spelling == *input).or_else(|| spellings.first())
     }
 
-    /// The word as the playbook writes it; as it was written, where the playbook has no such word.
+    /// The playbook's spelling of a name, or the input if the name is unknown.
     #[inline]
-    pub fn spelt(&self, written: &Name) -> Name {
-        Name::clone(self.find(written).unwrap_or(written))
+    pub fn canonical(&self, input: &Name) -> Name {
+        Name::clone(self.find(input).unwrap_or(input))
     }
 
     /// Whether the name is unknown.
     #[inline]
-    pub fn lacks(&self, written: &str) -> bool {
-        self.is_closed && self.find(written).is_none()
+    pub fn is_unknown(&self, input: &str) -> bool {
+        self.is_closed && self.find(input).is_none()
     }
 
     /// A suggested replacement for an unknown name.
-    pub fn suggestion(&self, written: &str) -> String {
-        let words = || self.iter().filter(|word| !word.is_empty());
-        match nearest(written, words()) {
-            Some(near) => format!("did you mean {near}?"),
-            None => format!("known values are {}", words().take(LISTED_MAX).collect::<Vec<_>>().join(", ")),
+    pub fn suggestion(&self, input: &str) -> String {
+        let names = || self.iter().filter(|name| !name.is_empty());
+        match nearest(input, names()) {
+            Some(suggestion) => format!("did you mean {suggestion}?"),
+            None => format!("known values are {}", names().take(LISTED_MAX).collect::<Vec<_>>().join(", ")),
         }
     }
 }
@@ -101,97 +101,100 @@ impl WordList {
 impl Vocabulary {
     /// Normalises the names in a decision request.
     #[inline]
-    pub fn question<'a>(&self, asked: &'a DecisionRequest) -> Result<Cow<'a, DecisionRequest>, CommandError> {
-        let channel = self.channel(&asked.channel)?;
-        let purpose = match &asked.purpose {
-            Some(purpose) if self.purposes.lacks(purpose) => return Err(self.unknown_purpose(purpose)),
-            purpose => purpose.as_ref().map(|purpose| self.purposes.spelt(purpose)),
+    pub fn normalize_request<'a>(
+        &self,
+        request: &'a DecisionRequest,
+    ) -> Result<Cow<'a, DecisionRequest>, CommandError> {
+        let channel = self.normalize_channel(&request.channel)?;
+        let purpose = match &request.purpose {
+            Some(purpose) if self.purposes.is_unknown(purpose) => return Err(self.unknown_purpose(purpose)),
+            purpose => purpose.as_ref().map(|purpose| self.purposes.canonical(purpose)),
         };
-        Ok(match channel == asked.channel && purpose == asked.purpose {
-            true => Cow::Borrowed(asked),
-            false => Cow::Owned(DecisionRequest { channel, purpose, ..asked.clone() }),
+        Ok(match channel == request.channel && purpose == request.purpose {
+            true => Cow::Borrowed(request),
+            false => Cow::Owned(DecisionRequest { channel, purpose, ..request.clone() }),
         })
     }
 
-    /// A channel in which something can be shown, as the playbook writes it; the preferred one has no name of its own.
-    pub fn channel(&self, written: &Name) -> Result<Name, CommandError> {
-        if is_same_name(written, PREFERRED) {
+    /// Normalises a request's channel, which may be the pseudo-channel `preferred`.
+    pub fn normalize_channel(&self, input: &Name) -> Result<Name, CommandError> {
+        if is_same_name(input, PREFERRED) {
             return Ok(PREFERRED.into());
         }
-        let is_known = self.channels.find(written).is_some();
+        let is_known = self.channels.find(input).is_some();
         match is_known || !self.channels.is_closed && !self.is_bound_to_channels {
-            true => Ok(self.channels.spelt(written)),
-            false => Err(self.unknown_channel(written)),
+            true => Ok(self.channels.canonical(input)),
+            false => Err(self.unknown_channel(input)),
         }
     }
 
     /// Normalises the known names in a consent record.
-    pub fn consent(&self, said: &ConsentRecord) -> ConsentRecord {
-        let channel = match is_same_name(&said.channel, ANY_CHANNEL) {
+    pub fn normalize_consent(&self, record: &ConsentRecord) -> ConsentRecord {
+        let channel = match is_same_name(&record.channel, ANY_CHANNEL) {
             true => ANY_CHANNEL.into(),
-            false => self.channels.spelt(&said.channel),
+            false => self.channels.canonical(&record.channel),
         };
-        ConsentRecord { purpose: self.purposes.spelt(&said.purpose), channel, ..said.clone() }
+        ConsentRecord { purpose: self.purposes.canonical(&record.purpose), channel, ..record.clone() }
     }
 
     /// The error for a grant with an unknown purpose or channel.
-    pub fn grant_error(&self, said: &ConsentRecord) -> Option<CommandError> {
-        if said.state != ConsentState::Granted {
+    pub fn grant_error(&self, record: &ConsentRecord) -> Option<CommandError> {
+        if record.state != ConsentState::Granted {
             None
-        } else if self.purposes.lacks(&said.purpose) {
-            Some(self.unknown_purpose(&said.purpose))
+        } else if self.purposes.is_unknown(&record.purpose) {
+            Some(self.unknown_purpose(&record.purpose))
         } else {
-            self.lacks_channel(&said.channel).then(|| self.unknown_channel(&said.channel))
+            self.lacks_channel(&record.channel).then(|| self.unknown_channel(&record.channel))
         }
     }
 
-    /// Expands an opt-out with an unknown purpose or channel to all that it could mean, except purposes that records in `beside`
-    /// name explicitly.
-    pub fn meanings(&self, said: &ConsentRecord, beside: &[ConsentRecord]) -> Vec<ConsentRecord> {
-        let means_every = EVERY_CHANNEL.contains(&&*fold_name(&said.channel));
-        let lacks_purpose = self.purposes.lacks(&said.purpose);
-        let lacks_channel =
-            self.lacks_channel(&said.channel) || means_every && self.channels.find(&said.channel).is_none();
-        let is_no = matches!(said.state, ConsentState::Denied | ConsentState::Withdrawn);
-        if !is_no || !lacks_purpose && !lacks_channel {
+    /// Expands an opt-out with an unknown purpose or channel to all that it could mean, except purposes that records in `siblings` name
+    /// explicitly.
+    pub fn expand_opt_out(&self, record: &ConsentRecord, siblings: &[ConsentRecord]) -> Vec<ConsentRecord> {
+        let is_wildcard = EVERY_CHANNEL.contains(&&*fold_name(&record.channel));
+        let lacks_purpose = self.purposes.is_unknown(&record.purpose);
+        let lacks_channel = self.lacks_channel(&record.channel)
+            || is_wildcard && self.channels.find(&record.channel).is_none();
+        let is_opt_out = matches!(record.state, ConsentState::Denied | ConsentState::Withdrawn);
+        if !is_opt_out || !lacks_purpose && !lacks_channel {
             return Vec::new();
         }
         let purposes = match lacks_purpose {
-            false => vec![self.purposes.spelt(&said.purpose)],
-            true => self.purposes_meant(&said.purpose, beside),
+            false => vec![self.purposes.canonical(&record.purpose)],
+            true => self.candidate_purposes(&record.purpose, siblings),
         };
-        let channel = if lacks_channel { ANY_CHANNEL.into() } else { self.consent(said).channel };
-        let basis = format!("said of {} by {}", said.purpose, said.channel);
-        let meant = |purpose| ConsentRecord {
+        let channel = if lacks_channel { ANY_CHANNEL.into() } else { self.normalize_consent(record).channel };
+        let basis = format!("said of {} by {}", record.purpose, record.channel);
+        let to_record = |purpose| ConsentRecord {
             purpose,
             channel: Name::clone(&channel),
             basis: Some(basis.clone()),
-            ..said.clone()
+            ..record.clone()
         };
-        purposes.into_iter().map(meant).collect()
+        purposes.into_iter().map(to_record).collect()
     }
 
     /// A typo resolves to one purpose. Any other unknown name could mean every messaging purpose.
-    fn purposes_meant(&self, written: &str, beside: &[ConsentRecord]) -> Vec<Name> {
-        if let Some(slip) = typo_of(written, PURPOSES) {
-            return vec![slip.into()];
+    fn candidate_purposes(&self, input: &str, siblings: &[ConsentRecord]) -> Vec<Name> {
+        if let Some(corrected) = typo_of(input, PURPOSES) {
+            return vec![corrected.into()];
         }
-        let is_named = |one: &&Name| beside.iter().any(|other| is_same_name(&other.purpose, one));
-        self.of_messages.iter().filter(|one| !is_named(one)).cloned().collect()
+        let is_named = |purpose: &&Name| siblings.iter().any(|other| is_same_name(&other.purpose, purpose));
+        self.messaging_purposes.iter().filter(|purpose| !is_named(purpose)).cloned().collect()
     }
 
     #[inline]
     fn lacks_channel(&self, channel: &str) -> bool {
-        !is_same_name(channel, ANY_CHANNEL) && self.channels.lacks(channel)
+        !is_same_name(channel, ANY_CHANNEL) && self.channels.is_unknown(channel)
     }
 
-    fn unknown_channel(&self, written: &str) -> CommandError {
-        let detail = format!("the playbook has no channel {written}; {}", self.channels.suggestion(written));
+    fn unknown_channel(&self, input: &str) -> CommandError {
+        let detail = format!("the playbook has no channel {input}; {}", self.channels.suggestion(input));
         CommandError { code: "unknown_channel", detail }
     }
 
-    fn unknown_purpose(&self, written: &str) -> CommandError {
-        let detail = format!("the playbook has no purpose {written}; {}", self.purposes.suggestion(written));
+    fn unknown_purpose(&self, input: &str) -> CommandError {
+        let detail = format!("the playbook has no purpose {input}; {}", self.purposes.suggestion(input));
         CommandError { code: "unknown_purpose", detail }
     }
 }
@@ -201,22 +204,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_is_found_in_any_spelling_and_declared_names_stay_apart() {
-        let words = WordList::of(["marketing", "Marketing", "service"]);
-        let found = |list: &WordList, written: &str| list.find(written).map(|word| word.to_string());
-        assert_eq!(found(&words, "Marketing").as_deref(), Some("marketing"));
-        assert_eq!(found(&words, "market"), None);
-        let channels = WordList::of_declared(["SMS", "app", "sms"]);
-        for (written, expected) in [("SMS", "SMS"), ("sms", "sms"), ("Sms", "SMS"), ("App", "app")] {
-            assert_eq!(found(&channels, written).as_deref(), Some(expected), "{written}");
+    fn lookup_ignores_case_and_declared_names_stay_distinct() {
+        let names = NameSet::from_names(["marketing", "Marketing", "service"]);
+        let find = |list: &NameSet, input: &str| list.find(input).map(|name| name.to_string());
+        assert_eq!(find(&names, "Marketing").as_deref(), Some("marketing"));
+        assert_eq!(find(&names, "market"), None);
+        let channels = NameSet::from_declared(["SMS", "app", "sms"]);
+        for (input, expected) in [("SMS", "SMS"), ("sms", "sms"), ("Sms", "SMS"), ("App", "app")] {
+            assert_eq!(find(&channels, input).as_deref(), Some(expected), "{input}");
         }
     }
 
     #[test]
-    fn an_unknown_word_gets_the_nearest_as_a_suggestion() {
-        let words = WordList::of(["sms", "app", ""]);
-        assert_eq!(words.suggestion("SMSS"), "did you mean sms?");
-        assert_eq!(words.suggestion("letter"), "known values are app, sms");
-        assert!(words.lacks("letter") && !words.lacks("App"));
+    fn an_unknown_name_gets_the_nearest_as_a_suggestion() {
+        let names = NameSet::from_names(["sms", "app", ""]);
+        assert_eq!(names.suggestion("SMSS"), "did you mean sms?");
+        assert_eq!(names.suggestion("letter"), "known values are app, sms");
+        assert!(names.is_unknown("letter") && !names.is_unknown("App"));
     }
 }

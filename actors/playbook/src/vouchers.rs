@@ -4,8 +4,8 @@
 
 use super::Adapter;
 
-/// What the channel of a pool begins with; the pool's id follows.
-const CHANNEL: &str = "voucher:";
+/// The prefix of a pool's virtual channel, which the pool's id follows.
+const CHANNEL_PREFIX: &str = "voucher:";
 
 /// A pool as the playbook declares it.
 #[derive(Debug)]
@@ -17,18 +17,18 @@ pub struct VoucherPool {
 }
 
 impl VoucherPool {
-    /// Whether operators are to add codes.
-    pub fn is_low(&self, left: u64) -> bool {
-        left == 0 || left < self.warn_below
+    /// Whether the pool needs refilling.
+    pub fn is_low(&self, remaining: u64) -> bool {
+        remaining == 0 || remaining < self.warn_below
     }
 }
 
 /// The channel by which codes of a pool are ordered.
 pub fn channel_of(pool: &str) -> String {
-    format!("{CHANNEL}{pool}")
+    format!("{CHANNEL_PREFIX}{pool}")
 }
 
-/// The pool that a channel stands for.
+/// The pool of a virtual voucher channel.
 pub fn pool_of(channel: &str) -> Option<&str> {
-    channel.strip_prefix(CHANNEL)
+    channel.strip_prefix(CHANNEL_PREFIX)
 }

@@ -134,7 +134,7 @@ fn live(
             let request = question(&mut draw);
             see(difference(&subject, &request))?;
             // Of a channel that no offer names a customer refuses to speak.
-            if subject.active.playbook.vocabulary.question(&request).is_ok() {
+            if subject.active.playbook.vocabulary.normalize_request(&request).is_ok() {
                 live_on(&mut draw, &mut subject, request);
             }
         }
@@ -190,7 +190,7 @@ fn the_kernel_ranks_by_effect_as_the_scan_does() {
                     .decision;
                 effects += decision.items.iter().filter(|item| item.effect.is_some()).count();
                 silences += decision.withheld.iter().filter(|one| &*one.code == "negative_effect").count();
-                if playbook.vocabulary.question(&request).is_ok() {
+                if playbook.vocabulary.normalize_request(&request).is_ok() {
                     live_on(&mut draw, &mut subject, request);
                 }
             }

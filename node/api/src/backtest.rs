@@ -158,7 +158,7 @@ pub struct EstimateAnswer {
 impl From<Estimate> for EstimateAnswer {
     fn from(one: Estimate) -> Self {
         let interval = one.interval();
-        EstimateAnswer { value: one.value, low: interval.low, high: interval.high, error: one.error }
+        EstimateAnswer { value: one.value, low: interval.low, high: interval.high, error: one.standard_error }
     }
 }
 
@@ -175,7 +175,7 @@ impl From<&PolicyValue> for PolicyAnswer {
             effective_sample_size: value.effective_rows,
             largest_weight: value.weight_max,
             mean_weight: value.weight_mean,
-            enough: value.is_enough,
+            enough: value.has_enough_data,
         }
     }
 }

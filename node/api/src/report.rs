@@ -444,7 +444,7 @@ impl From<Share> for ShareAnswer {
 impl ShareAnswer {
     /// So many of all; `None` when there are none. A count beyond `all` is capped: what began on one day may end on the next.
     pub fn of(count: u64, all: u64) -> Option<Self> {
-        (all > 0).then(|| Share { count: count.min(all), all }.into())
+        (all > 0).then(|| Share { count: count.min(all), total: all }.into())
     }
 }
 

@@ -35,7 +35,7 @@ impl UnderstoodWord {
 
     /// The normalised terms of a decision request. Rejected terms are reported in the error instead.
     pub fn in_question(asked: &DecisionRequest, words: &Vocabulary) -> Vec<Self> {
-        let Ok(understood) = words.question(asked) else { return Vec::new() };
+        let Ok(understood) = words.normalize_request(asked) else { return Vec::new() };
         let channel = Self::differing("channel", &asked.channel, &understood.channel);
         let purpose = asked.purpose.as_ref().zip(understood.purpose.as_ref());
         let purpose = purpose.and_then(|(written, word)| Self::differing("purpose", written, word));
@@ -46,10 +46,10 @@ impl UnderstoodWord {
     pub fn in_consents(said: &[ConsentRecord], words: &Vocabulary) -> Vec<Self> {
         let mut found = Vec::new();
         for (place, record) in said.iter().enumerate() {
-            let mut understood = words.consent(record);
-            if let [first, others @ ..] = &words.meanings(record, said)[..] {
+            let mut understood = words.normalize_consent(record);
+            if let [first, others @ ..] = &words.expand_opt_out(record, said)[..] {
                 understood.channel = first.channel.clone();
-                if words.purposes.lacks(&record.purpose) {
+                if words.purposes.is_unknown(&record.purpose) {
                     understood.purpose = if others.is_empty() { first.purpose.clone() } else { ANY.into() };
                 }
             }
@@ -64,7 +64,7 @@ impl UnderstoodWord {
         let fields =
             [("channel", &told.channel, &words.channels), ("purpose", &told.purpose, &words.purposes)];
         let differing = fields.into_iter().filter_map(|(field, written, list)| {
-            let counts_as = if list.lacks(written) { ANY.into() } else { list.spelt(written) };
+            let counts_as = if list.is_unknown(written) { ANY.into() } else { list.canonical(written) };
             Self::differing(field, written, &counts_as)
         });
         differing.collect()

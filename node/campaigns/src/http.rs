@@ -218,7 +218,7 @@ async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, 
 /// The question in the playbook's words. What the playbook does not have is refused: nobody would get anything, and nobody would notice.
 pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk, Problem> {
     let playbook = &active.playbook;
-    let question = playbook.vocabulary.question(&ask.question)?.into_owned();
+    let question = playbook.vocabulary.normalize_request(&ask.question)?.into_owned();
     if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
         let detail = format!("channel {} can't send; these can: {}", question.channel, senders.join(", "));

@@ -194,7 +194,7 @@ impl Callback {
             return Err(Problem::forbidden("forbidden", detail));
         }
         let playbook = core.node.require_playbook()?.playbook;
-        let channel = playbook.vocabulary.channels.spelt(&named.into());
+        let channel = playbook.vocabulary.channels.canonical(&named.into());
         require_channel(caller, &channel)?;
         let body = request::read_body(request, core, payload, BODY_BYTES_MAX).await?;
         let payload = Payload::parse(request.query_string(), &body)?;

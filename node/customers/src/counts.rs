@@ -41,7 +41,8 @@ pub async fn begin(
     let active = core.node.require_playbook()?;
     let rule = body.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
     TagMask::of_request(&request, &core).count(&request, rule.as_ref(), None)?;
-    body.channel = body.channel.map(|channel| active.playbook.vocabulary.channel(&channel)).transpose()?;
+    body.channel =
+        body.channel.map(|channel| active.playbook.vocabulary.normalize_channel(&channel)).transpose()?;
 
     let scan = scan::start_count(&core, KIND.name, json!(body)).await?;
     answer(&request, &core, &scan)

@@ -138,7 +138,7 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
 async fn stop_marketing(core: &Core, view: &CustomerView) -> Result<(), Problem> {
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
     let mut withdrawals = Vec::new();
-    for purpose in &playbook.vocabulary.of_messages {
+    for purpose in &playbook.vocabulary.messaging_purposes {
         let withdrawal = ConsentRecord::withdrawal(purpose, ANY_CHANNEL, SOURCE, now);
         let history = view.consent_history.iter().rev();
         let mut since_last_grant = history.take_while(|record| record.state != ConsentState::Granted);

@@ -111,7 +111,7 @@ pub(crate) async fn about_address(
                     response.at.unwrap_or_else(&*core.clock),
                 )
             };
-            let records = playbook.vocabulary.of_messages.iter().map(withdrawal).collect();
+            let records = playbook.vocabulary.messaging_purposes.iter().map(withdrawal).collect();
             protected = record_consents(core, customer, records, Priority::Event).await?.noted > 0;
         }
         _ => {}
@@ -153,7 +153,7 @@ fn find_contact<'a>(
     if let Some(id) = &report.decision_id {
         return view.contacts.iter().find(|contact| contact.decision_id == *id);
     }
-    let channel = report.channel.as_ref().map(|channel| playbook.vocabulary.channels.spelt(channel));
+    let channel = report.channel.as_ref().map(|channel| playbook.vocabulary.channels.canonical(channel));
     let went_there = |contact: &&ContactView| {
         let used = view.addresses.for_contact(&contact.channel, contact.at);
         // Without `to`, the address is the customer's id.

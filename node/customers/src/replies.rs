@@ -40,7 +40,8 @@ pub async fn post_for_customer(
     let text = report.into_text()?;
     require_channel(&caller, &text.channel)?;
     let playbook = core.node.require_playbook()?.playbook;
-    let has_addresses = playbook.address_source(&playbook.vocabulary.channels.spelt(&text.channel)).is_some();
+    let has_addresses =
+        playbook.address_source(&playbook.vocabulary.channels.canonical(&text.channel)).is_some();
     let (origin, heard) = match playbook.normalize_address(customer.as_str()) {
         (address, Some(_)) if has_addresses && !load_view(&core, &customer).await?.1.is_known => {
             from_address(&core, &playbook, &address, Some(customer), text).await?

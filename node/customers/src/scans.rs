@@ -56,7 +56,7 @@ pub async fn segment(
         mask.check_rule(rule)?;
     }
     let channel = match query.channel.as_deref() {
-        Some(channel) => active.playbook.vocabulary.channel(&channel.into())?,
+        Some(channel) => active.playbook.vocabulary.normalize_channel(&channel.into())?,
         None => "".into(),
     };
     let segment = Segment { rule, playbook: active.playbook, channel, now: (core.clock)() };

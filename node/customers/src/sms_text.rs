@@ -4,11 +4,11 @@ use encoding_rs::{EUC_JP, EUC_KR, ISO_2022_JP, ISO_8859_5, ISO_8859_8, SHIFT_JIS
 use node_api::text_reply::TEXT_BYTES_MAX;
 use playbook::protocols::Alphabet;
 use playbook::replies::{Replies, ReplyIntent};
-use playbook::text_message::{BASIC, DOUBLE};
+use playbook::text_message::{BASIC, EXTENDED};
 
 /// The GSM 03.38 escape to the extension table.
 pub const ESCAPE: u8 = 0x1B;
-/// The codes of [`DOUBLE`], each of which follows an escape.
+/// The codes of [`EXTENDED`], each of which follows an escape.
 pub const DOUBLE_CODES: [u8; 10] = [0x14, 0x28, 0x29, 0x2F, 0x3C, 0x3D, 0x3E, 0x40, 0x65, 0x0A];
 /// The `data_coding` of UTF-16.
 pub const UCS2: u8 = 8;
@@ -67,7 +67,7 @@ fn decode_gsm(bytes: &[u8]) -> String {
         let letter = match codes.next()? {
             ESCAPE => {
                 let code = codes.next()?;
-                let extended = DOUBLE.chars().zip(DOUBLE_CODES).find(|(_, known)| *known == code);
+                let extended = EXTENDED.chars().zip(DOUBLE_CODES).find(|(_, known)| *known == code);
                 extended.map(|(letter, _)| letter).or_else(|| basic(code))
             }
             code => basic(code),

@@ -5,7 +5,7 @@
 
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use playbook::Playbook;
-use playbook::use_cases::skipped;
+use playbook::use_cases::skipped_stage_errors;
 use storage::Activation;
 
 impl Playbooks {
@@ -34,7 +34,7 @@ impl Playbooks {
         {
             previous = self.by_id_if_readable(&earlier.playbook_id).await?;
         }
-        let skipped = previous.map(|previous| skipped(&previous, next)).unwrap_or_default();
+        let skipped = previous.map(|previous| skipped_stage_errors(&previous, next)).unwrap_or_default();
         if !skipped.is_empty() {
             return Err(PlaybookError::StageSkipped(skipped));
         }

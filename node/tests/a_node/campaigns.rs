@@ -269,7 +269,7 @@ fn a_budget_pays_for_the_parts_of_a_text_with_its_links_written() {
         }
         tenant.settle(6);
         let parts =
-            |message: &Json| TextMessageLength::of(message["content"]["text"].as_str().unwrap()).parts;
+            |message: &Json| TextMessageLength::from_text(message["content"]["text"].as_str().unwrap()).parts;
         assert_eq!(tenant.gateway.lock().unwrap().taken.iter().map(parts).sum::<usize>(), 4);
         tenant.stop();
     }

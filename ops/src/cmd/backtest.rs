@@ -10,7 +10,7 @@ mod playbook;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Table, format_count, format_number, print, print_json};
-use ::playbook::statistics::off_policy::{PolicyValue, WeightedRow, judge};
+use ::playbook::statistics::off_policy::{PolicyValue, WeightedRow, evaluate_policy};
 use clap::Args;
 use node_api::backtest::EstimateAnswer;
 use serde_json::{Map, Value, json};
@@ -59,7 +59,7 @@ pub fn run(args: &BacktestArgs) -> Result<(), Failure> {
     };
     let policy = Policy::read(policy)?;
     let rows = read_log(log, &policy)?;
-    let value = judge(&weighed(&rows, &policy))
+    let value = evaluate_policy(&weighed(&rows, &policy))
         .ok_or_else(|| Failure::Usage(format!("{} has no rows", log.display())))?;
     match Shape::of(args.call.json) {
         Shape::Json => print_json(&document(&value)),
@@ -209,8 +209,8 @@ fn weighed(rows: &[LogRow], policy: &Policy) -> Vec<WeightedRow> {
         WeightedRow {
             weight: chosen / row.probability,
             reward: row.reward,
-            guess: guess(place),
-            policy_guess: expected[row.context],
+            predicted_reward: guess(place),
+            policy_estimate: expected[row.context],
         }
     };
     rows.iter().map(row).collect()
@@ -289,7 +289,7 @@ fn document(value: &PolicyValue) -> Value {
         "effective_sample_size": value.effective_rows,
         "largest_weight": value.weight_max,
         "mean_weight": value.weight_mean,
-        "enough": value.is_enough,
+        "enough": value.has_enough_data,
         "told": describe(value),
     })
 }
@@ -324,7 +324,7 @@ fn short(number: f64) -> String {
 
 fn describe(value: &PolicyValue) -> String {
     let interval = value.gain.interval();
-    if !value.is_enough {
+    if !value.has_enough_data {
         return "not enough data: the log rarely contains the actions that this policy would choose"
             .to_owned();
     }
@@ -352,7 +352,7 @@ mod tests {
         let read = || {
             let policy = Policy::read(policy.path())?;
             let rows = read_log(log.path(), &policy)?;
-            Ok(judge(&weighed(&rows, &policy)).expect("rows"))
+            Ok(evaluate_policy(&weighed(&rows, &policy)).expect("rows"))
         };
         read().map_err(|failure: Failure| failure.to_string())
     }

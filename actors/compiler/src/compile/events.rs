@@ -7,7 +7,7 @@ use crate::source::{CHANGES, Event, Source, Text, Update as WrittenUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
 use playbook::{
-    DataField, Derived, EventChange, EventType, Folding, Formula, Rule, Tag, TagKind, TagNumber, Update,
+    DataField, Derived, EventChange, EventType, FoldOp, Formula, Rule, Tag, TagKind, TagNumber, Update,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -63,7 +63,7 @@ struct UpdateKinds {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum PlainChange {
     Set,
-    Fold(Folding),
+    Fold(FoldOp),
 }
 
 impl UpdateKinds {
@@ -72,7 +72,7 @@ impl UpdateKinds {
         let mut all: HashMap<TagNumber, TagOrigin> = HashMap::new();
         for (tag, changes) in self.plain {
             let folds = changes.iter().any(|change| *change != PlainChange::Set);
-            let ordered = folds && (changes.len() > 1 || changes.contains(&PlainChange::Fold(Folding::Take)));
+            let ordered = folds && (changes.len() > 1 || changes.contains(&PlainChange::Fold(FoldOp::Take)));
             all.insert(
                 tag,
                 TagOrigin { derived: ordered.then_some(Derived::Ledger), is_accumulated: folds && !ordered },
@@ -239,7 +239,7 @@ impl<'a> UpdateSource<'a> {
                 let compiled = Formula::any_type(&text.value, &scope);
                 return look_up
                     .sound(compiled, text, &self.about)
-                    .map(|formula| EventChange::Thing(number, formula));
+                    .map(|formula| EventChange::Distinct(number, formula));
             }
             _ if !matches!(tag.kind, TagKind::Int | TagKind::Number) => {
                 let what =
@@ -258,14 +258,14 @@ impl<'a> UpdateSource<'a> {
                 }
                 None => None,
             };
-            return Some(EventChange::Towards { tag: number, amount: formula, percent_of });
+            return Some(EventChange::Crosses { tag: number, amount: formula, percent_of });
         }
         Some(match (verb, how) {
             (_, Some(_)) => EventChange::Amount(number, formula),
-            ("max", None) => EventChange::Fold(number, Folding::Max, formula),
-            ("min", None) => EventChange::Fold(number, Folding::Min, formula),
-            ("take", None) => EventChange::Fold(number, Folding::Take, formula),
-            (_, None) => EventChange::Fold(number, Folding::Add, formula),
+            ("max", None) => EventChange::Fold(number, FoldOp::Max, formula),
+            ("min", None) => EventChange::Fold(number, FoldOp::Min, formula),
+            ("take", None) => EventChange::Fold(number, FoldOp::Take, formula),
+            (_, None) => EventChange::Fold(number, FoldOp::Add, formula),
         })
     }
 
@@ -283,7 +283,7 @@ impl<'a> UpdateSource<'a> {
             look_up.sound(compiled, text, &self.about)
         };
         let (lat, lon) = (degrees("lat"), degrees("lon"));
-        Some(EventChange::Seen { tag, lat: lat?, lon: lon? })
+        Some(EventChange::Location { tag, lat: lat?, lon: lon? })
     }
 
     /// Counts near events of another type, which receive it as well: they are the causes.
@@ -311,6 +311,6 @@ impl<'a> UpdateSource<'a> {
         }
         let there = EventChange::Cause { tag: tag.number, key: cause_key };
         causes.push((event, Update { when: None, change: there }));
-        Some(EventChange::Counted { tag: tag.number, key })
+        Some(EventChange::Near { tag: tag.number, key })
     }
 }

@@ -17,7 +17,7 @@ use super::{audiences, events, journeys, offers, orders, policy, price_plans, ta
 use crate::source::{Order, Source, Text};
 use crate::text::Findings;
 use playbook::removed_offers::RemovedOffer;
-use playbook::vocabulary::WordList;
+use playbook::vocabulary::NameSet;
 use playbook::vouchers::channel_of;
 use playbook::{Diagnostic, Dictionary, EventType, Journey, Name, PreferredChannel, Vocabulary};
 use serde::{Deserialize, Serialize};
@@ -52,8 +52,8 @@ impl Excerpt {
         let mut findings = Findings::of_stored().errors_only(&["excerpt"]);
         let tags = tags::declared(&self.source, dictionary, &mut findings);
         let mut vocabulary = Vocabulary {
-            channels: WordList::of_declared(self.channels.iter().map(String::as_str)),
-            purposes: WordList::of(self.purposes.iter().map(String::as_str)),
+            channels: NameSet::from_declared(self.channels.iter().map(String::as_str)),
+            purposes: NameSet::from_names(self.purposes.iter().map(String::as_str)),
             ..Vocabulary::default()
         };
         // A playbook need not declare its channels.

@@ -12,7 +12,7 @@ use playbook::lawful::needs_consent;
 use playbook::locale::look_up_language;
 use playbook::mail::{body_start, with_preheader};
 use playbook::placeholder::{Piece, pieces, placeholders};
-use playbook::text_message::texts_of;
+use playbook::text_message::collect_texts;
 use std::borrow::Cow;
 
 /// The layout that needs no declaration.
@@ -90,7 +90,7 @@ pub fn lay_out(content: &mut Located<Value>, readers: Readers<'_>, about: &str, 
         );
     }
     let (html, mut texts) = (content.value.at("html"), Vec::new());
-    texts_of(html.unwrap_or(&content.value), &mut texts);
+    collect_texts(html.unwrap_or(&content.value), &mut texts);
     let has_link = texts.into_iter().flat_map(placeholders).any(|one| LINK_PLACEHOLDERS.contains(&one.name));
     if needs_consent(readers.purpose) && !has_link && (has_smtp || html.is_some()) {
         let what = format!("{about}: this marketing e-mail has no unsubscribe link");

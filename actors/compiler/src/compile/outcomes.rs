@@ -8,7 +8,7 @@ use playbook::base::value::Name;
 use playbook::outcomes::{
     DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, ReportedSegment, ResultRules, SEGMENTS_MAX, SurveyScore,
 };
-use playbook::statistics::difference::Wanted;
+use playbook::statistics::difference::DesiredDirection;
 use playbook::{EventType, Formula};
 use std::collections::{BTreeMap, HashMap};
 
@@ -87,9 +87,9 @@ fn outcome(
     if let Some(text) = written.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
         look_up.error(text.at, format!("{about}: within is {}", text.value), "give at most 366d");
     }
-    let better = [("more", Wanted::More), ("less", Wanted::Less)];
-    let wanted =
-        optional(&written.better, |text| look_up.word(text, &about, &better))?.unwrap_or(Wanted::More);
+    let better = [("more", DesiredDirection::More), ("less", DesiredDirection::Less)];
+    let wanted = optional(&written.better, |text| look_up.word(text, &about, &better))?
+        .unwrap_or(DesiredDirection::More);
     let scores = [("nps", SurveyScore::Nps), ("csat", SurveyScore::Csat)];
     let score = optional(&written.score, |text| look_up.word(text, &about, &scores))?;
     if let Some(text) = written.score.as_ref().filter(|_| amount.is_none()) {

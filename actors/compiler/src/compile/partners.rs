@@ -8,7 +8,7 @@ use crate::source::{Offer as WrittenOffer, Source};
 use crate::text::FilePosition;
 use playbook::base::nearest::suggest;
 use playbook::offer::Offer;
-use playbook::text_message::texts_of;
+use playbook::text_message::collect_texts;
 use playbook::{Partner, Rule, TagNumber};
 
 /// The declared partners, sorted by id.
@@ -113,7 +113,7 @@ fn read_tags(
     let variants = extras.into_iter().flat_map(|extras| &extras.variants);
     for content in written.content.values().chain(variants.flat_map(|it| it.content.values())) {
         let mut texts = Vec::new();
-        texts_of(&content.value, &mut texts);
+        collect_texts(&content.value, &mut texts);
         let tags = texts
             .into_iter()
             .flat_map(|text| tags_read(text, &look_up.conditions, &|id| look_up.known_tag(id)));

@@ -403,7 +403,7 @@ pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
         let id = look_up.name(&written.id.value);
         let tags = written.tags.iter().filter_map(|tag| look_up.tag(tag, format!("use case {id}")));
         let tags = tags.map(|tag| tag.number).collect();
-        use_cases.push(UseCase { id, wave, upto_bucket, tags });
+        use_cases.push(UseCase { id, stage: wave, upto_bucket, tags });
     }
     use_cases
 }

@@ -11,20 +11,20 @@ use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
 use playbook::offer::OfferKind;
 use playbook::rules::RuleError;
 use playbook::rules::expr::{Expr, Literal};
-use playbook::vocabulary::{Vocabulary, WordList};
+use playbook::vocabulary::{NameSet, Vocabulary};
 use std::cell::OnceCell;
 
 /// What rules may compare fields of `c.` with.
 pub struct RuleWords<'a> {
     source: &'a Source,
     vocabulary: &'a Vocabulary,
-    directions: WordList,
-    kinds: WordList,
-    providers: WordList,
+    directions: NameSet,
+    kinds: NameSet,
+    providers: NameSet,
     /// Built lazily, since there may be 100,000 offers.
-    offers: OnceCell<WordList>,
-    families: OnceCell<WordList>,
-    groups: OnceCell<WordList>,
+    offers: OnceCell<NameSet>,
+    families: OnceCell<NameSet>,
+    groups: OnceCell<NameSet>,
 }
 
 /// Whose contacts a rule is about.
@@ -45,9 +45,9 @@ impl<'a> RuleWords<'a> {
         RuleWords {
             source,
             vocabulary,
-            directions: WordList::of([Direction::Inbound.as_str(), Direction::Outbound.as_str()]),
-            kinds: WordList::of(kinds),
-            providers: WordList::of(carriers),
+            directions: NameSet::from_names([Direction::Inbound.as_str(), Direction::Outbound.as_str()]),
+            kinds: NameSet::from_names(kinds),
+            providers: NameSet::from_names(carriers),
             offers: OnceCell::new(),
             families: OnceCell::new(),
             groups: OnceCell::new(),
@@ -87,7 +87,7 @@ impl<'a> RuleWords<'a> {
     }
 
     /// The words that a field can have; `None`: whichever.
-    fn list(&self, field: &str) -> Option<&WordList> {
+    fn list(&self, field: &str) -> Option<&NameSet> {
         let declares_channels = self.vocabulary.channels.is_closed;
         match field {
             "purpose" => Some(&self.vocabulary.purposes),
@@ -114,8 +114,8 @@ impl<'a> RuleWords<'a> {
 }
 
 /// These values and the empty string: a contact without an offer has no family or group.
-fn words<'a>(texts: impl Iterator<Item = &'a Text>) -> WordList {
-    WordList::of(texts.map(|text| text.value.as_str()).chain([""]))
+fn words<'a>(texts: impl Iterator<Item = &'a Text>) -> NameSet {
+    NameSet::from_names(texts.map(|text| text.value.as_str()).chain([""]))
 }
 
 /// The fields of `c.` that a part compares with texts by `==`, `!=` or `in`, and these texts.

@@ -134,7 +134,7 @@ pub fn pauses(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Pause> {
 /// Resolves a paused purpose. An unknown one would pause nothing.
 fn rested(text: &Text, pause: &str, look_up: &mut LookUp<'_>) -> Name {
     let vocabulary = look_up.vocabulary;
-    if vocabulary.purposes.lacks(&text.value) {
+    if vocabulary.purposes.is_unknown(&text.value) {
         let what = format!("pause {pause}: nothing has the purpose {}", text.value);
         look_up.unknown_word(text.at, what, vocabulary.purposes.suggestion(&text.value));
     }

@@ -14,7 +14,7 @@ use playbook::fields::{LINK_PLACEHOLDERS, PRICE};
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
 use playbook::placeholder::{Piece, Placeholder};
-use playbook::text_message::{TextMessageLength, text_message, texts_of};
+use playbook::text_message::{TextMessageLength, collect_texts, text_message};
 use playbook::{EventType, Tag, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -140,7 +140,7 @@ impl KnownWords<'_> {
             return;
         }
         let mut texts = Vec::new();
-        texts_of(&content.value, &mut texts);
+        collect_texts(&content.value, &mut texts);
         if texts.iter().all(|text| text.trim().is_empty()) {
             look_up.advise(content.at, format!("{about} is empty"), "write the text that customers will see");
         }
@@ -171,17 +171,17 @@ impl KnownWords<'_> {
 
     fn advise_length(&self, content: &Located<Value>, about: &str, look_up: &mut LookUp<'_>) {
         let said = text_message(&content.value, |text| self.longest(text, look_up));
-        let length = TextMessageLength::of(&said);
+        let length = TextMessageLength::from_text(&said);
         if length.parts < 2 {
             return;
         }
-        let most = TextMessageLength::alone_max(length.rare_letter);
+        let most = TextMessageLength::single_part_capacity(length.non_gsm_char);
         let what = format!(
             "{about}: with the longest names and amounts it has {} characters and is sent in {} parts, \
              each of which is billed",
             length.characters, length.parts
         );
-        let fix = match length.rare_letter {
+        let fix = match length.non_gsm_char {
             Some(letter) => {
                 format!("one message holds {most} characters with a letter such as {letter}, and 160 without")
             }

@@ -48,7 +48,7 @@ impl Customer {
         original: &DecisionRequest,
         playbook: &Playbook,
     ) -> Result<DecisionRequest, CommandError> {
-        let request = playbook.vocabulary.question(original)?.into_owned();
+        let request = playbook.vocabulary.normalize_request(original)?.into_owned();
         if let Some(refusal) = self.check_delivery_channel(&request, playbook) {
             return Err(refusal);
         }

@@ -21,9 +21,12 @@ impl Customer {
         let (mut recorded, mut new_facts) = (0, Vec::new());
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
             let record = ConsentRecord { at: opt_out_time(record.at, turn.now), ..record.clone() };
-            recorded +=
-                usize::from(self.record_opt_out(vocabulary.consent(&record), turn.now, &mut new_facts));
-            for interpretation in vocabulary.meanings(&record, records) {
+            recorded += usize::from(self.record_opt_out(
+                vocabulary.normalize_consent(&record),
+                turn.now,
+                &mut new_facts,
+            ));
+            for interpretation in vocabulary.expand_opt_out(&record, records) {
                 self.record_opt_out(interpretation, turn.now, &mut new_facts);
             }
         }
@@ -32,7 +35,9 @@ impl Customer {
             Some(refusal) => Err(refusal),
             None => {
                 for record in records.iter().filter(|record| record.state == ConsentState::Unknown) {
-                    recorded += usize::from(self.record_consent(vocabulary.consent(record), &mut new_facts));
+                    recorded += usize::from(
+                        self.record_consent(vocabulary.normalize_consent(record), &mut new_facts),
+                    );
                 }
                 self.record_grants(records, turn, &mut new_facts)
             }
@@ -100,7 +105,7 @@ impl Customer {
         let (mut new_grants, mut prevailing_opt_outs): (Vec<ConsentRecord>, Vec<ConsentRecord>) =
             Default::default();
         for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
-            let mut grant = vocabulary.consent(record);
+            let mut grant = vocabulary.normalize_consent(record);
             if grant.at == ConsentRecord::undated() {
                 let opt_out = self.consents.prevailing_opt_out(&grant).cloned();
                 grant.at = opt_out.as_ref().map_or(turn.now, |opt_out| opt_out.at);

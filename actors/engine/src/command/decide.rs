@@ -39,7 +39,7 @@ impl Customer {
             let decision_id = decision_id.to_owned();
             return Outcome::unchanged(Reply::DecidedBefore { decision_id });
         }
-        let mut request = match turn.active.playbook.vocabulary.question(request) {
+        let mut request = match turn.active.playbook.vocabulary.normalize_request(request) {
             Ok(request) => request,
             Err(vocabulary_error) => {
                 let refusal = self.check_delivery_channel(request, &turn.active.playbook);

@@ -18,7 +18,7 @@ use playbook::base::value_map::ShortText;
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
-    Derived, EventChange, EventType, Folding, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
+    Derived, EventChange, EventType, FoldOp, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
     TagValue, Update, affinity,
 };
 
@@ -97,7 +97,7 @@ impl Customer {
     fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
         if update
             .change
-            .noted()
+            .target_tag()
             .is_some_and(|tag| !self.may_write_tag(tag, event.playbook, event.local_now.now))
         {
             return;
@@ -124,12 +124,12 @@ impl Customer {
                     self.record_tag_input(*tag, TagInput::Amount(amount), event);
                 }
             }
-            EventChange::Thing(tag, formula) => {
+            EventChange::Distinct(tag, formula) => {
                 if let Some(hash) = eval_hash(formula) {
                     self.record_tag_input(*tag, TagInput::DistinctValue(hash), event);
                 }
             }
-            EventChange::Towards { tag, amount, percent_of } => {
+            EventChange::Crosses { tag, amount, percent_of } => {
                 if let Some(amount) = eval_number(amount).filter(is_plausible) {
                     let unit = match percent_of {
                         Some(full) => ThresholdUnit::PercentOf(eval_number(full)),
@@ -138,7 +138,7 @@ impl Customer {
                     self.record_tag_input(*tag, TagInput::ThresholdAmount(amount, unit), event);
                 }
             }
-            EventChange::Counted { tag, key } | EventChange::Cause { tag, key } => {
+            EventChange::Near { tag, key } | EventChange::Cause { tag, key } => {
                 let side = match &update.change {
                     EventChange::Cause { .. } => JoinSide::Cause,
                     _ => JoinSide::Counted,
@@ -147,7 +147,7 @@ impl Customer {
                     self.record_tag_input(*tag, TagInput::Near(side, key), event);
                 }
             }
-            EventChange::Seen { tag, lat, lon } => {
+            EventChange::Location { tag, lat, lon } => {
                 if let (Some(lat), Some(lon)) = (eval_number(lat), eval_number(lon)) {
                     self.record_location(*tag, lat, lon, event);
                 }
@@ -245,17 +245,17 @@ impl Customer {
     fn fold_into_tag(
         &mut self,
         number: TagNumber,
-        op: Folding,
+        op: FoldOp,
         amount: f64,
         event: &AppliedEvent<'_>,
         source: &Name,
     ) {
         let Some(tag) = event.playbook.tags.get(&number) else { return };
         let step = match op {
-            Folding::Add => LedgerStep::Add(amount),
-            Folding::Max => LedgerStep::Max(amount),
-            Folding::Min => LedgerStep::Min(amount),
-            Folding::Take => LedgerStep::Take(amount),
+            FoldOp::Add => LedgerStep::Add(amount),
+            FoldOp::Max => LedgerStep::Max(amount),
+            FoldOp::Min => LedgerStep::Min(amount),
+            FoldOp::Take => LedgerStep::Take(amount),
         };
         if tag.derived == Some(Derived::Ledger) {
             self.record_tag_input(number, TagInput::LedgerEntry(step), event);

@@ -102,7 +102,7 @@ fn is_same_contact(existing: &Contact, report: &ExternalContact) -> bool {
 
 /// Normalises the contact to the playbook's vocabulary. Unknown terms are kept, and count in every cap that they might match.
 fn to_contact(id: String, report: &ExternalContact, playbook: &Playbook) -> Contact {
-    let channel = playbook.vocabulary.channels.spelt(&report.channel);
+    let channel = playbook.vocabulary.channels.canonical(&report.channel);
     let reservation = Reservation {
         id,
         decision_id: String::new(),
@@ -122,7 +122,7 @@ fn to_contact(id: String, report: &ExternalContact, playbook: &Playbook) -> Cont
         group: "".into(),
         owner: Name::clone(&report.source),
         kind: EXTERNAL.into(),
-        purpose: playbook.vocabulary.purposes.spelt(&report.purpose),
+        purpose: playbook.vocabulary.purposes.canonical(&report.purpose),
     };
     Contact::reserve(reservation, subject)
 }

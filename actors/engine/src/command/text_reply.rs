@@ -35,7 +35,8 @@ impl Customer {
     /// Processes a reply, once per id.
     pub(super) fn on_text(&mut self, text: &TextReply, turn: Turn<'_>) -> Outcome {
         let playbook = &turn.active.playbook;
-        let text = &TextReply { channel: playbook.vocabulary.channels.spelt(&text.channel), ..text.clone() };
+        let text =
+            &TextReply { channel: playbook.vocabulary.channels.canonical(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
         let meaning = playbook.replies.classify(&text.text, language.as_deref());
         let (at, matched) = (text.at.unwrap_or(turn.now), self.is_known());

@@ -179,9 +179,9 @@ impl Consents {
 
     /// The missing records implied by opt-outs on channels that the playbook does not declare.
     pub fn missing_implied_opt_outs(&self, vocabulary: &Vocabulary) -> Vec<ConsentRecord> {
-        let declared = self.records.iter().filter(|record| !vocabulary.purposes.lacks(&record.purpose));
+        let declared = self.records.iter().filter(|record| !vocabulary.purposes.is_unknown(&record.purpose));
         declared
-            .flat_map(|record| vocabulary.meanings(record, &[]))
+            .flat_map(|record| vocabulary.expand_opt_out(record, &[]))
             .filter(|implied| self.is_new(implied))
             .collect()
     }

@@ -316,7 +316,7 @@ impl DerivationState {
             (DerivationState::Sum(_), Derived::Window { fold: WindowFold::Sum, .. })
                 | (
                     DerivationState::Extreme(_),
-                    Derived::Window { fold: WindowFold::Least | WindowFold::Largest, .. }
+                    Derived::Window { fold: WindowFold::Min | WindowFold::Max, .. }
                 )
                 | (DerivationState::Mean(_), Derived::Mean { .. })
                 | (DerivationState::Decaying(_), Derived::Ewma { .. })

@@ -15,7 +15,7 @@ impl Customer {
             _ => None,
         });
         let mut order: Vec<Name> = Vec::new();
-        let chosen = chosen.map(|name| playbook.vocabulary.channels.spelt(&name));
+        let chosen = chosen.map(|name| playbook.vocabulary.channels.canonical(&name));
         for name in chosen.into_iter().chain(preferred.order.iter().cloned()) {
             let outbound = playbook.channels.get(&name).is_some_and(|channel| !channel.inbound_only);
             if outbound && !order.contains(&name) {

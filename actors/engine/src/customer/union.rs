@@ -14,7 +14,7 @@ use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::{Folding, Playbook, Tag, TagNumber, TagValue};
+use playbook::{FoldOp, Playbook, Tag, TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
@@ -188,11 +188,11 @@ impl Customer {
         };
         let newer = if theirs.as_of > ours.as_of { (other, theirs) } else { (&*self, ours) };
         let source = Name::clone(newer.0.tags.source(newer.1));
-        let fold = |left: f64, right: f64| match playbook.only_folding(tag.number) {
-            Some(Folding::Add) => Some(left + right),
-            Some(Folding::Max) => Some(left.max(right)),
-            Some(Folding::Min) => Some(left.min(right)),
-            Some(Folding::Take) | None => None,
+        let fold = |left: f64, right: f64| match playbook.sole_fold_op(tag.number) {
+            Some(FoldOp::Add) => Some(left + right),
+            Some(FoldOp::Max) => Some(left.max(right)),
+            Some(FoldOp::Min) => Some(left.min(right)),
+            Some(FoldOp::Take) | None => None,
         };
         let value = match (&ours.value, &theirs.value) {
             (TagValue::Int(left), TagValue::Int(right)) => {

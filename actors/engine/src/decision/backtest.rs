@@ -13,7 +13,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Delivery;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::statistics::off_policy::{PolicyValue, WeightedRow, judge_against};
+use playbook::statistics::off_policy::{PolicyValue, WeightedRow, evaluate_against_baseline};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -105,8 +105,9 @@ impl Backtest {
 
     pub fn result(self) -> BacktestResult {
         let [baseline, candidate] = &self.playbooks;
-        let value = judge_against(&self.values).filter(|_| baseline.playbook.kpi == candidate.playbook.kpi);
-        BacktestResult { acceptance: judge_against(&self.acceptances), value, ..self.outcome }
+        let value = evaluate_against_baseline(&self.values)
+            .filter(|_| baseline.playbook.kpi == candidate.playbook.kpi);
+        BacktestResult { acceptance: evaluate_against_baseline(&self.acceptances), value, ..self.outcome }
     }
 }
 
@@ -130,7 +131,7 @@ fn weighted_rows(
             .map(|(probability, item)| probability * expected(item))
             .sum();
         let reward = if accepted { value(matching_item) } else { 0.0 };
-        WeightedRow { weight, reward, guess: expected(matching_item), policy_guess: policy_estimate }
+        WeightedRow { weight, reward, predicted_reward: expected(matching_item), policy_estimate }
     };
     (row(|_| 1.0), row(|item| item.value))
 }

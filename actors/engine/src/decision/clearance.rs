@@ -176,7 +176,7 @@ fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
 fn check_offer(inputs: &SendingInputs<'_>, offer: &Offer) -> Option<(InternedStr, String)> {
     let (now, id) = (inputs.now, &offer.id);
     let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
-    if use_case.is_some_and(|use_case| !use_case.lets_in(inputs.customer.id())) {
+    if use_case.is_some_and(|use_case| !use_case.is_rolled_out_to(inputs.customer.id())) {
         return Some(("not_rolled_out", format!("the use case of offer {id} was rolled back")));
     }
     if let Some(from) = offer.valid.from().filter(|from| now < *from) {

@@ -128,11 +128,11 @@ impl<'a> ContactInputs<'a> {
     }
 
     fn lacks_channel(&self) -> bool {
-        *self.contact.kind == *EXTERNAL && self.vocabulary.channels.lacks(&self.contact.channel)
+        *self.contact.kind == *EXTERNAL && self.vocabulary.channels.is_unknown(&self.contact.channel)
     }
 
     fn lacks_purpose(&self) -> bool {
-        *self.contact.kind == *EXTERNAL && self.vocabulary.purposes.lacks(&self.contact.purpose)
+        *self.contact.kind == *EXTERNAL && self.vocabulary.purposes.is_unknown(&self.contact.purpose)
     }
 }
 

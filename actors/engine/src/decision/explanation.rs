@@ -393,7 +393,7 @@ fn describe_extras_exclusion(
                 format!("in the rollout of use case {}", use_case.id),
                 format!(
                     "it is at stage {} and includes {} of 10000",
-                    use_case.wave.as_str(),
+                    use_case.stage.as_str(),
                     use_case.upto_bucket
                 ),
             ),

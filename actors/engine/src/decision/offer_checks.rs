@@ -641,7 +641,7 @@ impl<'a> DecisionContext<'a> {
             return Err(ExclusionReason::NotInJourney);
         }
         if !self.assumes_full_rollout
-            && offer.use_case().is_some_and(|use_case| !use_case.lets_in(self.inputs.customer.id()))
+            && offer.use_case().is_some_and(|use_case| !use_case.is_rolled_out_to(self.inputs.customer.id()))
         {
             return Err(ExclusionReason::NotRolledOut);
         }

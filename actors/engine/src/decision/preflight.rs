@@ -433,7 +433,7 @@ fn untestable_reason(offer: &Offer, now: Timestamp) -> Option<&'static str> {
         Some("only journeys offer it, to customers at one of their steps")
     } else if extras
         .and_then(|extras| extras.use_case.as_ref())
-        .is_some_and(|use_case| use_case.wave != RolloutStage::Scale)
+        .is_some_and(|use_case| use_case.stage != RolloutStage::Scale)
     {
         Some("its use case is a draft or a pilot and includes few customers so far")
     } else if rules_need_context(offer)

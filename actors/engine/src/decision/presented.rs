@@ -83,7 +83,7 @@ fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
     let inputs = cx.inputs.with_offer(offer);
     let extras = offer.extras.as_ref();
     let use_case = extras.and_then(|extras| extras.use_case.as_ref());
-    let is_draft = use_case.is_some_and(|use_case| use_case.wave == RolloutStage::Draft);
+    let is_draft = use_case.is_some_and(|use_case| use_case.stage == RolloutStage::Draft);
     let passes = |layer: Layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true));
     !is_draft
         && cx.passes_request_and_dates(offer).is_ok()

@@ -3,7 +3,7 @@
 //! The check is read after every training, so it uses the reports' confidence sequence.
 
 use super::{Estimate, TrialExample, Z};
-use playbook::statistics::sequence::reach;
+use playbook::statistics::sequence::half_width;
 use serde::{Deserialize, Serialize};
 
 /// Each of the three ways to take the lead uses one side of this.
@@ -86,7 +86,7 @@ impl EffectCheck {
     /// fixed-horizon interval is, or when its withholding causes a loss.
     pub fn leads(&self, led_before: bool) -> bool {
         let is_positive = |sums: Sums| {
-            sums.values > sums.deviation() * if led_before { Z } else { reach(sums.size, ALPHA) }
+            sums.values > sums.deviation() * if led_before { Z } else { half_width(sums.size, ALPHA) }
         };
         (is_positive(self.gain) || is_positive(self.average)) && self.is_harmless()
     }
@@ -94,7 +94,7 @@ impl EffectCheck {
     /// The same by the Qini coefficient of these trials. Where outcomes are rare, it shows much sooner than the gain that a model has
     /// found real differences between customers.
     pub(super) fn leads_by_ranking(&self, qini: Estimate, led_before: bool) -> bool {
-        let errors = if led_before { Z } else { reach(self.average.size, ALPHA) };
+        let errors = if led_before { Z } else { half_width(self.average.size, ALPHA) };
         qini.mean > errors * qini.error && self.is_harmless()
     }
 
@@ -122,7 +122,7 @@ impl Sums {
         if self.weights <= 0.0 {
             return Estimate::default();
         }
-        let error = self.deviation() / self.weights * reach(self.size, ALPHA) / Z;
+        let error = self.deviation() / self.weights * half_width(self.size, ALPHA) / Z;
         Estimate { mean: self.values / self.weights, error }
     }
 }

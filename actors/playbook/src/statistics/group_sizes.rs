@@ -2,23 +2,23 @@
 //!
 //! The check is read daily, so it uses a confidence sequence, with a false-positive rate of 0.1 %.
 
-use super::sequence::reach;
+use super::sequence::half_width;
 
 const ALPHA: f64 = 0.001;
 
-/// A group and what it should be.
+/// A group's observed size and assignment weights.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct GroupSize {
     /// Customers counted.
     pub customers: u64,
     /// The sum of their inverse assignment probabilities.
-    pub inverse_chances: f64,
+    pub inverse_probability_sum: f64,
 }
 
-/// How large a group should be, beside another.
+/// The result of a sample ratio check.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct SizeCheck {
-    /// How many customers it should have.
+    /// The expected size of the first group.
     pub expected: f64,
     /// Whether the size is consistent with random assignment.
     pub is_fair: bool,
@@ -26,17 +26,20 @@ pub struct SizeCheck {
 
 /// Checks the ratio of two groups; `None` if one is empty or the assignment probabilities are unknown.
 pub fn check(group: GroupSize, other: GroupSize) -> Option<SizeCheck> {
-    let chance = |size: GroupSize| {
-        let is_known = size.customers > 0 && size.inverse_chances > 0.0;
-        is_known.then(|| size.customers as f64 / size.inverse_chances)
+    let probability = |size: GroupSize| {
+        let is_known = size.customers > 0 && size.inverse_probability_sum > 0.0;
+        is_known.then(|| size.customers as f64 / size.inverse_probability_sum)
     };
-    let (own, others) = (chance(group)?, chance(other)?);
-    let all = (group.customers + other.customers) as f64;
-    let share = own / (own + others);
-    let expected = all * share;
-    let error = (expected * (1.0 - share)).sqrt();
-    let away = (group.customers as f64 - expected).abs();
-    Some(SizeCheck { expected, is_fair: away <= reach(all * share * (1.0 - share), ALPHA) * error })
+    let (group_probability, other_probability) = (probability(group)?, probability(other)?);
+    let total = (group.customers + other.customers) as f64;
+    let share = group_probability / (group_probability + other_probability);
+    let expected = total * share;
+    let standard_error = (expected * (1.0 - share)).sqrt();
+    let deviation = (group.customers as f64 - expected).abs();
+    Some(SizeCheck {
+        expected,
+        is_fair: deviation <= half_width(total * share * (1.0 - share), ALPHA) * standard_error,
+    })
 }
 
 #[cfg(test)]
@@ -45,8 +48,10 @@ mod tests {
 
     #[test]
     fn only_a_skewed_split_is_a_sample_ratio_mismatch() {
-        let size =
-            |customers: u64, chance: f64| GroupSize { customers, inverse_chances: customers as f64 / chance };
+        let size = |customers: u64, probability: f64| GroupSize {
+            customers,
+            inverse_probability_sum: customers as f64 / probability,
+        };
         let fair = check(size(1_020, 0.1), size(8_980, 0.9)).expect("two groups");
         assert!(fair.is_fair && (fair.expected - 1_000.0).abs() < 1e-6, "{fair:?}");
         assert!(!check(size(700, 0.1), size(9_300, 0.9)).expect("two groups").is_fair);

@@ -2,9 +2,9 @@
 //!
 //! A customer's purchases count as one amount, so correlation between them does not bias the standard error.
 
-/// Amounts of some customers; who had none has 0.
+/// Sufficient statistics of per-customer amounts. A customer without an outcome counts as 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Amounts {
+pub struct AmountStats {
     pub customers: u64,
     /// The sum of their amounts.
     pub sum: f64,
@@ -12,13 +12,13 @@ pub struct Amounts {
     pub squares: f64,
 }
 
-impl Amounts {
+impl AmountStats {
     /// The mean per customer; 0 for an empty group.
     pub fn mean(self) -> f64 {
         if self.customers == 0 { 0.0 } else { self.sum / self.customers as f64 }
     }
 
-    /// The sample's variance; of fewer than two customers it is 0.
+    /// The sample variance; 0 for fewer than two customers.
     pub fn variance(self) -> f64 {
         if self.customers < 2 {
             return 0.0;
@@ -28,7 +28,7 @@ impl Amounts {
     }
 
     /// The standard error of the mean.
-    pub fn error(self) -> f64 {
+    pub fn standard_error(self) -> f64 {
         if self.customers == 0 { 0.0 } else { (self.variance() / self.customers as f64).sqrt() }
     }
 }
@@ -38,13 +38,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mean_and_error_are_those_of_the_amounts() {
+    fn mean_and_standard_error_match_the_amounts() {
         let amounts = [0.0, 0.0, 10.0, 30.0];
         let squares = amounts.iter().map(|amount: &f64| amount * amount).sum();
-        let all = Amounts { customers: 4, sum: amounts.iter().sum(), squares };
-        assert_eq!(all.mean(), 10.0);
-        assert!((all.variance() - 200.0).abs() < 1e-9, "{}", all.variance());
-        assert!((all.error() - 50.0_f64.sqrt()).abs() < 1e-9);
-        assert_eq!((Amounts::default().mean(), Amounts::default().error()), (0.0, 0.0));
+        let stats = AmountStats { customers: 4, sum: amounts.iter().sum(), squares };
+        assert_eq!(stats.mean(), 10.0);
+        assert!((stats.variance() - 200.0).abs() < 1e-9, "{}", stats.variance());
+        assert!((stats.standard_error() - 50.0_f64.sqrt()).abs() < 1e-9);
+        assert_eq!((AmountStats::default().mean(), AmountStats::default().standard_error()), (0.0, 0.0));
     }
 }

@@ -7,17 +7,17 @@
 const NARROWEST_AT: f64 = 20.0;
 
 /// The half-width in standard errors at level `alpha`. `customers` is the effective size of both groups, from [`effective_sample_size`].
-pub fn reach(customers: f64, alpha: f64) -> f64 {
+pub fn half_width(customers: f64, alpha: f64) -> f64 {
     if customers <= 0.0 {
         return f64::INFINITY;
     }
-    let seen = customers / NARROWEST_AT;
-    ((1.0 + 1.0 / seen) * ((1.0 + seen) / (alpha * alpha)).ln()).sqrt()
+    let relative_size = customers / NARROWEST_AT;
+    ((1.0 + 1.0 / relative_size) * ((1.0 + relative_size) / (alpha * alpha)).ln()).sqrt()
 }
 
 /// The effective sample size of two groups, dominated by the smaller.
-pub fn effective_sample_size(one: u64, other: u64) -> f64 {
-    if one == 0 || other == 0 { 0.0 } else { 1.0 / (1.0 / one as f64 + 1.0 / other as f64) }
+pub fn effective_sample_size(first: u64, second: u64) -> f64 {
+    if first == 0 || second == 0 { 0.0 } else { 1.0 / (1.0 / first as f64 + 1.0 / second as f64) }
 }
 
 #[cfg(test)]
@@ -26,7 +26,7 @@ mod tests {
 
     #[test]
     fn the_bound_exceeds_the_fixed_horizon_one_and_grows_slowly() {
-        let at = |customers| reach(customers, 0.05);
+        let at = |customers| half_width(customers, 0.05);
         assert!(at(100.0) > 3.0 && at(100.0) < 3.1, "{}", at(100.0));
         assert!(at(1e6) < 4.2 && at(1e6) > at(1e4), "{}", at(1e6));
         assert!(at(2.0) > 6.0 && at(0.0).is_infinite());

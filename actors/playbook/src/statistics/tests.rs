@@ -1,7 +1,7 @@
 //! Monte Carlo tests of interval coverage, and of error rates over thirty interim analyses.
 
-use super::difference::{GroupVerdict, Wanted, of_means, of_shares};
-use super::means::Amounts;
+use super::difference::{DesiredDirection, GroupVerdict, compare_means, compare_shares};
+use super::means::AmountStats;
 use super::shares::Share;
 
 const RUNS: u32 = 500;
@@ -46,11 +46,11 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
         let (mut group, mut control) = (Share::default(), Share::default());
         let (mut said, mut last) = (None, None);
         for _ in 0..LOOKS {
-            group.all += customers;
-            control.all += customers;
+            group.total += customers;
+            control.total += customers;
             group.count += draws.successes(customers, RATE + lift);
             control.count += draws.successes(customers, RATE);
-            let found = of_shares(group, control, Wanted::More.into()).expect("two groups");
+            let found = compare_shares(group, control, DesiredDirection::More.into()).expect("two groups");
             if matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse) {
                 said.get_or_insert(found.verdict);
             }
@@ -68,8 +68,8 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
 /// The minimum detectable effect at the final sample size.
 fn visible(customers: u64) -> f64 {
     let all = customers * LOOKS;
-    let share = Share { count: (all as f64 * RATE) as u64, all };
-    of_shares(share, share, Wanted::More.into()).expect("two groups").visible
+    let share = Share { count: (all as f64 * RATE) as u64, total: all };
+    compare_shares(share, share, DesiredDirection::More.into()).expect("two groups").detectable_effect
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn the_minimum_detectable_effect_has_the_stated_power() {
 fn false_positives_stay_rare_for_skewed_amounts() {
     let (mut wrong, mut draws) = (0, TestRng(9));
     for _ in 0..RUNS {
-        let mut groups = [Amounts::default(); 2];
+        let mut groups = [AmountStats::default(); 2];
         let mut said = false;
         for _ in 0..LOOKS {
             for group in &mut groups {
@@ -121,7 +121,8 @@ fn false_positives_stay_rare_for_skewed_amounts() {
                     group.squares += spent * spent;
                 }
             }
-            let found = of_means(groups[0], groups[1], Wanted::More.into()).expect("two groups");
+            let found =
+                compare_means(groups[0], groups[1], DesiredDirection::More.into()).expect("two groups");
             said |= matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse);
         }
         wrong += u32::from(said);

@@ -124,7 +124,7 @@ fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem
         return Err(Problem::missing("unknown_offer", format!("the active playbook has no offer {offer}")));
     }
     let channel = query.channel.as_deref().map(Name::from);
-    channel.map_or(Ok(()), |channel| Ok(playbook.vocabulary.channel(&channel).map(drop)?))
+    channel.map_or(Ok(()), |channel| Ok(playbook.vocabulary.normalize_channel(&channel).map(drop)?))
 }
 
 fn learned_priors(active: &Active, query: &LearningQuery, limit: usize) -> Vec<LearnedPriorAnswer> {

@@ -5,7 +5,7 @@
 use crate::results::counts::{Activity, ActivityCounts};
 use node_api::report::DriftAnswer;
 use playbook::base::day::Day;
-use playbook::statistics::sequence::{effective_sample_size, reach};
+use playbook::statistics::sequence::{effective_sample_size, half_width};
 use playbook::statistics::shares::Share;
 
 /// Days that are new, and days before them that they are held against.
@@ -30,7 +30,7 @@ pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> 
         for (rate, count) in RATES {
             let share = |counts: ActivityCounts| {
                 let count = count(&counts);
-                Share { count, all: counts.offered.max(count) }
+                Share { count, total: counts.offered.max(count) }
             };
             let (before, now) = (share(before), share(*now));
             if has_moved(before, now) {
@@ -55,13 +55,13 @@ const RATES: [(&str, Counted); 2] =
     [("click_rate", |counts| counts.clicked), ("acceptance_rate", |counts| counts.accepted)];
 
 fn has_moved(before: Share, now: Share) -> bool {
-    let customers = effective_sample_size(before.all, now.all);
+    let customers = effective_sample_size(before.total, now.total);
     if customers == 0.0 {
         return false;
     }
-    let together = Share { count: before.count + now.count, all: before.all + now.all }.rate();
+    let together = Share { count: before.count + now.count, total: before.total + now.total }.rate();
     let error = (together * (1.0 - together) / customers).sqrt();
-    (now.rate() - before.rate()).abs() > reach(customers, ALPHA) * error
+    (now.rate() - before.rate()).abs() > half_width(customers, ALPHA) * error
 }
 
 #[cfg(test)]

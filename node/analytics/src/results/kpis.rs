@@ -74,7 +74,7 @@ pub fn figures(
 pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
     let answer = |count: &FeedbackCount| {
         let (followed, dismissed) = (count.followed, count.dismissed.values().sum::<u64>());
-        let follow_rate = Share { count: followed, all: followed + dismissed }.into();
+        let follow_rate = Share { count: followed, total: followed + dismissed }.into();
         FeedbackAnswer { followed, dismissed, follow_rate, reasons: count.dismissed.clone() }
     };
     total.feedback.iter().map(|(offer, count)| (offer.clone(), answer(count))).collect()
@@ -104,7 +104,7 @@ fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opti
         *counts;
     let cost = Some(counts.cost).filter(|cost| *cost > 0.0);
     // What was shown on the day before can be answered today.
-    let rate = |count: u64| Share { count, all: offered.max(count) }.into();
+    let rate = |count: u64| Share { count, total: offered.max(count) }.into();
     let outcome = |id: &str, count: &ResultCount| KpiOutcomeAnswer {
         unit: playbook.and_then(|playbook| unit_of(playbook.results.outcome(id)?)),
         events: count.events,

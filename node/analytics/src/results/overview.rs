@@ -11,7 +11,7 @@ use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAn
 use node_web::error::Problem;
 use playbook::base::day::{Day, Period};
 use playbook::outcomes::OutcomeDefinition;
-use playbook::statistics::difference::Wanted;
+use playbook::statistics::difference::DesiredDirection;
 use playbook::{Name, Playbook};
 use storage::{Store, StoreError};
 
@@ -101,7 +101,8 @@ fn churn_outcome(playbook: &Playbook, groups: &Groups) -> Option<Name> {
         let (loss, events) = tallies.fold((0.0, 0), |all, one| (all.0 - one.worth, all.1 + one.events));
         ((loss / events.max(1) as f64).ceil() as i64, rule.worth.is_some(), rule.within_ms)
     };
-    let unwanted = playbook.results.outcomes.iter().filter(|rule| rule.desired_direction == Wanted::Less);
+    let unwanted =
+        playbook.results.outcomes.iter().filter(|rule| rule.desired_direction == DesiredDirection::Less);
     unwanted.max_by_key(|rule| rank(rule)).map(|rule| Name::clone(&rule.id))
 }
 

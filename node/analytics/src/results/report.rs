@@ -14,9 +14,11 @@ use playbook::Playbook;
 use playbook::experiments::Experiment;
 use playbook::journeys::Action;
 use playbook::outcomes::{OutcomeDefinition, SurveyScore};
-use playbook::statistics::difference::{Comparison, Difference, GroupVerdict, Wanted, of_means, of_shares};
+use playbook::statistics::difference::{
+    Comparison, DesiredDirection, Difference, GroupVerdict, compare_means, compare_shares,
+};
 use playbook::statistics::group_sizes::{self, GroupSize};
-use playbook::statistics::means::Amounts;
+use playbook::statistics::means::AmountStats;
 use playbook::statistics::shares::Share;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,10 +104,14 @@ struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    fn comparison(self, wanted: Wanted, margin: Option<f64>) -> Comparison {
+    fn comparison(self, wanted: DesiredDirection, margin: Option<f64>) -> Comparison {
         // Taken as if a customer did the same in every round, which can only widen the interval.
         let effect = |counts: &GroupCounts| 1.0 + 2.0 * counts.repeats / counts.customers.max(1) as f64;
-        Comparison { wanted, margin, design_effect: effect(self.own).max(self.other.map_or(1.0, effect)) }
+        Comparison {
+            direction: wanted,
+            margin,
+            design_effect: effect(self.own).max(self.other.map_or(1.0, effect)),
+        }
     }
 
     /// How much more the whole group has of something than as many customers of the other.
@@ -194,10 +200,10 @@ impl Reported<'_> {
         let own = pair.own;
         let size = |counts: &GroupCounts| {
             // The same customers in further rounds are no further evidence of a wrong size.
-            let effect = pair.comparison(Wanted::More, None).design_effect;
+            let effect = pair.comparison(DesiredDirection::More, None).design_effect;
             let customers = (counts.customers as f64 / effect).round() as u64;
             let share = customers as f64 / counts.customers.max(1) as f64;
-            (GroupSize { customers, inverse_chances: counts.inverse_chances * share }, effect)
+            (GroupSize { customers, inverse_probability_sum: counts.inverse_chances * share }, effect)
         };
         let sizes = pair.other.and_then(|other| group_sizes::check(size(own).0, size(other).0));
         let [sent, delivered, opened] = ["sent", "delivered", "opened"].map(|stage| own.tally(stage).events);
@@ -270,11 +276,13 @@ impl Reported<'_> {
 
     fn outcome(&self, name: &str, pair: Pair<'_>) -> OutcomeAnswer {
         let (rule, own, margin) = (self.rule_of(name), pair.own.tally(name), self.margin_of(name));
-        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.desired_direction), margin);
-        let share =
-            |of: &GroupCounts| Share { count: of.tally(name).customers.min(of.customers), all: of.customers };
+        let how = pair.comparison(rule.map_or(DesiredDirection::More, |rule| rule.desired_direction), margin);
+        let share = |of: &GroupCounts| Share {
+            count: of.tally(name).customers.min(of.customers),
+            total: of.customers,
+        };
         let seen = share(pair.own);
-        let lift = pair.other.and_then(|other| of_shares(seen, share(other), how));
+        let lift = pair.other.and_then(|other| compare_shares(seen, share(other), how));
         let won = lift.filter(|lift| lift.verdict == GroupVerdict::Better).map(|lift| lift.lift.abs());
         let cost = pair.incremental(&cost_of).filter(|cost| *cost > 0.0);
         OutcomeAnswer {
@@ -288,14 +296,14 @@ impl Reported<'_> {
             low: lift.map(|lift| lift.interval.low),
             high: lift.map(|lift| lift.interval.high),
             relative: lift.and_then(|lift| lift.relative),
-            visible: lift.map(|lift| lift.visible),
+            visible: lift.map(|lift| lift.detectable_effect),
             verdict: lift.map(verdict_of),
             days_needed: self.days_needed(lift),
-            cost_per_incremental_customer: cost.zip(won).map(|(cost, won)| cost / (won * seen.all as f64)),
+            cost_per_incremental_customer: cost.zip(won).map(|(cost, won)| cost / (won * seen.total as f64)),
             incremental: lift.map(|lift| EstimateAnswer {
-                total: lift.lift * seen.all as f64,
-                low: lift.interval.low * seen.all as f64,
-                high: lift.interval.high * seen.all as f64,
+                total: lift.lift * seen.total as f64,
+                low: lift.interval.low * seen.total as f64,
+                high: lift.interval.high * seen.total as f64,
                 verdict: verdict_of(lift),
             }),
             money: self.amounts(name, pair, margin),
@@ -310,14 +318,14 @@ impl Reported<'_> {
             let ResultCount { customers: respondents, events, sum, squares, .. } = of.tally(name);
             // Under the earlier rule a respondent's answers were added up.
             let answers = if of.is_legacy() { events } else { respondents };
-            Amounts { customers: if is_score { answers } else { of.customers }, sum, squares }
+            AmountStats { customers: if is_score { answers } else { of.customers }, sum, squares }
         };
         let (own, other) = (amounts(pair.own), pair.other.map(amounts));
         let has_amount = match is_score {
             true => own.customers > 0,
             false => own.squares > 0.0 || other.is_some_and(|other| other.squares > 0.0),
         };
-        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.desired_direction), margin);
+        let how = pair.comparison(rule.map_or(DesiredDirection::More, |rule| rule.desired_direction), margin);
         let money = has_amount.then(|| self.compare_amounts(own, other, how))?;
         // With few answers, the interval can reach beyond what two scores can differ by.
         let widest = rule
@@ -327,16 +335,16 @@ impl Reported<'_> {
         Some(MoneyAnswer { unit: rule.and_then(unit_of), low, high, ..money })
     }
 
-    fn compare_amounts(&self, own: Amounts, other: Option<Amounts>, how: Comparison) -> MoneyAnswer {
-        let more = other.and_then(|other| of_means(own, other, how));
+    fn compare_amounts(&self, own: AmountStats, other: Option<AmountStats>, how: Comparison) -> MoneyAnswer {
+        let more = other.and_then(|other| compare_means(own, other, how));
         MoneyAnswer {
             unit: None,
             mean: own.mean(),
-            error: own.error() * how.design_effect.sqrt(),
+            error: own.standard_error() * how.design_effect.sqrt(),
             lift: more.map(|more| more.lift),
             low: more.map(|more| more.interval.low),
             high: more.map(|more| more.interval.high),
-            visible: more.map(|more| more.visible),
+            visible: more.map(|more| more.detectable_effect),
             verdict: more.map(verdict_of),
             days_needed: self.days_needed(more),
         }
@@ -347,21 +355,25 @@ impl Reported<'_> {
         let has_worth =
             |playbook: &&Playbook| playbook.results.outcomes.iter().any(|rule| rule.worth.is_some());
         let currency = self.playbook.filter(has_worth)?.tenant.currency.to_string();
-        let net = |of: &GroupCounts| Amounts {
+        let net = |of: &GroupCounts| AmountStats {
             customers: of.customers,
             sum: worth_of(of, &|_| true),
             squares: of.net_squares,
         };
-        let mut compared =
-            self.compare_amounts(net(pair.own), pair.other.map(net), pair.comparison(Wanted::More, None));
+        let mut compared = self.compare_amounts(
+            net(pair.own),
+            pair.other.map(net),
+            pair.comparison(DesiredDirection::More, None),
+        );
         // Costs come first and hardly vary, so alone they would make every campaign look worse.
         let has_outcome =
             |of: &GroupCounts| of.tallies.iter().any(|(name, count)| is_outcome(name) && count.worth != 0.0);
         if !has_outcome(pair.own) && !pair.other.is_some_and(has_outcome) {
             (compared.verdict, compared.days_needed) = (Some(ResultWord::TooEarly), None);
         }
-        let is_loss =
-            |name: &str| self.rule_of(name).is_some_and(|rule| rule.desired_direction == Wanted::Less);
+        let is_loss = |name: &str| {
+            self.rule_of(name).is_some_and(|rule| rule.desired_direction == DesiredDirection::Less)
+        };
         let customers = pair.own.customers as f64;
         Some(NetValueAnswer {
             total: compared.lift? * customers,

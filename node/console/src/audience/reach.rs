@@ -74,7 +74,7 @@ impl Sample {
         match self.share() {
             _ if self.is_all() => grouped(seen),
             Some(share) => format!("about {}", grouped(about(seen, share))),
-            None => format!("{} of all", percent(Share { count: seen, all: self.looked.walked }.rate())),
+            None => format!("{} of all", percent(Share { count: seen, total: self.looked.walked }.rate())),
         }
     }
 
@@ -160,7 +160,8 @@ pub async fn section(visit: &Visit, question: &ReachBody) -> Markup {
 pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
     let Sample { found, looked, rule, list_size } = sample;
     let figure = |label: &str, seen: u64, all: u64, of: &str| {
-        let share = (all > 0).then(|| format!("{} of {of}", percent(Share { count: seen, all }.rate())));
+        let share =
+            (all > 0).then(|| format!("{} of {of}", percent(Share { count: seen, total: all }.rate())));
         let note: Vec<String> = sample.bounds(seen).into_iter().chain(share).collect();
         ui::figure(label, sample.count(seen), note.join(" · "))
     };

@@ -12,7 +12,7 @@ use crate::form::Form;
 use crate::formatting::{plain, sentence};
 use maud::{Markup, html};
 use playbook::Playbook;
-use playbook::text_message::{BASIC, DOUBLE};
+use playbook::text_message::{BASIC, EXTENDED};
 use serde_json::Value as Json;
 
 const FORMATS: [(&str, &str); 3] = [("blocks", "Blocks"), ("html", "Pasted HTML"), ("plain", "Plain text")];
@@ -104,7 +104,7 @@ impl Composer {
         let is_sms = self.medium == Medium::Sms || self.channel == "preferred";
         html! {
             div.composer.mail[is_mail] data-name=(self.name) data-channel=(self.channel) data-language=(self.language)
-                data-basic=[is_sms.then_some(BASIC)] data-double=[is_sms.then_some(DOUBLE)] {
+                data-basic=[is_sms.then_some(BASIC)] data-double=[is_sms.then_some(EXTENDED)] {
                 (fields(&headings))
                 @if is_mail {
                     (form.field(&self.format_field(), "Format").radios(FORMATS))

@@ -89,8 +89,9 @@ pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteI
     };
     let device = match Medium::of(playbook, channel, content) {
         Medium::Sms => {
-            let coding =
-                playbook.sms_alphabet(channel).map_or(Coding::Gsm, |alphabet| Coding::of(text, alphabet));
+            let coding = playbook
+                .sms_alphabet(channel)
+                .map_or(Coding::Gsm, |alphabet| Coding::for_text(text, alphabet));
             html! { div.phone.sms {
                 div.bar { (avatar) (sender) }
                 div.bubble dir="auto" { @for part in coding.split(text) { span.part { (part) } } }

@@ -125,7 +125,7 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
 }
 
 pub(super) fn purposes(playbook: &Playbook) -> Kind {
-    choice(playbook.vocabulary.of_messages.iter().map(|id| &**id).chain([
+    choice(playbook.vocabulary.messaging_purposes.iter().map(|id| &**id).chain([
         "marketing",
         "service",
         "regulatory",

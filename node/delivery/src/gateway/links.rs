@@ -83,7 +83,7 @@ impl MessageLinks {
     /// The same without the token.
     pub fn prefix_chars(&self) -> u16 {
         let Some(base) = &self.base else { return 0 };
-        let length = TextMessageLength::of(&format!("{base}{PATH}")).characters;
+        let length = TextMessageLength::from_text(&format!("{base}{PATH}")).characters;
         u16::try_from(length).unwrap_or(u16::MAX)
     }
 

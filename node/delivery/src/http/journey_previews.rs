@@ -144,7 +144,7 @@ impl DryRun {
 
     fn enter(&mut self) -> Result<(), Problem> {
         if self.asked.customer.is_none() {
-            let declared = self.active.playbook.vocabulary.of_messages.iter().cloned();
+            let declared = self.active.playbook.vocabulary.messaging_purposes.iter().cloned();
             let grant = |purpose| ConsentRecord {
                 purpose,
                 channel: "any".into(),

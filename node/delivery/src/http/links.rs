@@ -155,10 +155,10 @@ fn records_of(
     let of_message = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
     let channel = match choice.channel.as_deref() {
         Some(ANY_CHANNEL) => ANY_CHANNEL.into(),
-        Some(channel) => playbook.vocabulary.channel(&channel.into())?,
+        Some(channel) => playbook.vocabulary.normalize_channel(&channel.into())?,
         None => contact.map_or_else(|| ANY_CHANNEL.into(), |contact| contact.channel.clone()),
     };
-    let all: BTreeSet<&Name> = playbook.vocabulary.of_messages.iter().chain(of_message).collect();
+    let all: BTreeSet<&Name> = playbook.vocabulary.messaging_purposes.iter().chain(of_message).collect();
     let named =
         choice.purpose.as_deref().and_then(|named| all.iter().copied().find(|purpose| ***purpose == *named));
     let record = |purpose: &str| ConsentRecord::withdrawal(purpose, &channel, SOURCE, now);

@@ -136,7 +136,7 @@ fn render_previews(
         });
         let content = with_plain_text(content);
         let parts = parts_sent(channel, &content, offer.id, link_chars, &sampler.active);
-        let characters = || TextMessageLength::of(&text_message(&content, str::to_owned)).characters;
+        let characters = || TextMessageLength::from_text(&text_message(&content, str::to_owned)).characters;
         messages.push(PreviewedMessage {
             channel: Name::clone(channel),
             language,
@@ -391,7 +391,7 @@ fn choose_channel(playbook: &Playbook, offer: &Subject<'_>, asked: Option<&Name>
     };
     let fitting: Vec<&Name> = playbook.channels.keys().filter(sends).collect();
     let list = fitting.iter().map(|name| &***name).collect::<Vec<_>>().join(", ");
-    let asked = asked.map(|name| playbook.vocabulary.channels.spelt(name));
+    let asked = asked.map(|name| playbook.vocabulary.channels.canonical(name));
     match (asked, &fitting[..]) {
         (_, []) => refused("no_adapter", format!("offer {} is sent by no channel of the playbook", offer.id)),
         (Some(name), _) if !playbook.channels.contains_key(&name) => {

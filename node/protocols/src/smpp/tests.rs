@@ -112,7 +112,7 @@ proptest! {
     ) {
         let encoded = text::encode(&written, alphabet, concatenation, 9).expect("short");
         let count = encoded.parts.len();
-        let expected = if concatenation == Concatenation::Payload { 1 } else { TextMessageLength::of(&written).parts };
+        let expected = if concatenation == Concatenation::Payload { 1 } else { TextMessageLength::from_text(&written).parts };
         prop_assert!(alphabet != Alphabet::Gsm || count == expected);
         let submit = pdu::Submit {
             sender: "+4912345",

@@ -4,7 +4,7 @@ use super::pdu::{Deliver, HAS_HEADER, MESSAGE_PAYLOAD, Part};
 use bytes::Bytes;
 use node_customers::sms_text::{DOUBLE_CODES, ESCAPE, UCS2};
 use playbook::protocols::{Alphabet, Concatenation};
-use playbook::text_message::{BASIC, Coding, DOUBLE};
+use playbook::text_message::{BASIC, Coding, EXTENDED};
 
 /// The optional parameters with the reference, the count and the number of a part.
 const SEGMENT_TLVS: [u16; 3] = [0x020C, 0x020E, 0x020F];
@@ -24,7 +24,7 @@ pub fn encode(
     concatenation: Concatenation,
     reference: u8,
 ) -> Option<EncodedText> {
-    let coding = Coding::of(text, alphabet);
+    let coding = Coding::for_text(text, alphabet);
     let count = u8::try_from(coding.split(text).count()).ok()?;
     let bytes = |text: &str| -> Vec<u8> {
         match (coding, alphabet) {
@@ -92,6 +92,6 @@ pub fn user_data(message: &Deliver) -> (Bytes, Option<Segment>) {
 fn septets(letter: char) -> [Option<u8>; 2] {
     match BASIC.chars().position(|known| known == letter) {
         Some(place) => [None, Some(place as u8 + u8::from(place >= usize::from(ESCAPE)))],
-        None => [Some(ESCAPE), DOUBLE.chars().position(|known| known == letter).map(|at| DOUBLE_CODES[at])],
+        None => [Some(ESCAPE), EXTENDED.chars().position(|known| known == letter).map(|at| DOUBLE_CODES[at])],
     }
 }

@@ -38,7 +38,7 @@ pub async fn create(
     }
     if let (Some(channels), Some(active)) = (&mut wish.channels, core.node.playbook()) {
         for channel in channels {
-            *channel = active.playbook.vocabulary.channel(channel)?;
+            *channel = active.playbook.vocabulary.normalize_channel(channel)?;
         }
     }
     made(&request, core.access.create(wish, caller.name()).await?)

@@ -4,7 +4,7 @@ use super::UpdateSource;
 use crate::compile::context::LookUp;
 use crate::source::Text;
 use playbook::contact_rules::CalendarUnit;
-use playbook::{Derived, MonthPick, WindowFold};
+use playbook::{Derived, MonthSelector, WindowFold};
 
 /// Months of a ring at most: two years.
 const MONTHS_MAX: u8 = 24;
@@ -72,15 +72,15 @@ impl UpdateSource<'_> {
         };
         let derived = match (verb, window_ms) {
             ("avg", Some(window_ms)) => Derived::Mean { window_ms },
-            ("max", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Largest },
-            ("min", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Least },
+            ("max", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Max },
+            ("min", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Min },
             ("distinct", window_ms) => Derived::Distinct { window_ms },
             ("crosses", _) => self.thresholds(look_up)?,
             ("ewma", _) => Derived::Ewma { half_life_ms: look_up.duration(term("half_life")?, about)? },
             (_, Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Sum },
             (_, None) => match (term("month"), term("months")) {
-                (Some(back), _) => Derived::Months(MonthPick::Back(self.months(back, 0, look_up)?)),
-                (_, Some(count)) => Derived::Months(MonthPick::MeanOf(self.months(count, 1, look_up)?)),
+                (Some(back), _) => Derived::Months(MonthSelector::Back(self.months(back, 0, look_up)?)),
+                (_, Some(count)) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, look_up)?)),
                 (None, None) => return Some(None),
             },
         };

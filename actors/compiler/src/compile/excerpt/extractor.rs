@@ -81,7 +81,7 @@ impl Extractor {
         }
         let Offer { id, mut owner, family, group, kind, purpose, price, .. } = offer.clone();
         if let Some(owner) = &mut owner {
-            owner.value = self.vocabulary.owners.spelt(&owner.value.as_str().into()).to_string();
+            owner.value = self.vocabulary.owners.canonical(&owner.value.as_str().into()).to_string();
         }
         let extras = Some(Box::new(Extras { order, cost, partner_pays, accepted_by, ..Extras::default() }));
         let terms = Offer { id, owner, family, group, kind, purpose, price, extras, ..Offer::default() };

@@ -47,7 +47,8 @@ impl Customer {
             expires_at: None,
             zone_shift_ms: 0,
         };
-        let purposes = playbook.vocabulary.of_messages.iter().filter(is_also_withdrawn).chain([&purpose]);
+        let purposes =
+            playbook.vocabulary.messaging_purposes.iter().filter(is_also_withdrawn).chain([&purpose]);
         let consent_outcome = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
         result.applied |= consent_outcome.changed;
         result.withdrawn = Some((purpose, Name::clone(channel)));

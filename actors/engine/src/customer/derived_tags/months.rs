@@ -1,7 +1,7 @@
 //! Sums per billing month. A tag reads one month, or the mean of several complete months.
 
 use super::calendar::Calendar;
-use playbook::MonthPick;
+use playbook::MonthSelector;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -21,10 +21,15 @@ impl Months {
     }
 
     /// The state after a direct write of `amount`, which is assigned to the selected month, or to the previous one for a mean.
-    pub fn from_direct_write(selector: MonthPick, amount: f64, at: Timestamp, calendar: &Calendar) -> Self {
+    pub fn from_direct_write(
+        selector: MonthSelector,
+        amount: f64,
+        at: Timestamp,
+        calendar: &Calendar,
+    ) -> Self {
         let back = match selector {
-            MonthPick::Back(back) => i64::from(back),
-            MonthPick::MeanOf(_) => 1,
+            MonthSelector::Back(back) => i64::from(back),
+            MonthSelector::MeanOf(_) => 1,
         };
         let month = calendar.month(at) - back;
         Months { first: month, sums: vec![(month, amount)], newest: at }
@@ -48,18 +53,18 @@ impl Months {
     }
 
     /// The selected month's sum, or the mean of the complete months since the first event. `None` if there is no such month.
-    pub fn value(&self, selector: MonthPick, now: Timestamp, calendar: &Calendar) -> Option<f64> {
+    pub fn value(&self, selector: MonthSelector, now: Timestamp, calendar: &Calendar) -> Option<f64> {
         let current = calendar.month(now);
         let sum_of = |month: i64| {
             let found = self.sums.binary_search_by_key(&month, |(month, _)| *month);
             found.map_or(0.0, |ix| self.sums[ix].1)
         };
         match selector {
-            MonthPick::Back(back) => {
+            MonthSelector::Back(back) => {
                 let month = current - i64::from(back);
                 (month >= self.first).then(|| sum_of(month))
             }
-            MonthPick::MeanOf(count) => {
+            MonthSelector::MeanOf(count) => {
                 let from = self.first.max(current - i64::from(count));
                 let complete = current - from;
                 (complete > 0).then(|| (from..current).map(sum_of).sum::<f64>() / complete as f64)
@@ -68,11 +73,11 @@ impl Months {
     }
 
     /// Whether every month in the value had an event. A month without events counts as 0, but its data may be missing.
-    pub fn is_complete(&self, selector: MonthPick, now: Timestamp, calendar: &Calendar) -> bool {
+    pub fn is_complete(&self, selector: MonthSelector, now: Timestamp, calendar: &Calendar) -> bool {
         let current = calendar.month(now);
         let mut months = match selector {
-            MonthPick::Back(back) => current - i64::from(back)..current - i64::from(back) + 1,
-            MonthPick::MeanOf(count) => self.first.max(current - i64::from(count))..current,
+            MonthSelector::Back(back) => current - i64::from(back)..current - i64::from(back) + 1,
+            MonthSelector::MeanOf(count) => self.first.max(current - i64::from(count))..current,
         };
         months.all(|month| self.sums.binary_search_by_key(&month, |(month, _)| *month).is_ok())
     }
@@ -83,9 +88,9 @@ impl Months {
     }
 
     /// Drops months that `selector` no longer covers.
-    pub fn remove_expired(&mut self, selector: MonthPick, now: Timestamp, calendar: &Calendar) {
+    pub fn remove_expired(&mut self, selector: MonthSelector, now: Timestamp, calendar: &Calendar) {
         let months_back = match selector {
-            MonthPick::Back(months) | MonthPick::MeanOf(months) => i64::from(months),
+            MonthSelector::Back(months) | MonthSelector::MeanOf(months) => i64::from(months),
         };
         let oldest = calendar.month(now) - months_back;
         self.sums.retain(|(month, _)| *month >= oldest);

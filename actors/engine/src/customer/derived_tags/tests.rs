@@ -2,7 +2,7 @@
 
 use super::*;
 use jiff::tz::TimeZone;
-use playbook::MonthPick;
+use playbook::MonthSelector;
 use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::contact_rules::CalendarUnit;
@@ -91,10 +91,10 @@ proptest! {
         check(&events, &SUM, TagInput::Amount, now_ms, |list| {
             (!list.is_empty()).then(|| kept(list).iter().fold(0.0, |sum, amount| sum + amount))
         });
-        check(&events, &window(WindowFold::Least), TagInput::Amount, now_ms, |list| {
+        check(&events, &window(WindowFold::Min), TagInput::Amount, now_ms, |list| {
             kept(list).into_iter().reduce(f64::min)
         });
-        check(&events, &window(WindowFold::Largest), TagInput::Amount, now_ms, |list| {
+        check(&events, &window(WindowFold::Max), TagInput::Amount, now_ms, |list| {
             kept(list).into_iter().reduce(f64::max)
         });
         check(&events, &Derived::Mean { window_ms: MONTH_MS }, TagInput::Amount, now_ms, |list| {
@@ -122,11 +122,11 @@ proptest! {
             list.iter().filter(|(ms, _)| month(*ms) == wanted).map(|(_, amount)| amount).sum()
         };
         let first = |list: &[Listed]| list.iter().map(|(ms, _)| month(*ms)).min();
-        check(&events, &Derived::Months(MonthPick::Back(reach)), TagInput::Amount, now_ms, |list| {
+        check(&events, &Derived::Months(MonthSelector::Back(reach)), TagInput::Amount, now_ms, |list| {
             let wanted = current - i64::from(reach);
             (first(list)? <= wanted).then(|| sum_of(list, wanted))
         });
-        check(&events, &Derived::Months(MonthPick::MeanOf(reach + 1)), TagInput::Amount, now_ms, |list| {
+        check(&events, &Derived::Months(MonthSelector::MeanOf(reach + 1)), TagInput::Amount, now_ms, |list| {
             let from = first(list)?.max(current - i64::from(reach) - 1);
             let complete: Vec<f64> = (from..current).map(|month| sum_of(list, month)).collect();
             (!complete.is_empty()).then(|| complete.iter().sum::<f64>() / complete.len() as f64)
@@ -280,11 +280,11 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
     let mut derivations = Derivations::default();
     let all = [
         (SUM, TagInput::Amount(2.5)),
-        (Derived::Window { window_ms: MONTH_MS, fold: WindowFold::Least }, TagInput::Amount(2.5)),
+        (Derived::Window { window_ms: MONTH_MS, fold: WindowFold::Min }, TagInput::Amount(2.5)),
         (Derived::Mean { window_ms: MONTH_MS }, TagInput::Amount(2.5)),
         (Derived::Ewma { half_life_ms: DAY_MS }, TagInput::Amount(2.5)),
         (Derived::Distinct { window_ms: None }, TagInput::DistinctValue(7)),
-        (Derived::Months(MonthPick::Back(1)), TagInput::Amount(2.5)),
+        (Derived::Months(MonthSelector::Back(1)), TagInput::Amount(2.5)),
         (
             Derived::Crosses { thresholds: Box::new([1.0]), per: CalendarUnit::Day },
             TagInput::ThresholdAmount(2.5, ThresholdUnit::Amount),

@@ -111,8 +111,8 @@ impl SlidingWindow {
 fn combine(fold: WindowFold, left: f64, right: f64) -> f64 {
     match fold {
         WindowFold::Sum => left + right,
-        WindowFold::Least => left.min(right),
-        WindowFold::Largest => left.max(right),
+        WindowFold::Min => left.min(right),
+        WindowFold::Max => left.max(right),
     }
 }
 

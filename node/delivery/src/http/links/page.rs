@@ -34,7 +34,7 @@ impl Preferences {
         consents.absorb(view.consent_history.iter());
         let first =
             of_message.filter(|purpose| needs_consent(purpose)).cloned().unwrap_or_else(|| MARKETING.into());
-        let others = playbook.vocabulary.of_messages.iter().filter(|purpose| **purpose != first);
+        let others = playbook.vocabulary.messaging_purposes.iter().filter(|purpose| **purpose != first);
         let with_channels = |purpose: &Name| {
             let sending = playbook
                 .channels

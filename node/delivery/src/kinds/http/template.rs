@@ -31,7 +31,7 @@ impl Values {
         fields["test"] = (fields["test"] == true).into();
         fields["numeric_id"] = (CustomerId::hash_of(&message.contact_id) >> 1).into();
         fields["at_xmlrpc"] = format!("{}+0000", time.get(..17).unwrap_or_default()).into();
-        fields["sms_coding"] = TextMessageLength::of(&text).rare_letter.map_or(0, |_| 2).into();
+        fields["sms_coding"] = TextMessageLength::from_text(&text).non_gsm_char.map_or(0, |_| 2).into();
         Values { fields, secrets: BTreeMap::new() }
     }
 
