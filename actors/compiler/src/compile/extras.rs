@@ -8,7 +8,7 @@ use super::offers::{OfferDependencies, contents, names_of};
 use super::texts::{Names, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
-use crate::source::{Located, Offer as WrittenOffer, Source, Text, extras as written};
+use crate::source::{Located, Offer as RawOffer, Source, Text, extras as raw};
 use jiff::tz::TimeZone;
 use playbook::arms::BUCKETS;
 use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
@@ -24,10 +24,10 @@ use std::collections::BTreeSet;
 
 /// Default upper limit on the ratio of offered volume to usage.
 const FIT_MAX_DEFAULT: f64 = 1.5;
-/// Half the way around the earth.
+/// Half the earth's circumference.
 const WITHIN_M_MAX: f64 = 20_040_000.0;
 
-/// A rule about volumes, for some offers.
+/// A volume-to-usage rule for the offers of a family or group.
 pub struct FitRule {
     family: Option<Name>,
     group: Option<Name>,
@@ -37,9 +37,9 @@ pub struct FitRule {
 }
 
 /// The fit rules, in the order of the files.
-pub fn fit_rules(source: &Source, look_up: &mut LookUp<'_>) -> Vec<FitRule> {
-    let about = "fit rule";
-    let with_volume: Vec<&WrittenOffer> = source
+pub fn fit_rules(source: &Source, cx: &mut LookUp<'_>) -> Vec<FitRule> {
+    let label = "fit rule";
+    let with_volume: Vec<&RawOffer> = source
         .offers
         .iter()
         .filter(|offer| {
@@ -52,116 +52,120 @@ pub fn fit_rules(source: &Source, look_up: &mut LookUp<'_>) -> Vec<FitRule> {
         with_volume.iter().filter_map(|offer| offer.group.as_ref()).map(|text| text.value.as_str()).collect();
     let mut rules = Vec::new();
     for rule in &source.fit {
-        for (name, known, what) in [(&rule.family, &families, "family"), (&rule.group, &groups, "group")] {
+        for (name, declared, field) in [(&rule.family, &families, "family"), (&rule.group, &groups, "group")]
+        {
             if let Some(name) = name
-                && !known.contains(name.value.as_str())
+                && !declared.contains(name.value.as_str())
             {
                 let fix = suggest(
                     &name.value,
-                    known.iter().copied(),
+                    declared.iter().copied(),
                     "give offers of it a volume, or leave the rule out",
                 );
-                let what = format!("{about}: no offer with a volume has the {what} {}", name.value);
-                look_up.error(name.at, what, fix);
+                let message = format!("{label}: no offer with a volume has the {field} {}", name.value);
+                cx.error(name.at, message, fix);
             }
         }
-        let usage = look_up.number(&rule.usage, format_args!("{about}, usage"));
-        let mut times = |number: &Option<Located<f64>>, default: f64, what: &str| match number {
-            Some(number) => {
-                look_up.within(number, 0.0, 1e6, format_args!("{about}: {what}")).unwrap_or(default)
-            }
+        let usage = cx.number(&rule.usage, format_args!("{label}, usage"));
+        let mut ratio_or = |number: &Option<Located<f64>>, default: f64, field: &str| match number {
+            Some(number) => cx.within(number, 0.0, 1e6, format_args!("{label}: {field}")).unwrap_or(default),
             None => default,
         };
-        let (times_min, times_max) = (times(&rule.min, 0.0, "min"), times(&rule.max, FIT_MAX_DEFAULT, "max"));
+        let (times_min, times_max) =
+            (ratio_or(&rule.min, 0.0, "min"), ratio_or(&rule.max, FIT_MAX_DEFAULT, "max"));
         if times_min > times_max {
-            let what = format!("{about}: min {times_min} is above max {times_max}");
-            look_up.error(rule.usage.at, what, "give a min that is not above max (1.5 when left out)");
+            let message = format!("{label}: min {times_min} is above max {times_max}");
+            cx.error(rule.usage.at, message, "give a min that is not above max (1.5 when left out)");
         }
         if let Some(usage) = usage {
-            let named = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
-            let (family, group) = (named(&rule.family), named(&rule.group));
+            let to_name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
+            let (family, group) = (to_name(&rule.family), to_name(&rule.group));
             rules.push(FitRule { family, group, usage, times_min, times_max });
         }
     }
     rules
 }
 
-fn family(offer: &WrittenOffer) -> &str {
+fn family(offer: &RawOffer) -> &str {
     offer.family.as_ref().unwrap_or(&offer.id).value.as_str()
 }
 
 /// The offer's use case. One that admits everybody needs no check and is omitted.
 pub(super) fn use_case(
-    named: &Text,
-    known: &[UseCase],
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    id: &Text,
+    use_cases: &[UseCase],
+    label: &str,
+    cx: &mut LookUp<'_>,
 ) -> Option<UseCase> {
-    let Some(found) = known.iter().find(|one| *one.id == *named.value) else {
-        let fix = suggest(&named.value, known.iter().map(|one| &*one.id), "declare it under use_cases");
-        return look_up.fail(named.at, format!("{about}: unknown use case {}", named.value), fix);
+    let Some(found) = use_cases.iter().find(|use_case| *use_case.id == *id.value) else {
+        let fix =
+            suggest(&id.value, use_cases.iter().map(|use_case| &*use_case.id), "declare it under use_cases");
+        return cx.fail(id.at, format!("{label}: unknown use case {}", id.value), fix);
     };
     (found.upto_bucket < BUCKETS).then(|| found.clone())
 }
 
-/// The optional parts of an offer, its relations as written.
+/// Compiles the optional parts of an offer. Relations are copied, and resolved later.
 pub fn extras(
-    offer: &WrittenOffer,
-    around: &OfferDependencies<'_>,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    offer: &RawOffer,
+    dependencies: &OfferDependencies<'_>,
+    label: &str,
+    cx: &mut LookUp<'_>,
 ) -> Option<Box<Extras>> {
-    let written = offer.extras.as_deref()?;
-    let place = written.place.as_ref();
-    let accepted_by = accepted_by(written, around, about, look_up);
+    let raw = offer.extras.as_deref()?;
+    let raw_location = raw.place.as_ref();
+    let accepted_by = accepted_by(raw, dependencies, label, cx);
     Some(Box::new(Extras {
         campaign: None,
         relations: Relations {
-            requires: names(&written.requires),
-            excludes: names(&written.excludes),
-            follows: names(&written.follows),
-            components: names(&written.components),
+            requires: names(&raw.requires),
+            excludes: names(&raw.excludes),
+            follows: names(&raw.follows),
+            components: names(&raw.components),
             ..Relations::default()
         },
-        volume_fit: fit(offer, written, around.fits, about, look_up),
-        price_plan: price_plans::named_by(offer, around.plans, about, look_up),
-        location: place.and_then(|it| location(it, about, look_up)),
-        hours: written.hours.iter().filter_map(|it| hours(it, about, look_up)).collect(),
-        zone: place.and_then(|it| it.zone.as_ref()).and_then(|it| zone(it, about, look_up)),
-        trigger: written.trigger.as_ref().and_then(|it| trigger(it, about, look_up)),
-        partner_pays: partner_pays(offer, written, about, look_up),
-        cost: written
-            .cost
-            .as_ref()
-            .and_then(|it| look_up.within(it, 0.0, 1e9, format_args!("cost of {about}"))),
-        audience_min: audience_min(written.audience_min.as_ref(), about, look_up),
-        variants: written.variants.iter().map(|it| variant(it, names_of(offer), about, look_up)).collect(),
-        journey_only: written.journey_only.as_ref().is_some_and(|flag| flag.value),
-        use_case: written.use_case.as_ref().and_then(|it| use_case(it, around.use_cases, about, look_up)),
+        volume_fit: fit(offer, raw, dependencies.fits, label, cx),
+        price_plan: price_plans::named_by(offer, dependencies.plans, label, cx),
+        location: raw_location.and_then(|raw_location| location(raw_location, label, cx)),
+        hours: raw.hours.iter().filter_map(|raw_hours| hours(raw_hours, label, cx)).collect(),
+        zone: raw_location
+            .and_then(|raw_location| raw_location.zone.as_ref())
+            .and_then(|name| zone(name, label, cx)),
+        trigger: raw.trigger.as_ref().and_then(|raw_trigger| trigger(raw_trigger, label, cx)),
+        partner_pays: partner_pays(offer, raw, label, cx),
+        cost: raw.cost.as_ref().and_then(|cost| cx.within(cost, 0.0, 1e9, format_args!("cost of {label}"))),
+        audience_min: audience_min(raw.audience_min.as_ref(), label, cx),
+        variants: raw
+            .variants
+            .iter()
+            .map(|raw_variant| variant(raw_variant, names_of(offer), label, cx))
+            .collect(),
+        journey_only: raw.journey_only.as_ref().is_some_and(|flag| flag.value),
+        use_case: raw.use_case.as_ref().and_then(|id| use_case(id, dependencies.use_cases, label, cx)),
         response_windows: match &accepted_by {
             Some(rule) => ResponseWindows { default_ms: Some(rule.within_ms), by_channel: Vec::new() },
-            None => answer_within(written, about, look_up),
+            None => response_windows(raw, label, cx),
         },
         accepted_by,
-        order: written.order.as_ref().and_then(|it| orders::named(it, around.orders, about, look_up)),
+        order: raw.order.as_ref().and_then(|id| orders::named(id, dependencies.orders, label, cx)),
     }))
 }
 
-fn answer_within(written: &written::Extras, about: &str, look_up: &mut LookUp<'_>) -> ResponseWindows {
-    let about = format!("{about}, answer_within");
-    let mut times = ResponseWindows::default();
-    for (channel, text) in &written.answer_within {
-        let Some(ms) = look_up.duration(text, &about) else { continue };
+fn response_windows(raw: &raw::Extras, label: &str, cx: &mut LookUp<'_>) -> ResponseWindows {
+    let label = format!("{label}, answer_within");
+    let mut windows = ResponseWindows::default();
+    for (channel, text) in &raw.answer_within {
+        let Some(ms) = cx.duration(text, &label) else { continue };
         if ms > RESPONSE_WINDOW_MS_MAX {
             let fix = format!("give a time of at most {}d", RESPONSE_WINDOW_MS_MAX / DAY_MS);
-            look_up.error(text.at, format!("{about} is {}", text.value), fix);
+            cx.error(text.at, format!("{label} is {}", text.value), fix);
         } else if channel == "default" {
-            times.default_ms = Some(ms);
-        } else if let Some(channel) = look_up.channel(channel, text.at, &about) {
-            times.by_channel.push((channel, ms));
+            windows.default_ms = Some(ms);
+        } else if let Some(channel) = cx.channel(channel, text.at, &label) {
+            windows.by_channel.push((channel, ms));
         }
     }
-    times
+    windows
 }
 
 fn names(texts: &[Text]) -> Vec<Name> {
@@ -169,126 +173,117 @@ fn names(texts: &[Text]) -> Vec<Name> {
 }
 
 fn fit(
-    offer: &WrittenOffer,
-    written: &written::Extras,
-    fits: &[FitRule],
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    offer: &RawOffer,
+    raw: &raw::Extras,
+    fit_rules: &[FitRule],
+    label: &str,
+    cx: &mut LookUp<'_>,
 ) -> Option<VolumeFit> {
-    let volume = match (&written.volume, &written.price_plan) {
-        (Some(volume), _) => Some(look_up.within(volume, 0.0, 1e15, format_args!("volume of {about}"))?),
+    let volume = match (&raw.volume, &raw.price_plan) {
+        (Some(volume), _) => Some(cx.within(volume, 0.0, 1e15, format_args!("volume of {label}"))?),
         (None, Some(_)) => None,
         (None, None) => return None,
     };
-    let meant = |rule: &&FitRule| {
-        rule.family.as_ref().is_none_or(|it| **it == *family(offer))
+    let applies = |rule: &&FitRule| {
+        rule.family.as_ref().is_none_or(|required| **required == *family(offer))
             && rule
                 .group
                 .as_ref()
-                .is_none_or(|it| offer.group.as_ref().is_some_and(|group| **it == *group.value))
+                .is_none_or(|required| offer.group.as_ref().is_some_and(|group| **required == *group.value))
     };
-    let rule = fits.iter().find(meant)?;
+    let rule = fit_rules.iter().find(applies)?;
     let (usage, times_min, times_max) = (rule.usage.clone(), rule.times_min, rule.times_max);
     Some(VolumeFit { volume, usage, times_min, times_max })
 }
 
-fn location(written: &written::Place, about: &str, look_up: &mut LookUp<'_>) -> Option<GeoCircle> {
-    let lat = look_up.within(&written.lat, -90.0, 90.0, format_args!("lat of {about}"));
-    let lon = look_up.within(&written.lon, -180.0, 180.0, format_args!("lon of {about}"));
-    let within_m = look_up.within(&written.within_m, 0.0, WITHIN_M_MAX, format_args!("within_m of {about}"));
+fn location(raw: &raw::Place, label: &str, cx: &mut LookUp<'_>) -> Option<GeoCircle> {
+    let lat = cx.within(&raw.lat, -90.0, 90.0, format_args!("lat of {label}"));
+    let lon = cx.within(&raw.lon, -180.0, 180.0, format_args!("lon of {label}"));
+    let within_m = cx.within(&raw.within_m, 0.0, WITHIN_M_MAX, format_args!("within_m of {label}"));
     Some(GeoCircle { lat: lat?, lon: lon?, within_m: within_m? })
 }
 
-fn zone(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<TimeZone> {
+fn zone(text: &Text, label: &str, cx: &mut LookUp<'_>) -> Option<TimeZone> {
     let zone = find_zone(&text.value);
     if zone.is_none() {
-        let what = format!("{about}: unknown time zone {}", text.value);
-        look_up.error(text.at, what, "write an IANA name, such as Europe/Berlin");
+        let message = format!("{label}: unknown time zone {}", text.value);
+        cx.error(text.at, message, "write an IANA name, such as Europe/Berlin");
     }
     zone
 }
 
-fn hours(written: &written::OpenHours, about: &str, look_up: &mut LookUp<'_>) -> Option<OpenHours> {
-    let about = format!("{about}, hours");
-    if written.local.is_empty() {
-        return look_up.fail(
-            written.place.at,
-            format!("{about} specify no time"),
-            "add local: [\"10:00-20:00\"]",
-        );
+fn hours(raw: &raw::OpenHours, label: &str, cx: &mut LookUp<'_>) -> Option<OpenHours> {
+    let label = format!("{label}, hours");
+    if raw.local.is_empty() {
+        return cx.fail(raw.place.at, format!("{label} specify no time"), "add local: [\"10:00-20:00\"]");
     }
     Some(OpenHours {
-        local: written.local.iter().filter_map(|text| span(text, &about, look_up)).collect(),
-        days: written.days.iter().filter_map(|text| look_up.word(text, &about, &DAYS)).collect(),
-        holidays: written.holidays.iter().filter_map(|text| date(text, &about, look_up)).collect(),
+        local: raw.local.iter().filter_map(|text| span(text, &label, cx)).collect(),
+        days: raw.days.iter().filter_map(|text| cx.word(text, &label, &DAYS)).collect(),
+        holidays: raw.holidays.iter().filter_map(|text| date(text, &label, cx)).collect(),
     })
 }
 
-fn trigger(written: &written::Trigger, about: &str, look_up: &mut LookUp<'_>) -> Option<Trigger> {
-    let about = format!("{about}, trigger");
-    let lives_ms = look_up.duration(&written.lives, &about);
-    let at = match (written.at.value.strip_prefix("t."), written.at.value.strip_prefix("c.")) {
+fn trigger(raw: &raw::Trigger, label: &str, cx: &mut LookUp<'_>) -> Option<Trigger> {
+    let label = format!("{label}, trigger");
+    let ttl_ms = cx.duration(&raw.lives, &label);
+    let at = match (raw.at.value.strip_prefix("t."), raw.at.value.strip_prefix("c.")) {
         (Some(id), _) => {
-            let id = Text { value: id.to_owned(), at: written.at.at };
-            let tag = look_up.tag(&id, &about)?;
+            let id = Text { value: id.to_owned(), at: raw.at.at };
+            let tag = cx.tag(&id, &label)?;
             if tag.kind != TagKind::Time {
-                let what = format!("{about}: tag {} is {}, not a time", tag.id, tag.kind.as_str());
-                look_up.error(written.at.at, what, "name a tag of type time");
+                let message = format!("{label}: tag {} is {}, not a time", tag.id, tag.kind.as_str());
+                cx.error(raw.at.at, message, "name a tag of type time");
             }
             TriggerTime::Tag(tag.number)
         }
         (_, Some(path)) if !path.is_empty() => TriggerTime::Context(path.into()),
         _ => {
-            let what = format!("{about}: {} is neither a tag nor a context field", written.at.value);
-            return look_up.fail(written.at.at, what, "write t.<tag> or c.<field>");
+            let message = format!("{label}: {} is neither a tag nor a context field", raw.at.value);
+            return cx.fail(raw.at.at, message, "write t.<tag> or c.<field>");
         }
     };
-    Some(Trigger { at, ttl_ms: lives_ms? })
+    Some(Trigger { at, ttl_ms: ttl_ms? })
 }
 
-fn partner_pays(
-    offer: &WrittenOffer,
-    written: &written::Extras,
-    about: &str,
-    look_up: &mut LookUp<'_>,
-) -> Option<f64> {
-    let pays = written.partner_pays.as_ref()?;
+fn partner_pays(offer: &RawOffer, raw: &raw::Extras, label: &str, cx: &mut LookUp<'_>) -> Option<f64> {
+    let amount = raw.partner_pays.as_ref()?;
     if offer.owner.as_ref().is_none_or(|owner| owner.value == "own") {
-        let what = format!("{about} is not a partner offer, but has partner_pays");
-        look_up.error(pays.at, what, "remove it, or name the owner as partner:NAME");
+        let message = format!("{label} is not a partner offer, but has partner_pays");
+        cx.error(amount.at, message, "remove it, or name the owner as partner:NAME");
     }
-    look_up.within(pays, 0.0, 1e9, format_args!("partner_pays of {about}"))
+    cx.within(amount, 0.0, 1e9, format_args!("partner_pays of {label}"))
 }
 
-/// A count of customers; 0 when nothing is written.
-pub fn audience_min(written: Option<&Located<i64>>, about: &str, look_up: &mut LookUp<'_>) -> u64 {
-    let Some(written) = written else { return 0 };
-    u64::try_from(written.value).unwrap_or_else(|_| {
-        let what = format!("audience_min of {about} is {}", written.value);
-        look_up.error(written.at, what, "give a number from 0");
+/// Validates `audience_min`, which defaults to 0.
+pub fn audience_min(raw: Option<&Located<i64>>, label: &str, cx: &mut LookUp<'_>) -> u64 {
+    let Some(raw) = raw else { return 0 };
+    u64::try_from(raw.value).unwrap_or_else(|_| {
+        let message = format!("audience_min of {label} is {}", raw.value);
+        cx.error(raw.at, message, "give a number from 0");
         0
     })
 }
 
-fn variant(written: &written::Variant, names: Names<'_>, about: &str, look_up: &mut LookUp<'_>) -> Variant {
-    if written.language.is_none() && written.tone.is_none() {
-        let what = format!("{about}: a variant names neither language nor tone");
-        look_up.error(written.place.at, what, "add language: de or tone: casual");
+fn variant(raw: &raw::Variant, names: Names<'_>, label: &str, cx: &mut LookUp<'_>) -> Variant {
+    if raw.language.is_none() && raw.tone.is_none() {
+        let message = format!("{label}: a variant names neither language nor tone");
+        cx.error(raw.place.at, message, "add language: de or tone: casual");
     }
-    for (channel, content) in &written.content {
-        if content_key(channel, look_up).is_none() {
-            look_up.channel(channel, content.at, format_args!("{about}, variant"));
+    for (channel, content) in &raw.content {
+        if content_key(channel, cx).is_none() {
+            cx.channel(channel, content.at, format_args!("{label}, variant"));
         }
-        let about = format!("{about}, variant, content of {channel}");
-        check_texts(&content.value, content.at, &about, names, look_up);
+        let label = format!("{label}, variant, content of {channel}");
+        check_texts(&content.value, content.at, &label, names, cx);
     }
-    written.title.iter().for_each(|title| check_title(title, about, look_up));
-    let named = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
-    let content = contents(&written.content, look_up);
+    raw.title.iter().for_each(|title| check_title(title, label, cx));
+    let to_name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
+    let content = contents(&raw.content, cx);
     Variant {
-        language: named(&written.language),
-        tone: named(&written.tone),
-        title: named(&written.title),
+        language: to_name(&raw.language),
+        tone: to_name(&raw.tone),
+        title: to_name(&raw.title),
         content,
     }
 }

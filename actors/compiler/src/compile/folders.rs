@@ -1,7 +1,7 @@
 //! Sources of the kind `folder`. Their mapping is an import mapping, which the node checks with the code that reads it.
 
 use super::context::LookUp;
-use crate::source::{EventSource as Written, Source};
+use crate::source::{EventSource as Raw, Source};
 use playbook::Destination;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::{Name, Value};
@@ -13,76 +13,65 @@ const SETTLE_DEFAULT_MS: i64 = 5_000;
 /// A daily file may be an hour late.
 const ALERT_AFTER_DEFAULT_MS: i64 = 25 * HOUR_MS;
 
-pub fn folders(source: &Source, look_up: &mut LookUp<'_>) -> Vec<FolderSource> {
+pub fn folders(source: &Source, cx: &mut LookUp<'_>) -> Vec<FolderSource> {
     let mut folders: Vec<FolderSource> = Vec::new();
-    for written in source.sources.iter().filter(|written| written.kind.value == KIND) {
-        let Some(new) = folder(written, look_up) else { continue };
-        let same = |other: &&FolderSource| {
+    for raw in source.sources.iter().filter(|raw| raw.kind.value == KIND) {
+        let Some(new) = folder(raw, cx) else { continue };
+        let reads_same_files = |other: &&FolderSource| {
             (&other.path, &other.pattern, &other.node) == (&new.path, &new.pattern, &new.node)
         };
-        if let Some(other) = folders.iter().find(same) {
-            let what = format!("source {} reads the same files as source {}", new.id, other.id);
-            look_up.error(written.id.at, what, "keep one of them, or give one another pattern");
+        if let Some(other) = folders.iter().find(reads_same_files) {
+            let message = format!("source {} reads the same files as source {}", new.id, other.id);
+            cx.error(raw.id.at, message, "keep one of them, or give one another pattern");
         }
         folders.push(new);
     }
     folders
 }
 
-fn folder(written: &Written, look_up: &mut LookUp<'_>) -> Option<FolderSource> {
-    let about = format!("source {}", written.id.value);
-    let of_kafka = [
-        &written.brokers,
-        &written.topic,
-        &written.group,
-        &written.dead_letter,
-        &written.user,
-        &written.mechanism,
-    ];
-    let of_kafka =
-        of_kafka.into_iter().flatten().map(|text| text.at).chain(written.tls.as_ref().map(|flag| flag.at));
-    for at in of_kafka {
-        look_up.error(at, format!("{about} is a folder, and has a key of Kafka sources"), "remove it");
+fn folder(raw: &Raw, cx: &mut LookUp<'_>) -> Option<FolderSource> {
+    let label = format!("source {}", raw.id.value);
+    let kafka_keys = [&raw.brokers, &raw.topic, &raw.group, &raw.dead_letter, &raw.user, &raw.mechanism];
+    let kafka_key_positions =
+        kafka_keys.into_iter().flatten().map(|text| text.at).chain(raw.tls.as_ref().map(|flag| flag.at));
+    for at in kafka_key_positions {
+        cx.error(at, format!("{label} is a folder, and has a key of Kafka sources"), "remove it");
     }
-    let key = |key: &str| written.folder.get(key);
-    for (name, text) in &written.folder {
+    let key = |key: &str| raw.folder.get(key);
+    for (name, text) in &raw.folder {
         let is_file_name = ["pattern", "marker"].contains(&name.as_str());
         if text.value.is_empty() || text.value.contains('\0') || (is_file_name && text.value.contains('/')) {
             let fix = "give a text that is not empty; only path may name folders";
-            look_up.error(text.at, format!("{about} has an unusable {name}"), fix);
+            cx.error(text.at, format!("{label} has an unusable {name}"), fix);
         }
     }
     let name = |name: &str| key(name).map(|text| Name::from(text.value.as_str()));
-    let mut duration = |name: &str| look_up.duration(key(name)?, &about);
+    let mut duration = |name: &str| cx.duration(key(name)?, &label);
     let settle_ms = duration("settle").unwrap_or(SETTLE_DEFAULT_MS);
     let alert_after_ms = duration("alert_after").unwrap_or(ALERT_AFTER_DEFAULT_MS);
     let trailer = key("trailer").and_then(|text| {
         let parts = text.value.split_once("{count}").map(|(before, after)| (before.into(), after.into()));
         if parts.is_none() {
-            look_up.error(
-                text.at,
-                format!("{about}: trailer lacks {{count}}"),
-                "write it like \"TRL;{count}\"",
-            );
+            cx.error(text.at, format!("{label}: trailer lacks {{count}}"), "write it like \"TRL;{count}\"");
         }
         parts
     });
     let skip_lines = key("skip_lines").map_or(0, |text| {
         text.value.parse().unwrap_or_else(|_| {
-            look_up.error(text.at, format!("{about}: skip_lines is {}", text.value), "give a number from 0");
+            cx.error(text.at, format!("{label}: skip_lines is {}", text.value), "give a number from 0");
             0
         })
     });
-    let mapping = import_mapping(written, &about, look_up);
+    let mapping = import_mapping(raw, &label, cx);
     let Some(path) = name("path") else {
-        return look_up.fail(
-            written.id.at,
-            format!("{about} lacks path"),
+        return cx.fail(
+            raw.id.at,
+            format!("{label} lacks path"),
             "add path: the folder that files arrive in",
         );
     };
     Some(FolderSource {
-        id: written.id.value.as_str().into(),
+        id: raw.id.value.as_str().into(),
         destination: Destination::File { path: Name::clone(&path) },
         path,
         pattern: name("pattern").unwrap_or_else(|| "*".into()),
@@ -93,22 +82,18 @@ fn folder(written: &Written, look_up: &mut LookUp<'_>) -> Option<FolderSource> {
         trailer,
         skip_lines,
         alert_after_ms,
-        unknown_subjects: super::sources::unknown_subjects(written, &about, look_up),
+        unknown_subjects: super::sources::unknown_subjects(raw, &label, cx),
     })
 }
 
-fn import_mapping(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Value {
+fn import_mapping(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Value {
     let mut entries = Vec::new();
-    if let Some(mapping) = &written.mapping {
-        let of_kafka =
+    if let Some(mapping) = &raw.mapping {
+        let kafka_keys =
             [&mapping.kind, &mapping.id, &mapping.time].into_iter().flatten().chain(mapping.types.values());
-        for at in of_kafka.map(|text| text.at).chain(mapping.data.as_ref().map(|data| data.at)) {
+        for at in kafka_keys.map(|text| text.at).chain(mapping.data.as_ref().map(|data| data.at)) {
             let fix = "write columns: {COLUMN: {field: time}} for a column, or constants: {type: TYPE} for all rows";
-            look_up.error(
-                at,
-                format!("{about} is a folder, and its mapping has a key of Kafka sources"),
-                fix,
-            );
+            cx.error(at, format!("{label} is a folder, and its mapping has a key of Kafka sources"), fix);
         }
         for (key, text) in [("customer", &mapping.customer), ("source", &mapping.source)] {
             entries.extend(text.as_ref().map(|text| (key.to_owned(), Value::Text(text.value.clone()))));

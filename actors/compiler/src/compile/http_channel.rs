@@ -1,8 +1,8 @@
 //! Checks a channel of `kind: http`, and compiles its templates.
 
 use super::context::LookUp;
-use crate::source::http_channel::{HttpKeys, ResponseRule as WrittenRule, TextMap};
-use crate::source::{Channel as Written, Text};
+use crate::source::http_channel::{HttpKeys, ResponseRule as RawRule, TextMap};
+use crate::source::{Channel as Raw, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
 use playbook::http_channel::{
@@ -11,38 +11,38 @@ use playbook::http_channel::{
 use playbook::placeholder::{Filter, placeholders};
 
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
-/// The fields of a message and of an order as a webhook gets them, and what templates have in addition.
+/// The valid placeholders: the fields of a webhook's message or order, plus some that only templates have.
 const PLACEHOLDERS: &str = "contact_id customer to line channel purpose offer content script attempt at expires_at \
     unsubscribe_url test order_id order journey data ordered_at secret numeric_id at_xmlrpc sms_coding";
-/// Those of them that have fields.
+/// The placeholders that have nested fields.
 const WITH_FIELDS: [&str; 3] = ["content", "data", "secret"];
-/// What a receipt may report.
+/// The statuses that a receipt may report.
 const RESPONSES: [&str; 9] =
     ["sent", "delivered", "seen", "clicked", "failed", "expired", "cancelled", "bounced", "complained"];
-/// The HTTP client writes these.
-const OWN_HEADERS: [&str; 3] = ["content-length", "transfer-encoding", "connection"];
+/// Headers that the HTTP client sets itself.
+const RESERVED_HEADERS: [&str; 3] = ["content-length", "transfer-encoding", "connection"];
 
 struct Compiler<'a, 'b> {
-    about: &'a str,
+    label: &'a str,
     has_address: bool,
-    look_up: &'a mut LookUp<'b>,
+    cx: &'a mut LookUp<'b>,
 }
 
-/// The channel whose URL is `address`. With diagnostics the result is incomplete.
-pub fn compile(address: Name, written: &Written, about: &str, look_up: &mut LookUp<'_>) -> HttpChannel {
-    let has_address = written.to.is_some() || written.to_alias.is_some();
-    let mut compiler = Compiler { about, has_address, look_up };
+/// Compiles the channel with the URL `address`. The result is incomplete if errors were reported.
+pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> HttpChannel {
+    let has_address = raw.to.is_some() || raw.to_alias.is_some();
+    let mut compiler = Compiler { label, has_address, cx };
     let mut channel = HttpChannel::webhook(address);
-    if let Some(url) = &written.url {
+    if let Some(url) = &raw.url {
         channel.url = compiler.url(url);
     }
-    if let Some(keys) = &written.http {
+    if let Some(keys) = &raw.http {
         compiler.request(keys, &mut channel);
         channel.auth = keys.auth.as_ref().and_then(|auth| compiler.auth(auth));
         channel.success = keys.success.as_ref().map(|rule| compiler.rule(rule)).unwrap_or_default();
         channel.retry = keys.retry.as_ref().map(|rule| compiler.rule(rule));
         if channel.retry.as_ref() == Some(&ResponseRule::default()) {
-            compiler.error(written.kind.at, "retry is empty", "add status or body_contains");
+            compiler.error(raw.kind.at, "retry is empty", "add status or body_contains");
         }
         channel.bounce = keys.bounce.as_ref().map(|rule| compiler.rule(rule));
         if channel
@@ -51,18 +51,18 @@ pub fn compile(address: Name, written: &Written, about: &str, look_up: &mut Look
             .is_some_and(|rule| rule.statuses.is_empty() && rule.body_contains.is_none())
         {
             compiler.error(
-                written.kind.at,
+                raw.kind.at,
                 "bounce would match ordinary responses",
                 "add status or body_contains",
             );
         }
         if channel.bounce.is_some() && !has_address {
-            compiler.error(written.kind.at, "bounce has no address to blocklist", "add to: t.TAG");
+            compiler.error(raw.kind.at, "bounce has no address to blocklist", "add to: t.TAG");
         }
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
         channel.replies = keys.replies.as_ref().and_then(|fields| {
-            let fields = &compiler.over_list(fields);
+            let fields = &compiler.generalise_list_paths(fields);
             let (address, text, id) = (get(fields, "address")?, get(fields, "text")?, get(fields, "id"));
             Some(ReplyMapping {
                 list_path: get(fields, "each"),
@@ -85,8 +85,8 @@ fn name(text: &Text) -> Name {
 }
 
 impl Compiler<'_, '_> {
-    fn error(&mut self, at: FilePosition, what: &str, fix: &str) {
-        self.look_up.error(at, format!("{}: {what}", self.about), fix);
+    fn error(&mut self, at: FilePosition, message: &str, fix: &str) {
+        self.cx.error(at, format!("{}: {message}", self.label), fix);
     }
 
     fn url(&mut self, url: &Text) -> Template {
@@ -96,7 +96,7 @@ impl Compiler<'_, '_> {
             self.error(url.at, "the host of url has a placeholder", fix);
         }
         let template = self.template(url, Syntax::Url);
-        let is_invalid = |letter: char| !letter.is_ascii_graphic() || "\"<>#`".contains(letter);
+        let is_invalid = |ch: char| !ch.is_ascii_graphic() || "\"<>#`".contains(ch);
         if template.0.iter().any(|part| matches!(part, Segment::Literal(text) if text.contains(is_invalid))) {
             self.error(
                 url.at,
@@ -111,13 +111,13 @@ impl Compiler<'_, '_> {
         if let Some(method) = &keys.method {
             let upper = Text { value: method.value.to_uppercase(), at: method.at };
             channel.method =
-                self.look_up.word(&upper, self.about, &METHODS.map(|it| (it, it))).unwrap_or("POST");
+                self.cx.word(&upper, self.label, &METHODS.map(|name| (name, name))).unwrap_or("POST");
         }
         let mut content_type = None;
         for (header, value) in &keys.headers {
             let header = header.to_lowercase();
-            let is_token = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-            if header.is_empty() || !header.chars().all(is_token) || OWN_HEADERS.contains(&&*header) {
+            let is_token = |ch: char| ch.is_ascii_alphanumeric() || "-_.".contains(ch);
+            if header.is_empty() || !header.chars().all(is_token) || RESERVED_HEADERS.contains(&&*header) {
                 self.error(value.at, &format!("the header {header:?} can't be set"), "remove or rename it");
             } else if value.value.contains(char::is_control) {
                 self.error(
@@ -145,26 +145,29 @@ impl Compiler<'_, '_> {
     }
 
     fn template(&mut self, text: &Text, syntax: Syntax) -> Template {
-        self.look_up.check_filters(&text.value, text.at, &self.about);
-        for found in placeholders(&text.value) {
-            let known = || PLACEHOLDERS.split_whitespace();
-            let is_known = match found.name.split_once('.') {
+        self.cx.check_filters(&text.value, text.at, &self.label);
+        for placeholder in placeholders(&text.value) {
+            let valid_names = || PLACEHOLDERS.split_whitespace();
+            let is_known = match placeholder.name.split_once('.') {
                 Some((root, field)) => WITH_FIELDS.contains(&root) && !field.is_empty(),
-                None => known().any(|name| name == found.name),
+                None => valid_names().any(|name| name == placeholder.name),
             };
             let is_supported = |filter: Filter<'_>| matches!(filter, Filter::Default(_) | Filter::Phone(_));
-            if !is_known && found.name.contains('|') || !found.filters().all(is_supported) {
+            if !is_known && placeholder.name.contains('|') || !placeholder.filters().all(is_supported) {
                 let fix = "use default: 'TEXT', or phone: with 'e164', 'digits' or 'national'";
-                self.error(text.at, &format!("a filter of {} is not known", found.source), fix);
+                self.error(text.at, &format!("a filter of {} is not known", placeholder.source), fix);
             } else if !is_known {
-                let fix = match nearest(found.name, known()) {
-                    Some(near) => format!("did you mean {near}?"),
+                let fix = match nearest(placeholder.name, valid_names()) {
+                    Some(suggestion) => format!("did you mean {suggestion}?"),
                     None => {
-                        format!("use content.FIELD, data.FIELD or {}", known().collect::<Vec<_>>().join(", "))
+                        format!(
+                            "use content.FIELD, data.FIELD or {}",
+                            valid_names().collect::<Vec<_>>().join(", ")
+                        )
                     }
                 };
-                self.error(text.at, &format!("the placeholder {} is not known", found.name), &fix);
-            } else if found.name == "to" && !self.has_address {
+                self.error(text.at, &format!("the placeholder {} is not known", placeholder.name), &fix);
+            } else if placeholder.name == "to" && !self.has_address {
                 self.error(
                     text.at,
                     "it uses {{ to }} and has no address",
@@ -180,26 +183,25 @@ impl Compiler<'_, '_> {
 
     fn auth(&mut self, auth: &TextMap) -> Option<Auth> {
         let kinds = ["basic", "bearer", "oauth2", "oauth2_jwt"].map(|kind| (kind, kind));
-        let kind = self.look_up.word(auth.value.get("kind")?, self.about, &kinds)?;
+        let kind = self.cx.word(auth.value.get("kind")?, self.label, &kinds)?;
         let methods =
             [("client_secret_basic", Grant::SecretBasic), ("client_secret_post", Grant::SecretPost)];
-        let method =
-            auth.value.get("client_auth").and_then(|word| self.look_up.word(word, self.about, &methods));
+        let method = auth.value.get("client_auth").and_then(|text| self.cx.word(text, self.label, &methods));
         if method.is_some() && kind != "oauth2" {
             self.error(auth.at, &format!("auth of kind {kind} has no client_auth"), "remove it");
         }
         let grant = if kind == "oauth2_jwt" { Grant::Jwt } else { method.unwrap_or(Grant::SecretBasic) };
-        let mut need = |key: &str| {
+        let mut require = |key: &str| {
             get(auth, key).or_else(|| {
                 self.error(auth.at, &format!("auth of kind {kind} lacks {key}"), &format!("add {key}"));
                 None
             })
         };
         match kind {
-            "basic" => Some(Auth::Basic { user: need("user")? }),
+            "basic" => Some(Auth::Basic { user: require("user")? }),
             "bearer" => Some(Auth::Bearer),
             _ => {
-                let (token_url, client_id) = (need("token_url")?, need("client_id")?);
+                let (token_url, client_id) = (require("token_url")?, require("client_id")?);
                 if !token_url.starts_with("https://") && !token_url.starts_with("http://") {
                     self.error(auth.at, "token_url is not a URL", "begin with http:// or https://");
                 }
@@ -208,7 +210,7 @@ impl Compiler<'_, '_> {
         }
     }
 
-    fn rule(&mut self, rule: &WrittenRule) -> ResponseRule {
+    fn rule(&mut self, rule: &RawRule) -> ResponseRule {
         let status = |text: &Text| {
             let status = text.value.parse::<u16>().ok().filter(|status| (200..600).contains(status));
             if status.is_none() {
@@ -236,31 +238,27 @@ impl Compiler<'_, '_> {
 
     /// Warns of a mapping that picks an item of a list by its position. If all its paths lead into the first item of one list, returns
     /// the mapping for every item.
-    fn over_list(&mut self, written: &TextMap) -> TextMap {
-        let mut mapping = written.clone();
+    fn generalise_list_paths(&mut self, raw: &TextMap) -> TextMap {
+        let mut mapping = raw.clone();
         let mut paths: Vec<&mut Text> =
             mapping.value.iter_mut().filter(|(key, _)| *key != "response").map(|(_, path)| path).collect();
         let first_item =
             paths.iter().find_map(|path| Some(format!("{}.0.", path.value.rsplit_once(".0.")?.0)));
-        let Some(prefix) = first_item.filter(|_| !written.value.contains_key("each")) else { return mapping };
+        let Some(prefix) = first_item.filter(|_| !raw.value.contains_key("each")) else { return mapping };
         let list = prefix.replace(".0.", ".").trim_end_matches('.').to_owned();
-        let what = format!("{}: the mapping names only the first item of {list}", self.about);
-        self.look_up.warning(
-            written.at,
-            what,
-            format!("add each: {list}, and make the paths relative to an item"),
-        );
+        let message = format!("{}: the mapping names only the first item of {list}", self.label);
+        self.cx.warning(raw.at, message, format!("add each: {list}, and make the paths relative to an item"));
         if paths.iter().all(|path| path.value.starts_with(&prefix)) {
             for path in &mut paths {
                 path.value.replace_range(..prefix.len(), "");
             }
-            mapping.value.insert("each".to_owned(), Text { value: list, at: written.at });
+            mapping.value.insert("each".to_owned(), Text { value: list, at: raw.at });
         }
         mapping
     }
 
     fn receipts(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReceiptMapping> {
-        let fields = &self.over_list(fields);
+        let fields = &self.generalise_list_paths(fields);
         let [customer, contact_id, address, message_id] =
             ["customer", "contact_id", "address", "message_id"].map(|key| get(fields, key));
         if message_id.is_none() && address.is_none() && (customer.is_none() || contact_id.is_none()) {
@@ -271,9 +269,9 @@ impl Compiler<'_, '_> {
             let fix = "add message_id: {field: NAME} or {after: TEXT} to the channel";
             self.error(fields.at, "receipts use a message id that is not read from the response", fix);
         }
-        let words = RESPONSES.map(|word| (word, word));
-        let mapped = |(status, word): (&String, &Text)| {
-            Some((Name::from(status.as_str()), self.look_up.word(word, self.about, &words)?))
+        let choices = RESPONSES.map(|response| (response, response));
+        let mapped = |(status, response): (&String, &Text)| {
+            Some((Name::from(status.as_str()), self.cx.word(response, self.label, &choices)?))
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();
         let (status, response) = (get(fields, "status")?, get(fields, "response").unwrap_or_default());

@@ -1,19 +1,19 @@
 //! Determines how an update derives its tag, and validates the update's parameters.
 
-use super::UpdateSource;
+use super::UpdateCompiler;
 use crate::compile::context::LookUp;
 use crate::source::Text;
 use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, MonthSelector, WindowFold};
 
-/// Months of a ring at most: two years.
+/// The maximum number of monthly totals kept per tag.
 const MONTHS_MAX: u8 = 24;
-/// Thresholds of one tag at most.
+/// The maximum number of thresholds per tag.
 const THRESHOLDS_MAX: usize = 32;
 
 /// The required and the optional parameters of an operation.
-fn terms_of(verb: &str) -> (&'static [&'static str], &'static [&'static str]) {
-    match verb {
+fn parameters_of(operation: &str) -> (&'static [&'static str], &'static [&'static str]) {
+    match operation {
         "sum" | "count" => (&[], &["window", "month", "months"]),
         "max" | "min" | "distinct" => (&[], &["window"]),
         "avg" => (&["window"], &[]),
@@ -25,9 +25,9 @@ fn terms_of(verb: &str) -> (&'static [&'static str], &'static [&'static str]) {
     }
 }
 
-/// An example of each term, for the fix.
-fn example(term: &str) -> &'static str {
-    match term {
+/// An example of a parameter, for a suggested fix.
+fn example(parameter: &str) -> &'static str {
+    match parameter {
         "window" => "window: 30d",
         "half_life" => "half_life: 7d",
         "per" => "per: month",
@@ -38,9 +38,9 @@ fn example(term: &str) -> &'static str {
     }
 }
 
-/// The changes that a term goes with.
-fn changes_with(term: &str) -> &'static str {
-    match term {
+/// A fix that names the operations that accept a parameter.
+fn operations_hint(parameter: &str) -> &'static str {
+    match parameter {
         "window" => "use sum, count, avg, max, min, distinct or near",
         "half_life" => "use ewma",
         "month" | "months" => "use sum or count",
@@ -50,37 +50,37 @@ fn changes_with(term: &str) -> &'static str {
     }
 }
 
-impl UpdateSource<'_> {
+impl UpdateCompiler<'_> {
     /// The update's derivation; `None` if a parameter is missing, unexpected or invalid.
-    pub(super) fn derivation(&self, verb: &str, look_up: &mut LookUp<'_>) -> Option<Option<Derived>> {
-        self.terms(verb, look_up)?;
-        let term = |name: &str| self.written.terms.get(name);
-        let about = &self.about;
-        if verb == "near" {
-            let (within, window) = (term("within")?, term("window")?);
-            let (within_ms, window_ms) = (look_up.duration(within, about), look_up.duration(window, about));
+    pub(super) fn derivation(&self, operation: &str, cx: &mut LookUp<'_>) -> Option<Option<Derived>> {
+        self.check_parameters(operation, cx)?;
+        let parameter = |name: &str| self.raw.terms.get(name);
+        let label = &self.label;
+        if operation == "near" {
+            let (within, window) = (parameter("within")?, parameter("window")?);
+            let (within_ms, window_ms) = (cx.duration(within, label), cx.duration(window, label));
             return Some(Some(Derived::Near { window_ms: window_ms?, within_ms: within_ms? }));
         }
-        if verb == "dwell" {
-            let stay_ms = look_up.duration(self.written.changes.get("dwell")?, about)?;
-            let group = term("fences").map(|group| group.value.as_str().into());
+        if operation == "dwell" {
+            let stay_ms = cx.duration(self.raw.changes.get("dwell")?, label)?;
+            let group = parameter("fences").map(|group| group.value.as_str().into());
             return Some(Some(Derived::Dwell { stay_ms, group }));
         }
-        let window_ms = match term("window") {
-            Some(window) => Some(look_up.duration(window, about)?),
+        let window_ms = match parameter("window") {
+            Some(window) => Some(cx.duration(window, label)?),
             None => None,
         };
-        let derived = match (verb, window_ms) {
+        let derived = match (operation, window_ms) {
             ("avg", Some(window_ms)) => Derived::Mean { window_ms },
             ("max", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Max },
             ("min", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Min },
             ("distinct", window_ms) => Derived::Distinct { window_ms },
-            ("crosses", _) => self.thresholds(look_up)?,
-            ("ewma", _) => Derived::Ewma { half_life_ms: look_up.duration(term("half_life")?, about)? },
+            ("crosses", _) => self.thresholds(cx)?,
+            ("ewma", _) => Derived::Ewma { half_life_ms: cx.duration(parameter("half_life")?, label)? },
             (_, Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Sum },
-            (_, None) => match (term("month"), term("months")) {
-                (Some(back), _) => Derived::Months(MonthSelector::Back(self.months(back, 0, look_up)?)),
-                (_, Some(count)) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, look_up)?)),
+            (_, None) => match (parameter("month"), parameter("months")) {
+                (Some(back), _) => Derived::Months(MonthSelector::Back(self.months(back, 0, cx)?)),
+                (_, Some(count)) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, cx)?)),
                 (None, None) => return Some(None),
             },
         };
@@ -88,59 +88,60 @@ impl UpdateSource<'_> {
     }
 
     /// Checks for unexpected and missing parameters, and that at most one sets the time range.
-    pub(super) fn terms(&self, verb: &str, look_up: &mut LookUp<'_>) -> Option<()> {
-        let (needed, more) = terms_of(verb);
-        let mut sound = true;
-        for (name, text) in &self.written.terms {
-            if !needed.contains(&name.as_str()) && !more.contains(&name.as_str()) {
-                look_up.error(text.at, format!("{}: {verb} has no {name}", self.about), changes_with(name));
-                sound = false;
+    pub(super) fn check_parameters(&self, operation: &str, cx: &mut LookUp<'_>) -> Option<()> {
+        let (required, optional) = parameters_of(operation);
+        let mut is_valid = true;
+        for (name, text) in &self.raw.terms {
+            if !required.contains(&name.as_str()) && !optional.contains(&name.as_str()) {
+                cx.error(
+                    text.at,
+                    format!("{}: {operation} has no {name}", self.label),
+                    operations_hint(name),
+                );
+                is_valid = false;
             }
         }
-        if let Some(first) = self.written.at.first()
-            && verb != "crosses"
+        if let Some(first) = self.raw.at.first()
+            && operation != "crosses"
         {
-            look_up.error(first.at, format!("{}: {verb} has no at", self.about), changes_with("at"));
-            sound = false;
+            cx.error(first.at, format!("{}: {operation} has no at", self.label), operations_hint("at"));
+            is_valid = false;
         }
-        let there = |name: &&str| self.written.terms.contains_key(*name);
-        for name in needed.iter().filter(|name| !there(name)) {
-            let what = format!("{}: {verb} lacks {name}", self.about);
-            look_up.error(self.written.place.at, what, format!("add {}", example(name)));
-            sound = false;
+        let is_present = |name: &&str| self.raw.terms.contains_key(*name);
+        for name in required.iter().filter(|name| !is_present(name)) {
+            let message = format!("{}: {operation} lacks {name}", self.label);
+            cx.error(self.raw.place.at, message, format!("add {}", example(name)));
+            is_valid = false;
         }
-        let times: Vec<&str> = ["window", "month", "months"].into_iter().filter(|name| there(name)).collect();
-        if let [one, other, ..] = times[..] {
-            let what = format!("{}: {verb} has {one} and {other}", self.about);
-            look_up.error(self.written.place.at, what, "keep one of them");
-            sound = false;
+        let time_ranges: Vec<&str> =
+            ["window", "month", "months"].into_iter().filter(|name| is_present(name)).collect();
+        if let [first, second, ..] = time_ranges[..] {
+            let message = format!("{}: {operation} has {first} and {second}", self.label);
+            cx.error(self.raw.place.at, message, "keep one of them");
+            is_valid = false;
         }
-        sound.then_some(())
+        is_valid.then_some(())
     }
 
-    fn months(&self, text: &Text, min: u8, look_up: &mut LookUp<'_>) -> Option<u8> {
+    fn months(&self, text: &Text, min: u8, cx: &mut LookUp<'_>) -> Option<u8> {
         let count = text.value.parse().ok().filter(|count| (min..=MONTHS_MAX).contains(count));
         if count.is_none() {
-            let what = format!("{}: {} is not a valid number of months", self.about, text.value);
-            look_up.error(text.at, what, format!("give a whole number from {min} to {MONTHS_MAX}"));
+            let message = format!("{}: {} is not a valid number of months", self.label, text.value);
+            cx.error(text.at, message, format!("give a whole number from {min} to {MONTHS_MAX}"));
         }
         count
     }
 
-    fn thresholds(&self, look_up: &mut LookUp<'_>) -> Option<Derived> {
+    fn thresholds(&self, cx: &mut LookUp<'_>) -> Option<Derived> {
         let units = CalendarUnit::NAMES;
-        let per = look_up.word(self.written.terms.get("per")?, &self.about, &units);
-        let written = &self.written.at;
-        if written.is_empty() || written.len() > THRESHOLDS_MAX {
-            let what = format!("{}: crosses has {} thresholds", self.about, written.len());
-            return look_up.fail(
-                self.written.place.at,
-                what,
-                format!("give 1 to {THRESHOLDS_MAX}: at: [80, 100]"),
-            );
+        let per = cx.word(self.raw.terms.get("per")?, &self.label, &units);
+        let raw = &self.raw.at;
+        if raw.is_empty() || raw.len() > THRESHOLDS_MAX {
+            let message = format!("{}: crosses has {} thresholds", self.label, raw.len());
+            return cx.fail(self.raw.place.at, message, format!("give 1 to {THRESHOLDS_MAX}: at: [80, 100]"));
         }
         let mut thresholds: Vec<f64> = Vec::new();
-        for text in written {
+        for text in raw {
             match text.value.parse::<f64>() {
                 Ok(threshold)
                     if threshold.is_finite() && threshold > thresholds.last().copied().unwrap_or(0.0) =>
@@ -148,10 +149,10 @@ impl UpdateSource<'_> {
                     thresholds.push(threshold);
                 }
                 _ => {
-                    let what = format!("{}: threshold {} is out of order", self.about, text.value);
-                    return look_up.fail(
+                    let message = format!("{}: threshold {} is out of order", self.label, text.value);
+                    return cx.fail(
                         text.at,
-                        what,
+                        message,
                         "give numbers above zero, each larger than the one before",
                     );
                 }
