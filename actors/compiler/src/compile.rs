@@ -51,7 +51,7 @@ pub use times::{DAYS, duration_ms, span_minutes};
 
 use crate::source::{self, Source};
 use crate::text::{self, FilePosition, Findings, VersionLimit};
-use context::LookUp;
+use context::CompileContext;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::base::{msgpack, typed_text};
@@ -246,7 +246,7 @@ fn lower(
 fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &mut Findings) -> Playbook {
     let mut declared = tags::declared(source, &dictionary, diagnostics);
     let vocabulary = vocabulary::vocabulary(source);
-    let mut cx = LookUp::new(source, &dictionary, &declared, &vocabulary, diagnostics);
+    let mut cx = CompileContext::new(source, &dictionary, &declared, &vocabulary, diagnostics);
     let audiences = audiences::audiences(source, &mut cx);
     let tenant = policy::tenant(source, &mut cx);
     let (events, derived) = events::events(source, &mut cx);
@@ -278,7 +278,7 @@ fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &
     let offer_dependencies = offers::OfferDependencies {
         kpi: &kpi,
         zone: &tenant.zone,
-        fits: &fit_rules,
+        fit_rules: &fit_rules,
         plans: &plans,
         partners: &partners,
         use_cases: &use_cases,
@@ -289,7 +289,7 @@ fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &
     };
     let (mut offers, mut affinities) = offers::offers(source, &offer_dependencies, &mut cx);
     let models = models::models(source, &mut cx);
-    models::give_to_offers(&models, &mut offers, &mut affinities);
+    models::apply_to_offers(&models, &mut offers, &mut affinities);
     let languages = languages::languages(source, &mut cx);
     let replies = replies::replies(source, &mut cx);
     let best_hour = times::best_hour(source, &mut cx);
@@ -424,7 +424,7 @@ fn content_placements(offers: &[Offer]) -> BTreeSet<Name> {
     contents.flat_map(|content| content.keys()).filter(|key| key.contains(':')).map(Name::from).collect()
 }
 
-fn family_max(source: &Source, cx: &mut LookUp<'_>) -> usize {
+fn family_max(source: &Source, cx: &mut CompileContext<'_>) -> usize {
     let Some(raw) = &source.family_max else { return FAMILY_MAX_DEFAULT };
     usize::try_from(raw.value).ok().filter(|max| (1..=1000).contains(max)).unwrap_or_else(|| {
         cx.error(raw.at, format!("family_max is {}", raw.value), "give a number from 1");
@@ -432,7 +432,7 @@ fn family_max(source: &Source, cx: &mut LookUp<'_>) -> usize {
     })
 }
 
-fn approvals(source: &Source, cx: &mut LookUp<'_>) -> usize {
+fn approvals(source: &Source, cx: &mut CompileContext<'_>) -> usize {
     let Some(raw) = &source.approvals else { return 0 };
     usize::try_from(raw.value).ok().filter(|count| *count <= APPROVALS_MAX).unwrap_or_else(|| {
         let fix = format!("give a number from 0 to {APPROVALS_MAX}");

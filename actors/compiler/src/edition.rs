@@ -1,7 +1,7 @@
 //! Playbook editions. An edition may only change the defaults of keys, and turn warnings into errors.
 //!
 //! Its defaults are written into the source when files are read. They therefore enter the playbook's id and its journeys' versions,
-//! and neither a stored playbook nor the engine depends on this module. For warnings, see `LookUp::error_since`.
+//! and neither a stored playbook nor the engine depends on this module. For warnings, see `CompileContext::error_since`.
 
 use crate::source::{Located, Source};
 use crate::text::{FilePosition, Findings};

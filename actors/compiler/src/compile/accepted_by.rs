@@ -1,6 +1,6 @@
 //! `accepted_by` of an offer: the events that accept it.
 
-use super::context::{LookUp, optional};
+use super::context::{CompileContext, optional};
 use super::offers::OfferDependencies;
 use super::orders;
 use crate::source::{Offer as RawOffer, Text, extras as raw};
@@ -17,7 +17,7 @@ pub fn accepted_by(
     extras: &raw::Extras,
     dependencies: &OfferDependencies<'_>,
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Box<AcceptedBy>> {
     let raw = extras.accepted_by.as_ref()?;
     if let Some(time) = extras.answer_within.values().next() {
@@ -38,9 +38,10 @@ pub fn accepted_by(
         Some(text) => Some(compile_event(text, raw, dependencies.events, &label, cx)?.0),
         None => None,
     };
-    let at_least = optional(&raw.at_least, |text| cx.number(text, format_args!("{label}, at_least")))?;
+    let at_least =
+        optional(&raw.at_least, |text| cx.number_formula(text, format_args!("{label}, at_least")))?;
     let on_reversal =
-        raw.on_reversal.as_ref().and_then(|order| orders::named(order, dependencies.orders, &label, cx));
+        raw.on_reversal.as_ref().and_then(|order| orders::resolve(order, dependencies.orders, &label, cx));
     Some(Box::new(AcceptedBy { event, reversed_by, when, sum, at_least, within_ms, on_reversal }))
 }
 
@@ -66,14 +67,14 @@ fn compile_event(
     raw: &raw::AcceptedBy,
     events: &HashMap<Name, EventType>,
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<(Name, Option<Rule>, Option<Formula>)> {
     let (name, kind) = event_type(event_name, events, label, cx)?;
     let when = optional(&raw.when, |text| cx.rule_with_data(text, &kind.data, label))?;
     let sum = match &raw.sum {
         Some(text) => {
             let compiled = Formula::number(&text.value, &cx.scope().with_data(&kind.data));
-            Some(cx.sound(compiled, text, label)?)
+            Some(cx.ok_or_report(compiled, text, label)?)
         }
         None => None,
     };
@@ -85,7 +86,7 @@ pub fn event_type<'a>(
     event_name: &Text,
     events: &'a HashMap<Name, EventType>,
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<(&'a Name, &'a EventType)> {
     let found = events.get_key_value(event_name.value.as_str());
     if found.is_none() {

@@ -1,6 +1,6 @@
 //! Compiles a channel's `to`, the `blocklists` section, and the default lawful bases under `purposes`.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{Blocklist as Raw, Channel, Source, Text};
 use playbook::addresses::{AddressKind, AddressSource, Blocklist, SUPPRESSION};
 use playbook::alias_kinds::is_country;
@@ -13,9 +13,9 @@ use playbook::{LawfulBasisKind, TagKind};
 const BLOCKLISTS_MAX: usize = 32;
 
 /// A channel's `to`.
-pub fn address_source(channel: &Channel, label: &str, cx: &mut LookUp<'_>) -> Option<AddressSource> {
+pub fn address_source(channel: &Channel, label: &str, cx: &mut CompileContext<'_>) -> Option<AddressSource> {
     if let Some(kind) = &channel.to_alias {
-        return cx.word(kind, label, &AddressKind::NAMES).map(AddressSource::Alias);
+        return cx.keyword(kind, label, &AddressKind::NAMES).map(AddressSource::Alias);
     }
     let to = channel.to.as_ref()?;
     let Some(id) = to.value.strip_prefix("t.") else {
@@ -33,8 +33,8 @@ pub fn address_source(channel: &Channel, label: &str, cx: &mut LookUp<'_>) -> Op
     Some(AddressSource::Tag(tag.number))
 }
 
-pub fn blocklists(source: &Source, cx: &mut LookUp<'_>) -> Vec<Blocklist> {
-    cx.unique(source.blocklists.iter().map(|list| &list.id), "blocklist");
+pub fn blocklists(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Blocklist> {
+    cx.check_unique(source.blocklists.iter().map(|list| &list.id), "blocklist");
     if let Some(list) = source.blocklists.get(BLOCKLISTS_MAX) {
         let message = format!("the playbook has {} blocklists", source.blocklists.len());
         cx.error(list.id.at, message, format!("use at most {BLOCKLISTS_MAX}"));
@@ -42,12 +42,12 @@ pub fn blocklists(source: &Source, cx: &mut LookUp<'_>) -> Vec<Blocklist> {
     source.blocklists.iter().filter_map(|list| blocklist(list, source, cx)).collect()
 }
 
-fn blocklist(raw: &Raw, source: &Source, cx: &mut LookUp<'_>) -> Option<Blocklist> {
+fn blocklist(raw: &Raw, source: &Source, cx: &mut CompileContext<'_>) -> Option<Blocklist> {
     let label = format!("blocklist {}", raw.id.value);
     if is_same_name(&raw.id.value, SUPPRESSION) {
         cx.error(raw.id.at, format!("{label} has the name of the built-in list"), "give it another name");
     }
-    let kind = cx.word(&raw.kind, &label, &AddressKind::NAMES)?;
+    let kind = cx.keyword(&raw.kind, &label, &AddressKind::NAMES)?;
     match &raw.country {
         Some(country) if kind == AddressKind::Email => {
             cx.error(country.at, format!("{label}: e-mail addresses have no country"), "remove country");
@@ -85,7 +85,7 @@ fn blocklist(raw: &Raw, source: &Source, cx: &mut LookUp<'_>) -> Option<Blocklis
 }
 
 /// The section `purposes`.
-pub fn default_bases(source: &Source, cx: &mut LookUp<'_>) -> DefaultBases {
+pub fn default_bases(source: &Source, cx: &mut CompileContext<'_>) -> DefaultBases {
     let basis = |(name, kind): (&String, &Text)| {
         let purpose = purpose(&Text { value: name.clone(), at: kind.at }, "purposes", cx)?;
         let label = format!("purpose {purpose}");
@@ -93,13 +93,13 @@ pub fn default_bases(source: &Source, cx: &mut LookUp<'_>) -> DefaultBases {
             cx.error(kind.at, format!("{label} needs no consent"), "remove it from purposes");
         }
         let without_consent = &LawfulBasisKind::NAMES[1..];
-        Some((purpose, cx.word(kind, &label, without_consent)?))
+        Some((purpose, cx.keyword(kind, &label, without_consent)?))
     };
     DefaultBases(source.default_bases.iter().filter_map(basis).collect())
 }
 
 /// Rejects an unknown purpose, since a misspelt one would protect nobody.
-fn purpose(text: &Text, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
+fn purpose(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     let vocabulary = cx.vocabulary;
     let found = vocabulary.purposes.find(&text.value).cloned();
     if found.is_none() {

@@ -1,15 +1,15 @@
 //! `aliases`: which ids are e-mail addresses or phone numbers.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::Source;
 use playbook::alias_kinds::{AliasKind, is_country};
 
 /// The declared kinds, each once.
-pub fn alias_kinds(source: &Source, cx: &mut LookUp<'_>) -> Vec<AliasKind> {
-    cx.unique(source.aliases.iter().map(|alias| &alias.kind), "alias kind");
+pub fn alias_kinds(source: &Source, cx: &mut CompileContext<'_>) -> Vec<AliasKind> {
+    cx.check_unique(source.aliases.iter().map(|alias| &alias.kind), "alias kind");
     let mut aliases = Vec::with_capacity(source.aliases.len());
     for raw in &source.aliases {
-        let is_phone = cx.word(&raw.kind, "aliases", &[("email", false), ("phone", true)]);
+        let is_phone = cx.keyword(&raw.kind, "aliases", &[("email", false), ("phone", true)]);
         match (is_phone, &raw.country) {
             (None, _) => {}
             (Some(false), None) => aliases.push(AliasKind::Email),
@@ -17,7 +17,7 @@ pub fn alias_kinds(source: &Source, cx: &mut LookUp<'_>) -> Vec<AliasKind> {
                 cx.error(country.at, "aliases: e-mail addresses have no country", "remove country");
             }
             (Some(true), Some(country)) if is_country(&country.value) => {
-                aliases.push(AliasKind::Phone { country: cx.name(&country.value) });
+                aliases.push(AliasKind::Phone { country: cx.intern(&country.value) });
             }
             (Some(true), Some(country)) => {
                 let message = format!("aliases: country {} is not known", country.value);

@@ -1,6 +1,6 @@
 //! The section `audiences`. It is compiled before all other rules, and each audience after those that it names.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{Audience as Raw, Source};
 use playbook::TagKind;
 use playbook::audiences::{Audience, AudienceLabel, Audiences, TAG_PREFIX, referenced_audiences};
@@ -14,8 +14,8 @@ const AUDIENCES_MAX: usize = 2_000;
 const ID_BYTES_MAX: usize = 64;
 
 /// Compiles all audiences, and adds them to the scope of later rules.
-pub fn audiences(source: &Source, cx: &mut LookUp<'_>) -> Audiences {
-    cx.unique(source.audiences.iter().map(|raw| &raw.id), "audience");
+pub fn audiences(source: &Source, cx: &mut CompileContext<'_>) -> Audiences {
+    cx.check_unique(source.audiences.iter().map(|raw| &raw.id), "audience");
     if let Some(raw) = source.audiences.get(AUDIENCES_MAX) {
         let message = format!("the playbook has {} audiences", source.audiences.len());
         cx.error(raw.id.at, message, format!("use at most {AUDIENCES_MAX}"));
@@ -66,7 +66,7 @@ pub fn labels(source: &Source) -> BTreeMap<Name, AudienceLabel> {
     source.audiences.iter().map(|raw| (raw.id.value.as_str().into(), label(raw))).collect()
 }
 
-fn audience(raw: &Raw, cx: &mut LookUp<'_>) -> Option<Audience> {
+fn audience(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<Audience> {
     let (id, label) = (&raw.id, format!("audience {}", raw.id.value));
     let is_allowed = |ch: char| ch.is_ascii_alphanumeric() || "_-.".contains(ch);
     if id.value.len() > ID_BYTES_MAX || id.value.starts_with('.') || !id.value.chars().all(is_allowed) {
@@ -76,7 +76,7 @@ fn audience(raw: &Raw, cx: &mut LookUp<'_>) -> Option<Audience> {
     match (&raw.matches, raw.list) {
         (Some(text), false) => {
             let compiled = Audience::compile(&text.value, cx.scope());
-            cx.sound(compiled, text, label)
+            cx.ok_or_report(compiled, text, label)
         }
         (None, true) => {
             cx.dictionary().number(&format!("{TAG_PREFIX}{}", id.value), TagKind::Int).map(Audience::List)

@@ -1,6 +1,6 @@
 //! Detects overlapping exclusive campaigns. A customer in both segments gets the offers of both, so neither is exclusive.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::text::FilePosition;
 use playbook::base::sort::SharedSort;
 use playbook::contact_rules::CalendarEntry;
@@ -13,12 +13,12 @@ const COMPARED_MAX: usize = 256;
 const PREDICATES_MAX: usize = 16;
 
 /// Warns about exclusive entries whose dates overlap and whose segments may overlap.
-pub fn check_exclusive(entries: &[CalendarEntry], positions: &[FilePosition], cx: &mut LookUp<'_>) {
+pub fn check_exclusive(entries: &[CalendarEntry], positions: &[FilePosition], cx: &mut CompileContext<'_>) {
     let mut exclusive: Vec<(&CalendarEntry, FilePosition)> =
         entries.iter().zip(positions.iter().copied()).filter(|(entry, _)| entry.exclusive).collect();
     exclusive.shared_sort_by_key(|(entry, _)| entry.from);
     for (ix, (entry, _)) in exclusive.iter().enumerate() {
-        if cx.has_advised_enough() {
+        if cx.is_advice_full() {
             return;
         }
         let may_share_customers = |(other, _): &&(&CalendarEntry, FilePosition)| {

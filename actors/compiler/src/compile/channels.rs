@@ -1,6 +1,6 @@
 //! Compiles channels and their adapters, billing, feeds and the preferred channel.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::orders::channels_for_orders;
 use super::rule_names::ContactOrigin;
 use crate::source::{Channel as Raw, Feed as RawFeed, Source, Text};
@@ -75,7 +75,7 @@ const FEED_KINDS: [(&str, Kind); 4] =
 /// Kafka's limit on topic names.
 const TOPIC_CHARS_MAX: usize = 249;
 
-pub fn channels(source: &Source, cx: &mut LookUp<'_>) -> BTreeMap<Name, Channel> {
+pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, Channel> {
     let mut channels = BTreeMap::new();
     let order_channels = channels_for_orders(source);
     for (name, raw) in &source.channels {
@@ -88,7 +88,7 @@ pub fn channels(source: &Source, cx: &mut LookUp<'_>) -> BTreeMap<Name, Channel>
             let fix = "give it another name: this one is reserved for billing";
             cx.error(raw.kind.at, format!("{label} has a reserved name"), fix);
         }
-        let Some(kind) = cx.word(&raw.kind, &label, &Kind::NAMES) else { continue };
+        let Some(kind) = cx.keyword(&raw.kind, &label, &Kind::NAMES) else { continue };
         if raw.http.is_some() && kind != Kind::Http {
             let message = format!("{label} has keys that belong to kind http");
             cx.error(raw.kind.at, message, "write kind: http, or remove them");
@@ -123,7 +123,7 @@ fn sms_alphabet(
     name: &str,
     raw: &Raw,
     destination: Option<&Destination>,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Alphabet> {
     let flag = raw.sms.as_ref();
     let alphabet = match destination {
@@ -139,9 +139,9 @@ fn sms_alphabet(
 }
 
 /// The adapter that sends billing events.
-pub fn billing(source: &Source, cx: &mut LookUp<'_>) -> Option<Adapter> {
+pub fn billing(source: &Source, cx: &mut CompileContext<'_>) -> Option<Adapter> {
     let raw = source.billing.as_ref()?;
-    let kind = cx.word(&raw.kind, BILLING, &Kind::NAMES[1..4])?;
+    let kind = cx.keyword(&raw.kind, BILLING, &Kind::NAMES[1..4])?;
     // Billing events never expire, and no provider limit applies to them.
     for (key, text) in [("give_up_after", &raw.give_up_after), ("provider", &raw.provider)] {
         if let Some(text) = text {
@@ -156,8 +156,8 @@ pub fn billing(source: &Source, cx: &mut LookUp<'_>) -> Option<Adapter> {
 }
 
 /// Compiles the section `feeds`.
-pub fn feeds(source: &Source, cx: &mut LookUp<'_>) -> Vec<Feed> {
-    cx.unique(source.feeds.iter().map(|raw| &raw.id), "feed");
+pub fn feeds(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Feed> {
+    cx.check_unique(source.feeds.iter().map(|raw| &raw.id), "feed");
     if let Some(raw) = source.feeds.get(FEEDS_MAX) {
         let message = format!("the playbook has {} feeds", source.feeds.len());
         cx.error(raw.id.at, message, format!("use at most {FEEDS_MAX}: several systems can read one topic"));
@@ -165,13 +165,13 @@ pub fn feeds(source: &Source, cx: &mut LookUp<'_>) -> Vec<Feed> {
     source.feeds.iter().filter_map(|raw| feed(raw, cx)).collect()
 }
 
-fn feed(raw: &RawFeed, cx: &mut LookUp<'_>) -> Option<Feed> {
+fn feed(raw: &RawFeed, cx: &mut CompileContext<'_>) -> Option<Feed> {
     let label = format!("feed {}", raw.id.value);
     let kinds = FACT_KINDS.map(|kind| (kind, kind));
-    let types = raw.types.iter().filter_map(|kind| cx.word(kind, &label, &kinds)).map(Name::from);
+    let types = raw.types.iter().filter_map(|kind| cx.keyword(kind, &label, &kinds)).map(Name::from);
     let types: Vec<Name> = types.collect();
     let transport = &raw.way;
-    let kind = cx.word(&transport.kind, &label, &FEED_KINDS)?;
+    let kind = cx.keyword(&transport.kind, &label, &FEED_KINDS)?;
     let destination = compile_destination(kind, transport, &label, cx)?;
     let mut duration_or = |text: &Option<Text>, default: i64| {
         text.as_ref().map_or(default, |text| cx.duration(text, &label).unwrap_or(default))
@@ -212,7 +212,12 @@ fn feed(raw: &RawFeed, cx: &mut LookUp<'_>) -> Option<Feed> {
     })
 }
 
-fn compile_destination(kind: Kind, raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<Destination> {
+fn compile_destination(
+    kind: Kind,
+    raw: &Raw,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<Destination> {
     match kind {
         Kind::Inbound => None,
         Kind::Webhook => url(raw, label, cx).map(|url| Destination::Webhook { url }),
@@ -230,7 +235,7 @@ fn compile_destination(kind: Kind, raw: &Raw, label: &str, cx: &mut LookUp<'_>) 
             let tls = raw
                 .tls
                 .as_ref()
-                .map_or(Some(false), |tls| cx.word(tls, label, &[("true", true), ("false", false)]));
+                .map_or(Some(false), |tls| cx.keyword(tls, label, &[("true", true), ("false", false)]));
             let user = super::sources::user(raw.user.as_ref(), raw.mechanism.as_ref(), label, cx);
             Some(Destination::Kafka {
                 brokers: BrokerAccess { addresses: brokers?, tls: tls?, user },
@@ -240,7 +245,7 @@ fn compile_destination(kind: Kind, raw: &Raw, label: &str, cx: &mut LookUp<'_>) 
     }
 }
 
-fn url(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
+fn url(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     let Some(url) = &raw.url else {
         return cx.fail(raw.kind.at, format!("{label} lacks url"), "add url");
     };
@@ -251,7 +256,7 @@ fn url(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
     Some(url.value.as_str().into())
 }
 
-fn path(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
+fn path(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     match &raw.path {
         Some(path) if !path.value.is_empty() => Some(path.value.as_str().into()),
         _ => cx.fail(raw.kind.at, format!("{label} lacks path"), "add path"),
@@ -259,7 +264,12 @@ fn path(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
 }
 
 /// Validates a broker list. `label` and `at` are the subject and position for diagnostics.
-pub fn brokers(raw: Option<&Text>, at: FilePosition, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
+pub fn brokers(
+    raw: Option<&Text>,
+    at: FilePosition,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<Name> {
     let Some(brokers) = raw else {
         return cx.fail(at, format!("{label} lacks brokers"), "add brokers: \"host:port\"");
     };
@@ -274,7 +284,7 @@ pub fn brokers(raw: Option<&Text>, at: FilePosition, label: &str, cx: &mut LookU
 }
 
 /// Validates a topic name. `label` and `at` are the subject and position for diagnostics.
-pub fn topic(raw: Option<&Text>, at: FilePosition, label: &str, cx: &mut LookUp<'_>) -> Option<Name> {
+pub fn topic(raw: Option<&Text>, at: FilePosition, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     let Some(topic) = raw else {
         return cx.fail(at, format!("{label} lacks topic"), "add topic");
     };
@@ -300,12 +310,18 @@ fn default_guarantee(kind: Kind) -> DeliveryGuarantee {
     }
 }
 
-fn adapter(kind: Kind, destination: Destination, raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Adapter {
+fn adapter(
+    kind: Kind,
+    destination: Destination,
+    raw: &Raw,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Adapter {
     let destination = match destination {
         Destination::Webhook { url } => Destination::Http(Arc::new(HttpChannel::webhook(url))),
         other => other,
     };
-    let delivery = raw.delivery.as_ref().and_then(|text| cx.word(text, label, &GUARANTEES));
+    let delivery = raw.delivery.as_ref().and_then(|text| cx.keyword(text, label, &GUARANTEES));
     if kind == Kind::Kafka && delivery == Some(DeliveryGuarantee::AtMostOnce) {
         let fix = "remove delivery: consumers deduplicate by the header idempotency-key";
         cx.error(raw.kind.at, format!("{label}: Kafka may store a record twice"), fix);
@@ -384,12 +400,12 @@ fn adapter(kind: Kind, destination: Destination, raw: &Raw, label: &str, cx: &mu
 }
 
 /// Compiles `off_limits`, which spaces our contacts and those of external campaigns.
-pub fn off_limits(source: &Source, cx: &mut LookUp<'_>) -> Option<OffLimits> {
+pub fn off_limits(source: &Source, cx: &mut CompileContext<'_>) -> Option<OffLimits> {
     let raw = source.off_limits.as_ref()?;
     let label = "off_limits";
     let default = Text { value: "c.kind == 'external'".to_owned(), at: raw.lasts.at };
     let text = raw.matches.as_ref().unwrap_or(&default);
-    let matches = cx.rule_about(ContactOrigin::Any, text, label);
+    let matches = cx.rule_for_origin(ContactOrigin::Any, text, label);
     if let Some(rule) = &matches
         && (rule.reads_tags().next().is_some()
             || rule.reads_history()
@@ -407,7 +423,7 @@ pub fn off_limits(source: &Source, cx: &mut LookUp<'_>) -> Option<OffLimits> {
 }
 
 /// Compiles `preferred_channel`, the order in which channels are tried.
-pub fn preferred(source: &Source, cx: &mut LookUp<'_>) -> PreferredChannel {
+pub fn preferred(source: &Source, cx: &mut CompileContext<'_>) -> PreferredChannel {
     let Some(raw) = &source.preferred_channel else { return PreferredChannel::default() };
     let label = "preferred_channel";
     let tag = raw.tag.as_ref().and_then(|id| {

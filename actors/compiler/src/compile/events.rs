@@ -2,7 +2,7 @@
 
 mod derivation;
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{CHANGES, Event, Source, Text, Update as RawUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
@@ -23,9 +23,9 @@ pub struct TagOrigin {
 /// Compiles the event types. Also returns the origin of each tag that they update.
 pub fn events(
     source: &Source,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> (HashMap<Name, EventType>, HashMap<TagNumber, TagOrigin>) {
-    cx.unique(source.events.iter().map(|event| &event.id), "event");
+    cx.check_unique(source.events.iter().map(|event| &event.id), "event");
     let fields: HashMap<&str, BTreeMap<Name, DataField>> =
         source.events.iter().map(|event| (event.id.value.as_str(), data(event, cx))).collect();
     let groups =
@@ -91,7 +91,7 @@ impl UpdateKinds {
     }
 }
 
-fn data(event: &Event, cx: &mut LookUp<'_>) -> BTreeMap<Name, DataField> {
+fn data(event: &Event, cx: &mut CompileContext<'_>) -> BTreeMap<Name, DataField> {
     let mut fields = BTreeMap::new();
     for (name, type_name) in &event.data {
         let optional = type_name.value.ends_with('?');
@@ -124,7 +124,7 @@ struct UpdateCompiler<'a> {
 impl<'a> UpdateCompiler<'a> {
     fn update(
         &self,
-        cx: &mut LookUp<'_>,
+        cx: &mut CompileContext<'_>,
         kinds: &mut UpdateKinds,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<Update> {
@@ -134,14 +134,14 @@ impl<'a> UpdateCompiler<'a> {
     }
 
     /// Returns `None` if the condition is invalid, and `Some(None)` if there is none.
-    fn when(&self, cx: &mut LookUp<'_>) -> Option<Option<Rule>> {
+    fn when(&self, cx: &mut CompileContext<'_>) -> Option<Option<Rule>> {
         let Some(text) = &self.raw.when else { return Some(None) };
         cx.rule_with_data(text, self.data, &self.label).map(Some)
     }
 
     fn change(
         &self,
-        cx: &mut LookUp<'_>,
+        cx: &mut CompileContext<'_>,
         kinds: &mut UpdateKinds,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<EventChange> {
@@ -154,7 +154,7 @@ impl<'a> UpdateCompiler<'a> {
         if let "own" | "disown" = operation.as_str() {
             self.check_parameters(operation, cx)?;
             let compiled = Formula::text_value(&text.value, &cx.scope().with_data(self.data));
-            let product = cx.sound(compiled, text, &self.label)?;
+            let product = cx.ok_or_report(compiled, text, &self.label)?;
             return Some(if operation == "own" {
                 EventChange::Own(product)
             } else {
@@ -192,7 +192,7 @@ impl<'a> UpdateCompiler<'a> {
         tag: &Tag,
         derivation: Option<&Derived>,
         kinds: &mut UpdateKinds,
-        cx: &mut LookUp<'_>,
+        cx: &mut CompileContext<'_>,
         at: FilePosition,
     ) -> Option<()> {
         let is_dwell = matches!(derivation, Some(Derived::Dwell { .. }));
@@ -222,7 +222,7 @@ impl<'a> UpdateCompiler<'a> {
         text: &Text,
         tag: &Tag,
         derivation: Option<&Derived>,
-        cx: &mut LookUp<'_>,
+        cx: &mut CompileContext<'_>,
     ) -> Option<EventChange> {
         let scope = cx.scope().with_data(self.data);
         let number = tag.number;
@@ -230,7 +230,7 @@ impl<'a> UpdateCompiler<'a> {
             "set" | "last" => {
                 let compiled = Formula::for_tag(&text.value, &scope, number);
                 return cx
-                    .sound(compiled, text, &self.label)
+                    .ok_or_report(compiled, text, &self.label)
                     .map(|formula| EventChange::Set(number, formula));
             }
             "unset" | "count" if text.value != "true" => {
@@ -245,7 +245,7 @@ impl<'a> UpdateCompiler<'a> {
             "distinct" => {
                 let compiled = Formula::any_type(&text.value, &scope);
                 return cx
-                    .sound(compiled, text, &self.label)
+                    .ok_or_report(compiled, text, &self.label)
                     .map(|formula| EventChange::Distinct(number, formula));
             }
             _ if !matches!(tag.kind, TagKind::Int | TagKind::Number) => {
@@ -256,12 +256,12 @@ impl<'a> UpdateCompiler<'a> {
             _ => {}
         }
         let compiled = Formula::number(if operation == "count" { "1" } else { &text.value }, &scope);
-        let formula = cx.sound(compiled, text, &self.label)?;
+        let formula = cx.ok_or_report(compiled, text, &self.label)?;
         if operation == "crosses" {
             let percent_of = match self.raw.terms.get("of") {
                 Some(base) => {
                     let compiled = Formula::number(&base.value, &scope);
-                    Some(cx.sound(compiled, base, &self.label)?)
+                    Some(cx.ok_or_report(compiled, base, &self.label)?)
                 }
                 None => None,
             };
@@ -277,7 +277,7 @@ impl<'a> UpdateCompiler<'a> {
     }
 
     /// Compiles a `dwell` update, which records the customer's location.
-    fn dwell(&self, tag: TagNumber, cx: &mut LookUp<'_>) -> Option<EventChange> {
+    fn dwell(&self, tag: TagNumber, cx: &mut CompileContext<'_>) -> Option<EventChange> {
         if let Some(group) = self.raw.terms.get("fences")
             && !self.groups.contains(group.value.as_str())
         {
@@ -287,7 +287,7 @@ impl<'a> UpdateCompiler<'a> {
         let mut degrees = |name: &str| {
             let text = self.raw.terms.get(name)?;
             let compiled = Formula::number(&text.value, &cx.scope().with_data(self.data));
-            cx.sound(compiled, text, &self.label)
+            cx.ok_or_report(compiled, text, &self.label)
         };
         let (lat, lon) = (degrees("lat"), degrees("lon"));
         Some(EventChange::Location { tag, lat: lat?, lon: lon? })
@@ -298,7 +298,7 @@ impl<'a> UpdateCompiler<'a> {
         &self,
         cause: &Text,
         tag: &Tag,
-        cx: &mut LookUp<'_>,
+        cx: &mut CompileContext<'_>,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<EventChange> {
         let Some((event, data)) = self.fields.get_key_value(cause.value.as_str()) else {
@@ -312,10 +312,10 @@ impl<'a> UpdateCompiler<'a> {
         let (mut key, mut cause_key) = (None, None);
         if let Some(on) = self.raw.terms.get("on") {
             let compiled_key = Formula::any_type(&on.value, &cx.scope().with_data(self.data));
-            key = Some(cx.sound(compiled_key, on, &self.label)?);
+            key = Some(cx.ok_or_report(compiled_key, on, &self.label)?);
             let compiled_cause_key = Formula::any_type(&on.value, &cx.scope().with_data(data));
             cause_key =
-                Some(cx.sound(compiled_cause_key, on, format_args!("{} near {event}", self.label))?);
+                Some(cx.ok_or_report(compiled_cause_key, on, format_args!("{} near {event}", self.label))?);
         }
         let cause_change = EventChange::Cause { tag: tag.number, key: cause_key };
         causes.push((event, Update { when: None, change: cause_change }));

@@ -7,7 +7,7 @@ mod mentions;
 
 pub use extractor::Extractor;
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::journeys::JourneyDependencies;
 use super::offers::OfferDependencies;
 use super::orders::OrderCatalogue;
@@ -58,7 +58,7 @@ impl Excerpt {
         };
         // A playbook need not declare its channels.
         vocabulary.channels.is_closed = false;
-        let compiled = self.compile_sections(&mut LookUp::new(
+        let compiled = self.compile_sections(&mut CompileContext::new(
             &self.source,
             dictionary,
             &tags,
@@ -68,7 +68,7 @@ impl Excerpt {
         compiled.filter(|_| !findings.has_errors()).ok_or(findings.diagnostics)
     }
 
-    fn compile_sections(&self, look_up: &mut LookUp<'_>) -> Option<CompiledExcerpt> {
+    fn compile_sections(&self, look_up: &mut CompileContext<'_>) -> Option<CompiledExcerpt> {
         let source = &self.source;
         audiences::audiences(source, look_up);
         let tenant = policy::tenant(source, look_up);
@@ -79,7 +79,7 @@ impl Excerpt {
             let dependencies = OfferDependencies {
                 kpi: "",
                 zone: &tenant.zone,
-                fits: &[],
+                fit_rules: &[],
                 plans: &price_plans::price_plans(source, &tenant.currency, look_up),
                 partners: &[],
                 use_cases: &[],
@@ -111,7 +111,7 @@ impl Excerpt {
     fn compile_orders(
         &self,
         events: &HashMap<Name, EventType>,
-        look_up: &mut LookUp<'_>,
+        look_up: &mut CompileContext<'_>,
     ) -> Option<OrderCatalogue> {
         let compile = |order: &Order| {
             let id = order.id.value.as_str();

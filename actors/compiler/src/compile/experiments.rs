@@ -1,8 +1,8 @@
 //! Compiles `experiments`. Arm shares must sum to 1, and referenced offers must exist.
 
-use super::context::{LookUp, optional};
-use super::mails::{Readers, lay_out};
-use super::offers::{contents, names_of, templates};
+use super::context::{CompileContext, optional};
+use super::mails::{MailContext, apply_layout};
+use super::offers::{check_templates, contents, placeholder_scope};
 use super::policy::Scoping;
 use super::shared_texts::SharedTexts;
 use super::times::{Edge, moment};
@@ -32,9 +32,9 @@ pub fn experiments(
     zone: &TimeZone,
     costs: &BTreeMap<Name, f64>,
     texts: &SharedTexts<'_>,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Vec<Experiment> {
-    cx.unique(source.experiments.iter().map(|experiment| &experiment.id), "experiment");
+    cx.check_unique(source.experiments.iter().map(|experiment| &experiment.id), "experiment");
     let offers: BTreeSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
     let mut metrics: BTreeSet<&str> = BUILTIN_METRICS.into();
     metrics.extend(source.outcomes.iter().map(|outcome| outcome.id.value.as_str()));
@@ -50,7 +50,7 @@ pub fn experiments(
 const BUILTIN_METRICS: [&str; 2] = ["accepted", "clicked"];
 
 /// Warns of experiments that can get no participants because an earlier one enrols everybody.
-fn advise_starved(source: &Source, experiments: &[Experiment], cx: &mut LookUp<'_>) {
+fn advise_starved(source: &Source, experiments: &[Experiment], cx: &mut CompileContext<'_>) {
     let enrols_everyone = |experiment: &&Experiment| {
         experiment.enabled
             && experiment.ramp_buckets >= BUCKETS
@@ -80,16 +80,16 @@ struct ArmScope<'a> {
     texts: &'a SharedTexts<'a>,
 }
 
-fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut LookUp<'_>) -> Option<Experiment> {
+fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) -> Option<Experiment> {
     let label = format!("experiment {}", raw.id.value);
-    cx.unique(raw.arms.iter().map(|arm| &arm.id), &format!("{label}: arm"));
+    cx.check_unique(raw.arms.iter().map(|arm| &arm.id), &format!("{label}: arm"));
     let ramp_share = match (&raw.share, &raw.ramp) {
         (Some(share), Some(_)) => {
             let message = format!("{label} has a share and a ramp");
             return cx.fail(share.at, message, "keep one: share is 0 to 1, ramp is percent");
         }
-        (Some(share), None) => cx.within(share, 0.0, 1.0, format_args!("{label}: share"))?,
-        (None, Some(ramp)) => cx.within(ramp, 0.0, 100.0, format_args!("{label}: ramp"))? / 100.0,
+        (Some(share), None) => cx.check_range(share, 0.0, 1.0, format_args!("{label}: share"))?,
+        (None, Some(ramp)) => cx.check_range(ramp, 0.0, 100.0, format_args!("{label}: ramp"))? / 100.0,
         (None, None) => 1.0,
     };
     let until = optional(&raw.until, |text| moment(text, Edge::Last, arm_scope.zone, &label, cx))?;
@@ -106,7 +106,8 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut LookUp<'_>) -> Optio
     let mut arms = Vec::new();
     let mut shares = 0.0;
     for arm in &raw.arms {
-        let share = cx.within(&arm.share, 0.0, 1.0, format_args!("{label}: share of {}", arm.id.value))?;
+        let share =
+            cx.check_range(&arm.share, 0.0, 1.0, format_args!("{label}: share of {}", arm.id.value))?;
         shares += share;
         arms.push(self::arm(arm, (shares * BUCKETS as f64).round() as u64, &label, arm_scope, cx));
     }
@@ -136,7 +137,7 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut LookUp<'_>) -> Optio
         stop: stop_rule(raw, &label, cx)?,
         measure: measure(raw, arm_scope.source, &label, cx)?,
         margin: optional(&raw.margin, |margin| {
-            cx.within(margin, 0.0001, 1.0, format_args!("{label}: margin"))
+            cx.check_range(margin, 0.0001, 1.0, format_args!("{label}: margin"))
         })?,
         guardrails: raw.guardrails.iter().map(|text| text.value.as_str().into()).collect(),
         excluded_until: OnceLock::new(),
@@ -144,9 +145,9 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut LookUp<'_>) -> Optio
 }
 
 /// Returns `None` if the value is invalid.
-fn measure(raw: &Raw, source: &Source, label: &str, cx: &mut LookUp<'_>) -> Option<Measure> {
+fn measure(raw: &Raw, source: &Source, label: &str, cx: &mut CompileContext<'_>) -> Option<Measure> {
     let Some(text) = &raw.measure else { return Some(Measure::Rate) };
-    let measure = cx.word(text, label, &Measure::NAMES)?;
+    let measure = cx.keyword(text, label, &Measure::NAMES)?;
     // The amount of `accepted` is the value of the accepted offers.
     let has_amount = raw.kpi.as_ref().is_some_and(|kpi| {
         let mut outcomes = source.outcomes.iter();
@@ -161,11 +162,11 @@ fn measure(raw: &Raw, source: &Source, label: &str, cx: &mut LookUp<'_>) -> Opti
 }
 
 /// Returns `None` if the value is invalid. Also reports a stop rule that has no metric.
-fn stop_rule(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<StopRule> {
+fn stop_rule(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<StopRule> {
     let Some(text) = &raw.stop else { return Some(StopRule::Never) };
     let choices =
         [("never", StopRule::Never), ("harmful", StopRule::Harmful), ("decided", StopRule::Decided)];
-    let stop = cx.word(text, label, &choices)?;
+    let stop = cx.keyword(text, label, &choices)?;
     let has_guardrails = stop == StopRule::Harmful && !raw.guardrails.is_empty();
     if stop != StopRule::Never && raw.kpi.is_none() && !has_guardrails {
         let message = format!("{label} is to stop when it is {}, but has no kpi", text.value);
@@ -175,7 +176,7 @@ fn stop_rule(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<StopRule> {
 }
 
 /// Returns `None` if the number is invalid, and `Some(None)` if it is unset.
-fn contacts_max(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Option<Option<u32>> {
+fn contacts_max(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Option<u32>> {
     let Some(limit) = &raw.contacts_max else { return Some(None) };
     match u32::try_from(limit.value) {
         Ok(number @ 1..) => Some(Some(number)),
@@ -191,10 +192,10 @@ fn budget(
     raw: &Raw,
     costs: &BTreeMap<Name, f64>,
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Option<ContactBudget>> {
     let Some(budget) = &raw.budget else { return Some(None) };
-    let money = cx.within(budget, 0.0, 1e12, format_args!("{label}: budget"))?;
+    let money = cx.check_range(budget, 0.0, 1e12, format_args!("{label}: budget"))?;
     let unit_cost = costs.values().copied().fold(0.0, f64::max) / UNITS_PER_CONTACT_MAX;
     if unit_cost <= 0.0 {
         let message = format!("{label} has a budget, and no contact costs anything");
@@ -214,7 +215,7 @@ fn arm(
     upto_bucket: u64,
     label: &str,
     arm_scope: &ArmScope<'_>,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> ExperimentArm {
     let offers = arm_scope.offers;
     let label = format!("{label}, arm {}", raw.id.value);
@@ -240,7 +241,7 @@ fn arm(
             &label,
             cx,
         );
-        let percent = cx.within(&raw_lever.lever, -100.0, 100_000.0, format_args!("{label}: lever"))?;
+        let percent = cx.check_range(&raw_lever.lever, -100.0, 100_000.0, format_args!("{label}: lever"))?;
         Some(ArmLever { scope, percent })
     };
     let levers = raw.levers.iter().filter_map(&mut lever).collect();
@@ -263,7 +264,7 @@ fn arm(
     ExperimentArm {
         id: raw.id.value.as_str().into(),
         upto_bucket,
-        explore: explore.and_then(|share| cx.within(share, 0.0, 1.0, format_args!("{label}: explore"))),
+        explore: explore.and_then(|share| cx.check_range(share, 0.0, 1.0, format_args!("{label}: explore"))),
         list: raw.list.iter().map(|offer| Name::from(offer.value.as_str())).collect(),
         levers,
         content,
@@ -286,7 +287,7 @@ fn arm_content(
     language: Option<&Text>,
     label: &str,
     arm_scope: &ArmScope<'_>,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> BTreeMap<Name, Contents> {
     let mut by_offer = BTreeMap::new();
     for (id, Located { value, at }) in raw {
@@ -306,15 +307,15 @@ fn arm_content(
             channels.iter().map(|(key, value)| (key.to_string(), Located { value: value.clone(), at: *at }));
         let mut by_channel = arm_scope.texts.put_into_contents(&located.collect(), &label, cx);
         for (key, content) in &mut by_channel {
-            lay_out(content, Readers { purpose: &purpose, language }, &label, cx);
+            apply_layout(content, MailContext { purpose: &purpose, language }, &label, cx);
             if super::texts::content_key(key, cx).is_none() {
                 cx.channel(key, *at, &label);
             }
         }
         if let Some(offer) = offer {
-            templates(&by_channel, names_of(offer), &label, cx);
+            check_templates(&by_channel, placeholder_scope(offer), &label, cx);
         }
-        by_offer.insert(cx.name(id), contents(&by_channel, cx));
+        by_offer.insert(cx.intern(id), contents(&by_channel, cx));
     }
     by_offer
 }

@@ -3,8 +3,8 @@
 //! For relations, see [`super::relations`]. For partners' access to tags, see [`super::partners`].
 
 use super::accepted_by::accepted_by;
-use super::context::LookUp;
-use super::offers::{OfferDependencies, contents, names_of};
+use super::context::CompileContext;
+use super::offers::{OfferDependencies, contents, placeholder_scope};
 use super::texts::{Names, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
@@ -37,7 +37,7 @@ pub struct FitRule {
 }
 
 /// The fit rules, in the order of the files.
-pub fn fit_rules(source: &Source, cx: &mut LookUp<'_>) -> Vec<FitRule> {
+pub fn fit_rules(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FitRule> {
     let label = "fit rule";
     let with_volume: Vec<&RawOffer> = source
         .offers
@@ -66,9 +66,11 @@ pub fn fit_rules(source: &Source, cx: &mut LookUp<'_>) -> Vec<FitRule> {
                 cx.error(name.at, message, fix);
             }
         }
-        let usage = cx.number(&rule.usage, format_args!("{label}, usage"));
+        let usage = cx.number_formula(&rule.usage, format_args!("{label}, usage"));
         let mut ratio_or = |number: &Option<Located<f64>>, default: f64, field: &str| match number {
-            Some(number) => cx.within(number, 0.0, 1e6, format_args!("{label}: {field}")).unwrap_or(default),
+            Some(number) => {
+                cx.check_range(number, 0.0, 1e6, format_args!("{label}: {field}")).unwrap_or(default)
+            }
             None => default,
         };
         let (times_min, times_max) =
@@ -95,7 +97,7 @@ pub(super) fn use_case(
     id: &Text,
     use_cases: &[UseCase],
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<UseCase> {
     let Some(found) = use_cases.iter().find(|use_case| *use_case.id == *id.value) else {
         let fix =
@@ -110,7 +112,7 @@ pub fn extras(
     offer: &RawOffer,
     dependencies: &OfferDependencies<'_>,
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Box<Extras>> {
     let raw = offer.extras.as_deref()?;
     let raw_location = raw.place.as_ref();
@@ -124,7 +126,7 @@ pub fn extras(
             components: names(&raw.components),
             ..Relations::default()
         },
-        volume_fit: fit(offer, raw, dependencies.fits, label, cx),
+        volume_fit: fit(offer, raw, dependencies.fit_rules, label, cx),
         price_plan: price_plans::named_by(offer, dependencies.plans, label, cx),
         location: raw_location.and_then(|raw_location| location(raw_location, label, cx)),
         hours: raw.hours.iter().filter_map(|raw_hours| hours(raw_hours, label, cx)).collect(),
@@ -133,12 +135,15 @@ pub fn extras(
             .and_then(|name| zone(name, label, cx)),
         trigger: raw.trigger.as_ref().and_then(|raw_trigger| trigger(raw_trigger, label, cx)),
         partner_pays: partner_pays(offer, raw, label, cx),
-        cost: raw.cost.as_ref().and_then(|cost| cx.within(cost, 0.0, 1e9, format_args!("cost of {label}"))),
+        cost: raw
+            .cost
+            .as_ref()
+            .and_then(|cost| cx.check_range(cost, 0.0, 1e9, format_args!("cost of {label}"))),
         audience_min: audience_min(raw.audience_min.as_ref(), label, cx),
         variants: raw
             .variants
             .iter()
-            .map(|raw_variant| variant(raw_variant, names_of(offer), label, cx))
+            .map(|raw_variant| variant(raw_variant, placeholder_scope(offer), label, cx))
             .collect(),
         journey_only: raw.journey_only.as_ref().is_some_and(|flag| flag.value),
         use_case: raw.use_case.as_ref().and_then(|id| use_case(id, dependencies.use_cases, label, cx)),
@@ -147,11 +152,11 @@ pub fn extras(
             None => response_windows(raw, label, cx),
         },
         accepted_by,
-        order: raw.order.as_ref().and_then(|id| orders::named(id, dependencies.orders, label, cx)),
+        order: raw.order.as_ref().and_then(|id| orders::resolve(id, dependencies.orders, label, cx)),
     }))
 }
 
-fn response_windows(raw: &raw::Extras, label: &str, cx: &mut LookUp<'_>) -> ResponseWindows {
+fn response_windows(raw: &raw::Extras, label: &str, cx: &mut CompileContext<'_>) -> ResponseWindows {
     let label = format!("{label}, answer_within");
     let mut windows = ResponseWindows::default();
     for (channel, text) in &raw.answer_within {
@@ -177,10 +182,10 @@ fn fit(
     raw: &raw::Extras,
     fit_rules: &[FitRule],
     label: &str,
-    cx: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<VolumeFit> {
     let volume = match (&raw.volume, &raw.price_plan) {
-        (Some(volume), _) => Some(cx.within(volume, 0.0, 1e15, format_args!("volume of {label}"))?),
+        (Some(volume), _) => Some(cx.check_range(volume, 0.0, 1e15, format_args!("volume of {label}"))?),
         (None, Some(_)) => None,
         (None, None) => return None,
     };
@@ -196,14 +201,14 @@ fn fit(
     Some(VolumeFit { volume, usage, times_min, times_max })
 }
 
-fn location(raw: &raw::Place, label: &str, cx: &mut LookUp<'_>) -> Option<GeoCircle> {
-    let lat = cx.within(&raw.lat, -90.0, 90.0, format_args!("lat of {label}"));
-    let lon = cx.within(&raw.lon, -180.0, 180.0, format_args!("lon of {label}"));
-    let within_m = cx.within(&raw.within_m, 0.0, WITHIN_M_MAX, format_args!("within_m of {label}"));
+fn location(raw: &raw::Place, label: &str, cx: &mut CompileContext<'_>) -> Option<GeoCircle> {
+    let lat = cx.check_range(&raw.lat, -90.0, 90.0, format_args!("lat of {label}"));
+    let lon = cx.check_range(&raw.lon, -180.0, 180.0, format_args!("lon of {label}"));
+    let within_m = cx.check_range(&raw.within_m, 0.0, WITHIN_M_MAX, format_args!("within_m of {label}"));
     Some(GeoCircle { lat: lat?, lon: lon?, within_m: within_m? })
 }
 
-fn zone(text: &Text, label: &str, cx: &mut LookUp<'_>) -> Option<TimeZone> {
+fn zone(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<TimeZone> {
     let zone = find_zone(&text.value);
     if zone.is_none() {
         let message = format!("{label}: unknown time zone {}", text.value);
@@ -212,19 +217,19 @@ fn zone(text: &Text, label: &str, cx: &mut LookUp<'_>) -> Option<TimeZone> {
     zone
 }
 
-fn hours(raw: &raw::OpenHours, label: &str, cx: &mut LookUp<'_>) -> Option<OpenHours> {
+fn hours(raw: &raw::OpenHours, label: &str, cx: &mut CompileContext<'_>) -> Option<OpenHours> {
     let label = format!("{label}, hours");
     if raw.local.is_empty() {
         return cx.fail(raw.place.at, format!("{label} specify no time"), "add local: [\"10:00-20:00\"]");
     }
     Some(OpenHours {
         local: raw.local.iter().filter_map(|text| span(text, &label, cx)).collect(),
-        days: raw.days.iter().filter_map(|text| cx.word(text, &label, &DAYS)).collect(),
+        days: raw.days.iter().filter_map(|text| cx.keyword(text, &label, &DAYS)).collect(),
         holidays: raw.holidays.iter().filter_map(|text| date(text, &label, cx)).collect(),
     })
 }
 
-fn trigger(raw: &raw::Trigger, label: &str, cx: &mut LookUp<'_>) -> Option<Trigger> {
+fn trigger(raw: &raw::Trigger, label: &str, cx: &mut CompileContext<'_>) -> Option<Trigger> {
     let label = format!("{label}, trigger");
     let ttl_ms = cx.duration(&raw.lives, &label);
     let at = match (raw.at.value.strip_prefix("t."), raw.at.value.strip_prefix("c.")) {
@@ -246,17 +251,22 @@ fn trigger(raw: &raw::Trigger, label: &str, cx: &mut LookUp<'_>) -> Option<Trigg
     Some(Trigger { at, ttl_ms: ttl_ms? })
 }
 
-fn partner_pays(offer: &RawOffer, raw: &raw::Extras, label: &str, cx: &mut LookUp<'_>) -> Option<f64> {
+fn partner_pays(
+    offer: &RawOffer,
+    raw: &raw::Extras,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<f64> {
     let amount = raw.partner_pays.as_ref()?;
     if offer.owner.as_ref().is_none_or(|owner| owner.value == "own") {
         let message = format!("{label} is not a partner offer, but has partner_pays");
         cx.error(amount.at, message, "remove it, or name the owner as partner:NAME");
     }
-    cx.within(amount, 0.0, 1e9, format_args!("partner_pays of {label}"))
+    cx.check_range(amount, 0.0, 1e9, format_args!("partner_pays of {label}"))
 }
 
 /// Validates `audience_min`, which defaults to 0.
-pub fn audience_min(raw: Option<&Located<i64>>, label: &str, cx: &mut LookUp<'_>) -> u64 {
+pub fn audience_min(raw: Option<&Located<i64>>, label: &str, cx: &mut CompileContext<'_>) -> u64 {
     let Some(raw) = raw else { return 0 };
     u64::try_from(raw.value).unwrap_or_else(|_| {
         let message = format!("audience_min of {label} is {}", raw.value);
@@ -265,7 +275,7 @@ pub fn audience_min(raw: Option<&Located<i64>>, label: &str, cx: &mut LookUp<'_>
     })
 }
 
-fn variant(raw: &raw::Variant, names: Names<'_>, label: &str, cx: &mut LookUp<'_>) -> Variant {
+fn variant(raw: &raw::Variant, names: Names<'_>, label: &str, cx: &mut CompileContext<'_>) -> Variant {
     if raw.language.is_none() && raw.tone.is_none() {
         let message = format!("{label}: a variant names neither language nor tone");
         cx.error(raw.place.at, message, "add language: de or tone: casual");

@@ -1,6 +1,6 @@
 //! Sources of the kind `folder`. Their mapping is an import mapping, which the node checks with the code that reads it.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{EventSource as Raw, Source};
 use playbook::Destination;
 use playbook::base::timestamp::HOUR_MS;
@@ -13,7 +13,7 @@ const SETTLE_DEFAULT_MS: i64 = 5_000;
 /// A daily file may be an hour late.
 const ALERT_AFTER_DEFAULT_MS: i64 = 25 * HOUR_MS;
 
-pub fn folders(source: &Source, cx: &mut LookUp<'_>) -> Vec<FolderSource> {
+pub fn folders(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FolderSource> {
     let mut folders: Vec<FolderSource> = Vec::new();
     for raw in source.sources.iter().filter(|raw| raw.kind.value == KIND) {
         let Some(new) = folder(raw, cx) else { continue };
@@ -29,7 +29,7 @@ pub fn folders(source: &Source, cx: &mut LookUp<'_>) -> Vec<FolderSource> {
     folders
 }
 
-fn folder(raw: &Raw, cx: &mut LookUp<'_>) -> Option<FolderSource> {
+fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
     let label = format!("source {}", raw.id.value);
     let kafka_keys = [&raw.brokers, &raw.topic, &raw.group, &raw.dead_letter, &raw.user, &raw.mechanism];
     let kafka_key_positions =
@@ -86,7 +86,7 @@ fn folder(raw: &Raw, cx: &mut LookUp<'_>) -> Option<FolderSource> {
     })
 }
 
-fn import_mapping(raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> Value {
+fn import_mapping(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Value {
     let mut entries = Vec::new();
     if let Some(mapping) = &raw.mapping {
         let kafka_keys =

@@ -1,6 +1,6 @@
 //! Checks a channel of `kind: http`, and compiles its templates.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::http_channel::{HttpKeys, ResponseRule as RawRule, TextMap};
 use crate::source::{Channel as Raw, Text};
 use crate::text::{FilePosition, nearest};
@@ -25,11 +25,11 @@ const RESERVED_HEADERS: [&str; 3] = ["content-length", "transfer-encoding", "con
 struct Compiler<'a, 'b> {
     label: &'a str,
     has_address: bool,
-    cx: &'a mut LookUp<'b>,
+    cx: &'a mut CompileContext<'b>,
 }
 
 /// Compiles the channel with the URL `address`. The result is incomplete if errors were reported.
-pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut LookUp<'_>) -> HttpChannel {
+pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> HttpChannel {
     let has_address = raw.to.is_some() || raw.to_alias.is_some();
     let mut compiler = Compiler { label, has_address, cx };
     let mut channel = HttpChannel::webhook(address);
@@ -111,7 +111,7 @@ impl Compiler<'_, '_> {
         if let Some(method) = &keys.method {
             let upper = Text { value: method.value.to_uppercase(), at: method.at };
             channel.method =
-                self.cx.word(&upper, self.label, &METHODS.map(|name| (name, name))).unwrap_or("POST");
+                self.cx.keyword(&upper, self.label, &METHODS.map(|name| (name, name))).unwrap_or("POST");
         }
         let mut content_type = None;
         for (header, value) in &keys.headers {
@@ -183,10 +183,11 @@ impl Compiler<'_, '_> {
 
     fn auth(&mut self, auth: &TextMap) -> Option<Auth> {
         let kinds = ["basic", "bearer", "oauth2", "oauth2_jwt"].map(|kind| (kind, kind));
-        let kind = self.cx.word(auth.value.get("kind")?, self.label, &kinds)?;
+        let kind = self.cx.keyword(auth.value.get("kind")?, self.label, &kinds)?;
         let methods =
             [("client_secret_basic", Grant::SecretBasic), ("client_secret_post", Grant::SecretPost)];
-        let method = auth.value.get("client_auth").and_then(|text| self.cx.word(text, self.label, &methods));
+        let method =
+            auth.value.get("client_auth").and_then(|text| self.cx.keyword(text, self.label, &methods));
         if method.is_some() && kind != "oauth2" {
             self.error(auth.at, &format!("auth of kind {kind} has no client_auth"), "remove it");
         }
@@ -271,7 +272,7 @@ impl Compiler<'_, '_> {
         }
         let choices = RESPONSES.map(|response| (response, response));
         let mapped = |(status, response): (&String, &Text)| {
-            Some((Name::from(status.as_str()), self.cx.word(response, self.label, &choices)?))
+            Some((Name::from(status.as_str()), self.cx.keyword(response, self.label, &choices)?))
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();
         let (status, response) = (get(fields, "status")?, get(fields, "response").unwrap_or_default());

@@ -2,7 +2,7 @@
 //!
 //! Stored messages refer to the result by its hash, so the HTML for existing input must never change. Add a new layout instead.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{Layout, Located, Offer, Source, Text};
 use playbook::Value;
 use playbook::conditions::{Token, tokens};
@@ -17,100 +17,113 @@ use std::borrow::Cow;
 
 /// The layout that needs no declaration.
 const BUILTIN: &str = "builtin";
-/// Bounds what a layout can make of repeated slots. The limit for new texts is lower.
+/// Bounds the output of a layout that repeats its slots. The limit for new texts is lower.
 const HTML_BYTES_MAX: usize = 1 << 20;
 /// Fields that only the layout reads.
-const CONSUMED: [&str; 5] = ["layout", "blocks", "logo", "footer", "unsubscribe_label"];
+const LAYOUT_FIELDS: [&str; 5] = ["layout", "blocks", "logo", "footer", "unsubscribe_label"];
 const UNSUBSCRIBE_LABELS: &str = "ar=إلغاء الاشتراك|de=Abmelden|es=Darse de baja|fr=Se désabonner|it=Annulla l'iscrizione|\
     nl=Afmelden|pl=Wypisz się|pt=Cancelar inscrição|tr=Abonelikten çık";
 
-/// Whom a content is for.
+/// The purpose and language of an e-mail.
 #[derive(Clone, Copy)]
-pub struct Readers<'a> {
+pub struct MailContext<'a> {
     pub purpose: &'a str,
-    /// `None`: the playbook's own.
+    /// `None` means the playbook's default language.
     pub language: Option<&'a Text>,
 }
 
-pub fn check_layouts(source: &Source, look_up: &mut LookUp<'_>) {
-    look_up.unique(source.layouts.iter().map(|layout| &layout.id), "layout");
+pub fn check_layouts(source: &Source, cx: &mut CompileContext<'_>) {
+    cx.check_unique(source.layouts.iter().map(|layout| &layout.id), "layout");
     for layout in &source.layouts {
         if let Some(html) = &layout.html
             && !placeholders(&html.value).any(|slot| slot.name == "content")
         {
-            let what = format!("layout {} has no place for the content", layout.id.value);
-            look_up.error(html.at, what, "add {{ content }} to its html");
+            let message = format!("layout {} has no place for the content", layout.id.value);
+            cx.error(html.at, message, "add {{ content }} to its html");
         }
     }
 }
 
-/// The offer with its e-mails laid out.
-pub fn lay_out_offer<'a>(offer: &'a Offer, look_up: &mut LookUp<'_>) -> Cow<'a, Offer> {
+/// Applies layouts to the offer's e-mails.
+pub fn apply_offer_layouts<'a>(offer: &'a Offer, cx: &mut CompileContext<'_>) -> Cow<'a, Offer> {
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
     let mut contents = offer.content.values().chain(variants.flat_map(|variant| variant.content.values()));
     if !contents.any(|content| is_mail(&content.value)) {
         return Cow::Borrowed(offer);
     }
-    let (purpose, mut offer) = (look_up.purpose_of(offer), offer.clone());
+    let (purpose, mut offer) = (cx.purpose_of(offer), offer.clone());
     let variants = offer.extras.iter_mut().flat_map(|extras| &mut extras.variants);
     let translated = variants.map(|variant| (variant.language.as_ref(), &mut variant.content));
     for (language, contents) in translated.chain([(None, &mut offer.content)]) {
         for (key, content) in contents {
-            let about = format!("offer {}, content of {key}", offer.id.value);
-            lay_out(content, Readers { purpose: &purpose, language }, &about, look_up);
+            let label = format!("offer {}, content of {key}", offer.id.value);
+            apply_layout(content, MailContext { purpose: &purpose, language }, &label, cx);
         }
     }
     Cow::Owned(offer)
 }
 
-/// Lays out a content that is an e-mail, and warns if it is marketing without an unsubscribe link.
-pub fn lay_out(content: &mut Located<Value>, readers: Readers<'_>, about: &str, look_up: &mut LookUp<'_>) {
+/// Applies the layout if the content is an e-mail, and warns if it is marketing without an unsubscribe link.
+pub fn apply_layout(
+    content: &mut Located<Value>,
+    mail_context: MailContext<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) {
     if !is_mail(&content.value) {
         return;
     }
-    let source = look_up.source;
+    let source = cx.source;
     let has_smtp = source.channels.values().any(|channel| channel.kind.value == "smtp");
     let id = content.value.at("layout").and_then(Value::as_text);
     let layout = source.layouts.iter().find(|layout| Some(layout.id.value.as_str()) == id);
     if layout.is_some() || id == Some(BUILTIN) {
-        let language = readers.language.or_else(|| source.languages.as_ref()?.default.as_ref());
-        match with_layout(&content.value, layout, Readers { language, ..readers }) {
+        let language = mail_context.language.or_else(|| source.languages.as_ref()?.default.as_ref());
+        match with_layout(&content.value, layout, MailContext { language, ..mail_context }) {
             Ok(mail) => content.value = mail,
-            Err((what, fix)) => return look_up.error(content.at, format!("{about}: {what}"), fix),
+            Err((message, fix)) => return cx.error(content.at, format!("{label}: {message}"), fix),
         }
     } else if (id.is_some() || content.value.at("blocks").is_some())
         && (has_smtp || !source.layouts.is_empty())
     {
         // Otherwise these fields are for a gateway that has layouts of its own.
-        let what = id.map_or_else(|| "blocks need a layout".to_owned(), |id| format!("unknown layout {id}"));
-        look_up.unknown_word(
+        let message =
+            id.map_or_else(|| "blocks need a layout".to_owned(), |id| format!("unknown layout {id}"));
+        cx.report_unknown_name(
             content.at,
-            format!("{about}: {what}"),
+            format!("{label}: {message}"),
             "name one of layouts, or write layout: builtin",
         );
     }
     let (html, mut texts) = (content.value.at("html"), Vec::new());
     collect_texts(html.unwrap_or(&content.value), &mut texts);
-    let has_link = texts.into_iter().flat_map(placeholders).any(|one| LINK_PLACEHOLDERS.contains(&one.name));
-    if needs_consent(readers.purpose) && !has_link && (has_smtp || html.is_some()) {
-        let what = format!("{about}: this marketing e-mail has no unsubscribe link");
-        look_up.advise(content.at, what, "add {{ unsubscribe_url }}, or use a layout that has it");
+    let has_link = texts
+        .into_iter()
+        .flat_map(placeholders)
+        .any(|placeholder| LINK_PLACEHOLDERS.contains(&placeholder.name));
+    if needs_consent(mail_context.purpose) && !has_link && (has_smtp || html.is_some()) {
+        let message = format!("{label}: this marketing e-mail has no unsubscribe link");
+        cx.advise(content.at, message, "add {{ unsubscribe_url }}, or use a layout that has it");
     }
 }
 
-/// A marketing e-mail as written, in the built-in frame; `None` if it is not valid.
+/// Applies the built-in layout to a marketing e-mail. Returns `None` if the e-mail is invalid.
 pub fn with_builtin_layout(mail: &Value) -> Option<Value> {
-    with_layout(mail, None, Readers { purpose: "marketing", language: None }).ok()
+    with_layout(mail, None, MailContext { purpose: "marketing", language: None }).ok()
 }
 
 fn is_mail(content: &Value) -> bool {
     content.at("subject").is_some() || content.at("layout").and_then(Value::as_text) == Some(BUILTIN)
 }
 
-/// What is wrong, and the fix.
+/// An error message and a suggested fix.
 type MailError = (String, &'static str);
 
-fn with_layout(mail: &Value, layout: Option<&Layout>, readers: Readers<'_>) -> Result<Value, MailError> {
+fn with_layout(
+    mail: &Value,
+    layout: Option<&Layout>,
+    mail_context: MailContext<'_>,
+) -> Result<Value, MailError> {
     let Value::Map(fields) = mail else { return Ok(mail.clone()) };
     let field = |name: &str| fields.get(name).and_then(Value::as_text);
     let subject = field("subject").ok_or(("the e-mail has no subject".to_owned(), "add subject"))?;
@@ -125,10 +138,10 @@ fn with_layout(mail: &Value, layout: Option<&Layout>, readers: Readers<'_>) -> R
     let logo = field("logo").or_else(|| Some(layout?.logo.as_ref()?.value.as_str()));
     let footer = field("footer").or_else(|| Some(layout?.footer.as_ref()?.value.as_str()));
     let labels = UNSUBSCRIBE_LABELS.split('|').filter_map(|entry| entry.split_once('='));
-    let translated = look_up_language(readers.language.map(|language| language.value.as_str()), labels);
+    let translated = look_up_language(mail_context.language.map(|language| language.value.as_str()), labels);
     let label = escape(field("unsubscribe_label").or(translated).unwrap_or("Unsubscribe"));
     let frame = match layout.and_then(|layout| layout.html.as_ref()) {
-        // A whole document is its own frame.
+        // A complete HTML document needs no surrounding layout.
         _ if body_start(&body).is_some() => "{{ content }}",
         Some(html) => html.value.as_str(),
         None => include_str!("mails/builtin.html"),
@@ -143,7 +156,7 @@ fn with_layout(mail: &Value, layout: Option<&Layout>, readers: Readers<'_>) -> R
             "logo" => logo.map_or_else(String::new, |url| {
                 format!(r#"<img src="{}" alt="" height="40" border="0">"#, escape(url))
             }),
-            "unsubscribe_link" if !needs_consent(readers.purpose) => String::new(),
+            "unsubscribe_link" if !needs_consent(mail_context.purpose) => String::new(),
             "unsubscribe_link" => {
                 format!(r#"<a href="{{{{ unsubscribe_url }}}}" style="color:inherit">{label}</a>"#)
             }
@@ -153,15 +166,15 @@ fn with_layout(mail: &Value, layout: Option<&Layout>, readers: Readers<'_>) -> R
             return Err((format!("with its layout it is longer than {HTML_BYTES_MAX} bytes"), "shorten it"));
         }
     }
-    let mut laid_out = fields.clone().into_map();
+    let mut output = fields.clone().into_map();
     // A text that became the body is generated again, with the footer.
     let is_text_body = fields.get("blocks").or(fields.get("html")).is_none();
-    laid_out.retain(|name, _| {
-        !(CONSUMED.contains(&name.as_str()) || is_text_body && (name == "text" || name == "body"))
+    output.retain(|name, _| {
+        !(LAYOUT_FIELDS.contains(&name.as_str()) || is_text_body && (name == "text" || name == "body"))
     });
     let html = with_preheader(&html, &escape(field("preheader").unwrap_or_default()));
-    laid_out.insert("html".to_owned(), Value::Text(html));
-    Ok(Value::Map(laid_out.into()))
+    output.insert("html".to_owned(), Value::Text(html));
+    Ok(Value::Map(output.into()))
 }
 
 /// Styles are inline and the button is a table, because many mail clients support nothing else.
@@ -206,17 +219,17 @@ fn paragraph(text: &str) -> String {
 }
 
 fn escape(template: &str) -> String {
-    map_words(template, escape_html)
+    map_literals(template, escape_html)
 }
 
 fn escape_lines(template: &str) -> String {
-    map_words(template.trim(), |words| escape_html(words).replace('\n', "<br>"))
+    map_literals(template.trim(), |literal| escape_html(literal).replace('\n', "<br>"))
 }
 
-/// Leaves placeholders and conditions as they are.
-fn map_words(template: &str, map: fn(&str) -> String) -> String {
+/// Maps a template's literal text, leaving placeholders and conditions unchanged.
+fn map_literals(template: &str, map: fn(&str) -> String) -> String {
     let mapped = tokens(template).into_iter().map(|token| match token {
-        Token::Piece(Piece::Literal(words)) => map(words),
+        Token::Piece(Piece::Literal(literal)) => map(literal),
         Token::Piece(piece) => piece.source().to_owned(),
         Token::Tag { source, .. } => source.to_owned(),
     });

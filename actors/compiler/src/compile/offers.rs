@@ -1,7 +1,7 @@
 //! The offer section: defaults, ranges, rules, values in the active KPI, affinities and templates.
 
 use super::accepted_by;
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::extras::{FitRule, extras};
 use super::orders::OrderCatalogue;
 use super::price_plans::PlanCatalogue;
@@ -10,7 +10,7 @@ use super::text_advice::{Channels, advise_offer};
 use super::texts::{Names, OfferWords, check_texts, check_title, content_key};
 use super::times::{Edge, moment};
 use super::{partners, relations};
-use crate::source::{Affinity as WrittenAffinity, Located, Offer as WrittenOffer, Source, Text};
+use crate::source::{Affinity as RawAffinity, Located, Offer as RawOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
@@ -38,26 +38,26 @@ pub fn kpis(source: &Source) -> BTreeMap<&str, usize> {
     kpis
 }
 
-/// The active KPI. Some offer must have a value in it, and those that have none are named.
-pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, look_up: &mut LookUp<'_>) -> Name {
+/// Resolves the active KPI. At least one offer must have a value in it; each offer without one gets a warning.
+pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, cx: &mut CompileContext<'_>) -> Name {
     let keys: BTreeSet<&str> = kpis.keys().copied().collect();
-    let written =
+    let raw =
         source.kpi.clone().unwrap_or(Text { value: "clv".into(), at: FilePosition { file: 0, line: 1 } });
-    let active = written.value.as_str();
+    let active = raw.value.as_str();
     if !keys.is_empty() && !keys.contains(active) {
         let fix = match nearest(active, keys.iter().copied()) {
-            Some(near) => format!("did you mean {near}?"),
+            Some(suggestion) => format!("did you mean {suggestion}?"),
             None => format!(
                 "set kpi: {{active: ..}} to one of {}",
                 keys.into_iter().collect::<Vec<_>>().join(", ")
             ),
         };
-        look_up.error(written.at, format!("no offer has a value in the active KPI {active}"), fix);
+        cx.error(raw.at, format!("no offer has a value in the active KPI {active}"), fix);
         return active.into();
     }
     for offer in source.offers.iter().filter(|offer| !offer.value.contains_key(active)) {
-        let what = format!("offer {} has no value in the active KPI {active}", offer.id.value);
-        look_up.warning(offer.id.at, what, "it counts as worth 0: add the value");
+        let message = format!("offer {} has no value in the active KPI {active}", offer.id.value);
+        cx.warning(offer.id.at, message, "it counts as worth 0: add the value");
     }
     active.into()
 }
@@ -68,17 +68,17 @@ pub struct OfferDependencies<'a> {
     pub kpi: &'a str,
     /// The tenant's zone.
     pub zone: &'a TimeZone,
-    /// Rules about volumes.
-    pub fits: &'a [FitRule],
-    /// Plans that offers may name.
+    /// Volume fit rules.
+    pub fit_rules: &'a [FitRule],
+    /// Price plans that offers may reference.
     pub plans: &'a PlanCatalogue<'a>,
     /// The declared partners.
     pub partners: &'a [Partner],
     /// The declared use cases.
     pub use_cases: &'a [UseCase],
-    /// Texts that offers may name.
+    /// Shared texts that offers may reference.
     pub texts: &'a SharedTexts<'a>,
-    /// How customers are reached.
+    /// The declared channels.
     pub channels: &'a Channels,
     /// The declared orders.
     pub orders: &'a OrderCatalogue,
@@ -89,12 +89,12 @@ pub struct OfferDependencies<'a> {
 /// All offers, sorted by id, and the affinities of each.
 pub fn offers(
     source: &Source,
-    around: &OfferDependencies<'_>,
-    look_up: &mut LookUp<'_>,
+    dependencies: &OfferDependencies<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> (Vec<Offer>, Vec<Vec<Affinity>>) {
-    look_up.unique(source.offers.iter().map(|offer| &offer.id), "offer");
+    cx.check_unique(source.offers.iter().map(|offer| &offer.id), "offer");
     let calendar: BTreeSet<&str> = source.calendar.iter().map(|entry| entry.id.value.as_str()).collect();
-    look_up.compile_ahead(
+    cx.precompile(
         source
             .offers
             .iter()
@@ -104,130 +104,132 @@ pub fn offers(
     );
     let mut offers = Vec::with_capacity(source.offers.len());
     let mut affinities = Vec::with_capacity(source.offers.len());
-    for written in &source.offers {
-        let written = &*around.texts.put_into_offer(written, look_up);
-        let written = &*super::mails::lay_out_offer(written, look_up);
-        let offer = offer(written, around, &calendar, look_up);
-        advise_offer(written, &offer, around.channels, look_up);
+    for raw in &source.offers {
+        let raw = &*dependencies.texts.put_into_offer(raw, cx);
+        let raw = &*super::mails::apply_offer_layouts(raw, cx);
+        let offer = offer(raw, dependencies, &calendar, cx);
+        advise_offer(raw, &offer, dependencies.channels, cx);
         offers.push(offer);
-        let about = format!("offer {}", written.id.value);
-        affinities.push(written.affinity.iter().filter_map(|term| affinity(term, &about, look_up)).collect());
+        let label = format!("offer {}", raw.id.value);
+        affinities.push(raw.affinity.iter().filter_map(|term| affinity(term, &label, cx)).collect());
     }
-    relations::link(source, &mut offers, look_up);
+    relations::link(source, &mut offers, cx);
     (offers, affinities)
 }
 
 fn offer(
-    written: &WrittenOffer,
-    around: &OfferDependencies<'_>,
+    raw: &RawOffer,
+    dependencies: &OfferDependencies<'_>,
     calendar: &BTreeSet<&str>,
-    look_up: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Offer {
-    let OfferDependencies { kpi, zone, .. } = *around;
-    let id = written.id.value.as_str();
-    let about = format!("offer {id}");
-    let valid = validity(written, zone, &about, look_up);
-    let (prior_default, prior) = priors(written, &about, look_up);
-    if let Some(campaign) = &written.campaign
+    let OfferDependencies { kpi, zone, .. } = *dependencies;
+    let id = raw.id.value.as_str();
+    let label = format!("offer {id}");
+    let valid = validity(raw, zone, &label, cx);
+    let (prior_default, prior) = priors(raw, &label, cx);
+    if let Some(campaign) = &raw.campaign
         && !calendar.contains(campaign.value.as_str())
     {
-        let what = format!("{about}: no calendar entry is named {}", campaign.value);
-        look_up.warning(campaign.at, what, "add it to the calendar, or correct the name");
+        let message = format!("{label}: no calendar entry is named {}", campaign.value);
+        cx.warning(campaign.at, message, "add it to the calendar, or correct the name");
     }
-    templates(&written.content, names_of(written), &about, look_up);
-    written.title.iter().for_each(|title| check_title(title, &about, look_up));
-    let named = |text: &Option<Text>, default: &str, look_up: &mut LookUp<'_>| -> Name {
-        look_up.name(text.as_ref().map_or(default, |text| text.value.as_str()))
+    check_templates(&raw.content, placeholder_scope(raw), &label, cx);
+    raw.title.iter().for_each(|title| check_title(title, &label, cx));
+    let intern_or = |text: &Option<Text>, default: &str, cx: &mut CompileContext<'_>| -> Name {
+        cx.intern(text.as_ref().map_or(default, |text| text.value.as_str()))
     };
     let mut offer = Offer {
-        id: look_up.name(id),
-        title: named(&written.title, id, look_up),
-        owner: owner(written.owner.as_ref(), &about, look_up),
-        family: named(&written.family, id, look_up),
-        group: named(&written.group, "", look_up),
-        kind: kind(written.kind.as_ref(), &about, look_up),
-        purpose: purpose(written.purpose.as_ref(), &about, look_up),
+        id: cx.intern(id),
+        title: intern_or(&raw.title, id, cx),
+        owner: owner(raw.owner.as_ref(), &label, cx),
+        family: intern_or(&raw.family, id, cx),
+        group: intern_or(&raw.group, "", cx),
+        kind: kind(raw.kind.as_ref(), &label, cx),
+        purpose: purpose(raw.purpose.as_ref(), &label, cx),
         valid,
-        price: written
+        price: raw
             .price
             .as_ref()
-            .and_then(|price| look_up.within(price, 0.0, 1e9, format_args!("price of {about}"))),
-        value: value(written, kpi, &about, look_up),
+            .and_then(|price| cx.check_range(price, 0.0, 1e9, format_args!("price of {label}"))),
+        value: value(raw, kpi, &label, cx),
         prior_default,
         prior,
-        lever: lever(written, &about, look_up),
-        eligible: look_up.rule_if_any(written.eligible.as_ref(), format_args!("{about}, eligible")),
-        applicable: look_up.rule_if_any(written.applicable.as_ref(), format_args!("{about}, applicable")),
-        suitable: look_up.rule_if_any(written.suitable.as_ref(), format_args!("{about}, suitable")),
-        channels: channels(written, &about, look_up),
-        content: contents(&written.content, look_up),
-        extras: extras(written, around, &about, look_up),
+        lever: lever(raw, &label, cx),
+        eligible: cx.optional_rule(raw.eligible.as_ref(), format_args!("{label}, eligible")),
+        applicable: cx.optional_rule(raw.applicable.as_ref(), format_args!("{label}, applicable")),
+        suitable: cx.optional_rule(raw.suitable.as_ref(), format_args!("{label}, suitable")),
+        channels: channels(raw, &label, cx),
+        content: contents(&raw.content, cx),
+        extras: extras(raw, dependencies, &label, cx),
     };
-    if offer.accepted_by().is_some() && (offer.suitable.is_some() || written.suitable.is_none()) {
-        let rule = accepted_by::suitable(written, offer.accepted_by());
-        offer.suitable = look_up.rule_if_any(rule.as_ref(), format_args!("{about}, accepted_by"));
+    if offer.accepted_by().is_some() && (offer.suitable.is_some() || raw.suitable.is_none()) {
+        let rule = accepted_by::suitable(raw, offer.accepted_by());
+        offer.suitable = cx.optional_rule(rule.as_ref(), format_args!("{label}, accepted_by"));
     }
-    if let Some(campaign) = &written.campaign {
-        offer.extras.get_or_insert_default().campaign = Some(look_up.name(&campaign.value));
+    if let Some(campaign) = &raw.campaign {
+        offer.extras.get_or_insert_default().campaign = Some(cx.intern(&campaign.value));
     }
-    partners::check(&mut offer, written, around.partners, &about, look_up);
-    partners::check_purposes(&offer, written, &about, look_up);
+    partners::check(&mut offer, raw, dependencies.partners, &label, cx);
+    partners::check_purposes(&offer, raw, &label, cx);
     offer
 }
 
-fn channels(written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) -> Arc<[Name]> {
-    let named = written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about));
-    let named: Vec<Name> = named.collect();
-    look_up.list(&named)
+fn channels(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> Arc<[Name]> {
+    let channels = raw.channels.iter().filter_map(|name| cx.channel(&name.value, name.at, label));
+    let channels: Vec<Name> = channels.collect();
+    cx.intern_list(&channels)
 }
 
-fn validity(written: &WrittenOffer, zone: &TimeZone, about: &str, look_up: &mut LookUp<'_>) -> Validity {
-    let from = written.valid_from.as_ref().and_then(|text| moment(text, Edge::First, zone, about, look_up));
-    let to = written.valid_to.as_ref().and_then(|text| moment(text, Edge::Last, zone, about, look_up));
-    if let (Some(from), Some(to), Some(text)) = (from, to, &written.valid_to)
+fn validity(raw: &RawOffer, zone: &TimeZone, label: &str, cx: &mut CompileContext<'_>) -> Validity {
+    let from = raw.valid_from.as_ref().and_then(|text| moment(text, Edge::First, zone, label, cx));
+    let to = raw.valid_to.as_ref().and_then(|text| moment(text, Edge::Last, zone, label, cx));
+    if let (Some(from), Some(to), Some(text)) = (from, to, &raw.valid_to)
         && from >= to
     {
-        look_up.error(
+        cx.error(
             text.at,
-            format!("{about} is valid to {}, which is before its start", text.value),
+            format!("{label} is valid to {}, which is before its start", text.value),
             "change the dates",
         );
     }
     Validity::new(from, to)
 }
 
-fn owner(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
-    let Some(text) = text else { return look_up.name(OWN) };
-    let vocabulary = look_up.vocabulary;
-    let owner = vocabulary.owners.find(&text.value).map_or(text.value.as_str(), |known| &**known);
+fn owner(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Name {
+    let Some(text) = text else { return cx.intern(OWN) };
+    let vocabulary = cx.vocabulary;
+    let owner = vocabulary.owners.find(&text.value).map_or(text.value.as_str(), |canonical| &**canonical);
     if owner != OWN && owner.strip_prefix("partner:").is_none_or(str::is_empty) {
-        look_up.error(text.at, format!("{about}: unknown owner {}", text.value), "write own or partner:NAME");
+        cx.error(text.at, format!("{label}: unknown owner {}", text.value), "write own or partner:NAME");
     }
-    look_up.name(owner)
+    cx.intern(owner)
 }
 
-fn kind(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> OfferKind {
-    text.and_then(|text| look_up.word(text, about, &OfferKind::NAMES)).unwrap_or(OfferKind::Offer)
+fn kind(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> OfferKind {
+    text.and_then(|text| cx.keyword(text, label, &OfferKind::NAMES)).unwrap_or(OfferKind::Offer)
 }
 
 /// A misspelt purpose would bypass consent and caps, so a near match of a known one is an error.
-fn purpose(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
-    let Some(text) = text else { return look_up.name("marketing") };
-    if !PURPOSES.iter().any(|known| is_same_name(known, &text.value)) {
-        let what = format!("{about}: {} is not a known purpose", text.value);
+fn purpose(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Name {
+    let Some(text) = text else { return cx.intern("marketing") };
+    if !PURPOSES.iter().any(|purpose| is_same_name(purpose, &text.value)) {
+        let message = format!("{label}: {} is not a known purpose", text.value);
         match nearest(&text.value, PURPOSES) {
-            Some(near) => look_up.unknown_word(text.at, what, format!("did you mean {near}?")),
-            None => look_up.warning(text.at, what, format!("known values are {}", PURPOSES.join(", "))),
+            Some(suggestion) => {
+                cx.report_unknown_name(text.at, message, format!("did you mean {suggestion}?"))
+            }
+            None => cx.warning(text.at, message, format!("known values are {}", PURPOSES.join(", "))),
         }
     }
-    look_up.canonical_purpose(text)
+    cx.canonical_purpose(text)
 }
 
-/// Every formula is checked, the one of the active KPI is kept.
-fn value(written: &WrittenOffer, kpi: &str, about: &str, look_up: &mut LookUp<'_>) -> Option<Formula> {
+/// Checks every value formula and returns the active KPI's.
+fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) -> Option<Formula> {
     let mut active = None;
-    for (key, text) in &written.value {
-        let formula = look_up.number(text, format_args!("{about}, value in {key}"));
+    for (key, text) in &raw.value {
+        let formula = cx.number_formula(text, format_args!("{label}, value in {key}"));
         if key == kpi {
             active = formula;
         }
@@ -235,87 +237,87 @@ fn value(written: &WrittenOffer, kpi: &str, about: &str, look_up: &mut LookUp<'_
     active
 }
 
-fn priors(written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) -> (f64, Box<[(Name, f64)]>) {
+fn priors(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> (f64, Box<[(Name, f64)]>) {
     let mut default = PRIOR_DEFAULT;
     let mut by_channel = Vec::new();
-    for (key, number) in &written.prior {
-        let Some(probability) = probability(number, format_args!("prior {key} of {about}"), look_up) else {
+    for (key, number) in &raw.prior {
+        let Some(probability) = probability(number, format_args!("prior {key} of {label}"), cx) else {
             continue;
         };
         if key == "default" {
             default = probability;
-        } else if let Some(channel) = look_up.channel(key, number.at, about) {
+        } else if let Some(channel) = cx.channel(key, number.at, label) {
             by_channel.push((channel, probability));
         }
     }
     (default, by_channel.into())
 }
 
-fn probability(number: &Located<f64>, about: impl Display + Copy, look_up: &mut LookUp<'_>) -> Option<f64> {
+fn probability(
+    number: &Located<f64>,
+    label: impl Display + Copy,
+    cx: &mut CompileContext<'_>,
+) -> Option<f64> {
     if number.value > 0.0 && number.value < 1.0 {
         return Some(number.value.clamp(PROBABILITY_MIN, 1.0 - PROBABILITY_MIN));
     }
-    look_up.fail(
+    cx.fail(
         number.at,
-        format!("{about} is {}", number.value),
+        format!("{label} is {}", number.value),
         "give a probability between 0 and 1, both excluded",
     )
 }
 
-fn lever(written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) -> f64 {
-    let lever = written.lever.as_ref();
+fn lever(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> f64 {
+    let lever = raw.lever.as_ref();
     lever
-        .and_then(|lever| look_up.within(lever, -100.0, 100_000.0, format_args!("lever of {about}")))
+        .and_then(|lever| cx.check_range(lever, -100.0, 100_000.0, format_args!("lever of {label}")))
         .unwrap_or(0.0)
 }
 
-fn affinity(written: &WrittenAffinity, about: &str, look_up: &mut LookUp<'_>) -> Option<Affinity> {
-    let about = format_args!("{about}, affinity {}", written.tag.value);
-    let tag = look_up.tag(&written.tag, about)?;
-    let weight = look_up.within(&written.weight, -1000.0, 1000.0, format_args!("{about}: weight"))?;
-    let shape = [&written.center, &written.scale, &written.mean].into_iter().flatten().next();
-    match (&written.equals, shape) {
+fn affinity(raw: &RawAffinity, label: &str, cx: &mut CompileContext<'_>) -> Option<Affinity> {
+    let label = format_args!("{label}, affinity {}", raw.tag.value);
+    let tag = cx.tag(&raw.tag, label)?;
+    let weight = cx.check_range(&raw.weight, -1000.0, 1000.0, format_args!("{label}: weight"))?;
+    let curve_parameter = [&raw.center, &raw.scale, &raw.mean].into_iter().flatten().next();
+    match (&raw.equals, curve_parameter) {
         (Some(equals), None) => {
-            let value = equal_value(&equals.value, equals.at, tag, about, look_up)?;
+            let value = equal_value(&equals.value, equals.at, tag, label, cx)?;
             Some(Affinity::Equals { tag: tag.number, weight, value })
         }
-        (Some(_), Some(shape)) => look_up.fail(
-            shape.at,
-            format!("{about} has equals and a curve"),
+        (Some(_), Some(parameter)) => cx.fail(
+            parameter.at,
+            format!("{label} has equals and a curve"),
             "keep equals, or center and scale",
         ),
-        (None, _) => curve(written, tag, weight, about, look_up),
+        (None, _) => curve(raw, tag, weight, label, cx),
     }
 }
 
 fn curve(
-    written: &WrittenAffinity,
+    raw: &RawAffinity,
     tag: &Tag,
     weight: f64,
-    about: impl Display + Copy,
-    look_up: &mut LookUp<'_>,
+    label: impl Display + Copy,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Affinity> {
     if !matches!(tag.kind, TagKind::Int | TagKind::Number) {
-        let what = format!("{about}: the tag is {}, not a number", tag.kind.as_str());
-        return look_up.fail(written.tag.at, what, "use equals");
+        let message = format!("{label}: the tag is {}, not a number", tag.kind.as_str());
+        return cx.fail(raw.tag.at, message, "use equals");
     }
-    let (Some(center), Some(scale)) = (&written.center, &written.scale) else {
-        return look_up.fail(
-            written.tag.at,
-            format!("{about} lacks center or scale"),
-            "add both, or use equals",
-        );
+    let (Some(center), Some(scale)) = (&raw.center, &raw.scale) else {
+        return cx.fail(raw.tag.at, format!("{label} lacks center or scale"), "add both, or use equals");
     };
     if scale.value == 0.0 {
-        return look_up.fail(
+        return cx.fail(
             scale.at,
-            format!("{about}: scale is 0"),
+            format!("{label}: scale is 0"),
             "give the width of a step, such as a standard deviation",
         );
     }
-    let mean_logit = match &written.mean {
+    let mean_logit = match &raw.mean {
         Some(mean) => {
-            let mean = probability(mean, format_args!("{about}: mean"), look_up)?;
+            let mean = probability(mean, format_args!("{label}: mean"), cx)?;
             (mean / (1.0 - mean)).ln()
         }
         None => 0.0,
@@ -328,8 +330,8 @@ fn equal_value(
     value: &Value,
     at: FilePosition,
     tag: &Tag,
-    about: impl Display + Copy,
-    look_up: &mut LookUp<'_>,
+    label: impl Display + Copy,
+    cx: &mut CompileContext<'_>,
 ) -> Option<TagValue> {
     match (tag.kind, value) {
         (TagKind::Int, Value::Int(value)) => Some(TagValue::Int(*value)),
@@ -338,16 +340,16 @@ fn equal_value(
         (TagKind::Bool, Value::Bool(value)) => Some(TagValue::Bool(*value)),
         (TagKind::Text, Value::Text(value)) => Some(TagValue::Text(value.as_str().into())),
         (TagKind::Time, Value::Text(value)) => {
-            let at_time = Timestamp::parse(value);
-            if at_time.is_none() {
-                look_up.error(at, format!("{about}: {value} is not a time"), "write 2026-01-31T12:00:00Z");
+            let timestamp = Timestamp::parse(value);
+            if timestamp.is_none() {
+                cx.error(at, format!("{label}: {value} is not a time"), "write 2026-01-31T12:00:00Z");
             }
-            at_time.map(TagValue::Time)
+            timestamp.map(TagValue::Time)
         }
-        (TagKind::Enum, Value::Text(text)) => enum_value(text, at, tag.number, about, look_up),
+        (TagKind::Enum, Value::Text(text)) => enum_value(text, at, tag.number, label, cx),
         (kind, value) => {
-            let what = format!("{about}: equals is {}, and the tag is {}", value.kind(), kind.as_str());
-            look_up.fail(at, what, "give a value of the tag's type")
+            let message = format!("{label}: equals is {}, and the tag is {}", value.kind(), kind.as_str());
+            cx.fail(at, message, "give a value of the tag's type")
         }
     }
 }
@@ -356,54 +358,55 @@ fn enum_value(
     text: &str,
     at: FilePosition,
     tag: TagNumber,
-    about: impl Display + Copy,
-    look_up: &mut LookUp<'_>,
+    label: impl Display + Copy,
+    cx: &mut CompileContext<'_>,
 ) -> Option<TagValue> {
-    let dictionary = look_up.dictionary();
+    let dictionary = cx.dictionary();
     if let Some(value) = dictionary.enum_value_ignoring_case(tag, text) {
         return Some(TagValue::Enum(value));
     }
     let values = dictionary.enum_values(tag);
     let fix = suggest(text, values.iter().map(|value| &**value), "use one of the tag's values");
-    look_up.fail(at, format!("{about}: {text} is not a value of the tag"), fix)
+    cx.fail(at, format!("{label}: {text} is not a value of the tag"), fix)
 }
 
-/// Contents by channel and placement, each as the playbook writes it.
-pub fn contents(written: &BTreeMap<String, Located<Value>>, look_up: &mut LookUp<'_>) -> Contents {
-    let spelt = |key: &String| content_key(key, look_up).unwrap_or_else(|| key.as_str().into());
-    let keys: Vec<Name> = written.keys().map(spelt).collect();
-    let contents =
-        Contents::new(keys.iter().zip(written.values()).map(|(key, value)| (&**key, &value.value)));
-    look_up.large_contents.extend(contents.large());
+/// Compiles contents, keyed by the canonical spelling of channel and placement.
+pub fn contents(raw: &BTreeMap<String, Located<Value>>, cx: &mut CompileContext<'_>) -> Contents {
+    let canonical_key = |key: &String| content_key(key, cx).unwrap_or_else(|| key.as_str().into());
+    let keys: Vec<Name> = raw.keys().map(canonical_key).collect();
+    let contents = Contents::new(keys.iter().zip(raw.values()).map(|(key, value)| (&**key, &value.value)));
+    cx.large_contents.extend(contents.large());
     contents
 }
 
 /// Checks the channels and the placeholders of contents.
-pub fn templates(
-    written: &BTreeMap<String, Located<Value>>,
-    names: Names<'_>,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+pub fn check_templates(
+    raw: &BTreeMap<String, Located<Value>>,
+    scope: Names<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
 ) {
-    for (key, content) in written {
-        if content_key(key, look_up).is_none() {
-            look_up.warning(
+    for (key, content) in raw {
+        if content_key(key, cx).is_none() {
+            cx.warning(
                 content.at,
-                format!("{about}: content for the unknown channel {key}"),
+                format!("{label}: content for the unknown channel {key}"),
                 "correct the name",
             );
         }
-        let about = format_args!("{about}, content of {key}");
-        check_texts(&content.value, content.at, about, names, look_up);
+        let label = format_args!("{label}, content of {key}");
+        check_texts(&content.value, content.at, label, scope, cx);
     }
 }
 
-/// What the texts of an offer may name.
-pub fn names_of(offer: &WrittenOffer) -> Names<'static> {
+/// The placeholders available to an offer's texts.
+pub fn placeholder_scope(offer: &RawOffer) -> Names<'static> {
     let extras = offer.extras.as_deref();
     Names::Offer(OfferWords {
-        has_plan: extras.is_some_and(|it| it.price_plan.is_some()),
-        has_target: extras.and_then(|it| it.accepted_by.as_ref()).is_some_and(|it| it.at_least.is_some()),
+        has_plan: extras.is_some_and(|extras| extras.price_plan.is_some()),
+        has_target: extras
+            .and_then(|extras| extras.accepted_by.as_ref())
+            .is_some_and(|rule| rule.at_least.is_some()),
         has_price: offer.price.is_some(),
     })
 }

@@ -1,9 +1,9 @@
 //! Compiles `orders` and resolves references to them from offers and journeys.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
-use crate::source::{Order as Written, Source, Text};
+use crate::source::{Order as Raw, Source, Text};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
@@ -15,7 +15,7 @@ use playbook::vouchers::channel_of;
 use playbook::{DataField, EventType, JourneyCatalogue};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Orders of a playbook at most, and fields of an order.
+/// Maximum orders per playbook, and fields per order.
 const ORDERS_MAX: usize = 1_000;
 const FIELDS_MAX: usize = 32;
 /// Default timeout for an order's result.
@@ -31,111 +31,112 @@ pub fn orders(
     events: &HashMap<Name, EventType>,
     channels: &Channels,
     pools: &PoolCatalogue,
-    look_up: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> OrderCatalogue {
-    look_up.unique(source.orders.iter().map(|order| &order.id), "order");
-    if let Some(first) = source.orders.get(ORDERS_MAX) {
-        let what = format!("there are {} orders", source.orders.len());
-        look_up.error(first.id.at, what, format!("use at most {ORDERS_MAX}"));
+    cx.check_unique(source.orders.iter().map(|order| &order.id), "order");
+    if let Some(first_excess) = source.orders.get(ORDERS_MAX) {
+        let message = format!("there are {} orders", source.orders.len());
+        cx.error(first_excess.id.at, message, format!("use at most {ORDERS_MAX}"));
         return OrderCatalogue::new();
     }
-    let read = |order: &Written| {
-        let about = format!("order {}", order.id.value);
-        let to = receiver(order, channels, pools, &about, look_up);
-        let template =
-            template(order, &event_fields(leading_events(order, source), events), to, &about, look_up);
+    let compile = |order: &Raw| {
+        let label = format!("order {}", order.id.value);
+        let to = receiver(order, channels, pools, &label, cx);
+        let template = template(order, &event_fields(leading_events(order, source), events), to, &label, cx);
         Some((order.id.value.as_str().into(), template?))
     };
-    source.orders.iter().filter_map(read).collect()
+    source.orders.iter().filter_map(compile).collect()
 }
 
 pub(super) fn template(
-    order: &Written,
+    order: &Raw,
     event_fields: &BTreeMap<Name, DataField>,
     to: Option<Name>,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
 ) -> Option<OrderTemplate> {
     if order.data.len() > FIELDS_MAX {
-        let what = format!("{about} has {} fields", order.data.len());
-        look_up.error(order.id.at, what, format!("use at most {FIELDS_MAX}"));
+        let message = format!("{label} has {} fields", order.data.len());
+        cx.error(order.id.at, message, format!("use at most {FIELDS_MAX}"));
     }
     let field = |(field, text): (&String, &Text)| {
-        let formula = look_up.thing(text, event_fields, &format!("{about}, {field}"))?;
+        let formula = cx.value_formula(text, event_fields, &format!("{label}, {field}"))?;
         Some((field.as_str().into(), formula))
     };
     let data = order.data.iter().filter_map(field).collect();
-    Some(OrderTemplate { done_when: done_when(order, about, look_up), to: to?, data })
+    Some(OrderTemplate { done_when: done_when(order, label, cx), to: to?, data })
 }
 
-/// The channel that leads to the system, or stands for the pool.
+/// The channel of the fulfilment system, or the pseudo-channel of the voucher pool.
 fn receiver(
-    order: &Written,
+    order: &Raw,
     channels: &Channels,
     pools: &PoolCatalogue,
-    about: &str,
-    look_up: &mut LookUp<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Name> {
     if let Some(voucher) = &order.voucher {
-        let others =
+        let conflicting_keys =
             [("to", &order.to), ("done_when", &order.done_when), ("report_within", &order.report_within)];
-        for (key, text) in others {
+        for (key, text) in conflicting_keys {
             if let Some(text) = text {
-                let what = format!("{about}: a voucher order has no {key}");
-                look_up.error(text.at, what, "remove it, or leave out voucher");
+                let message = format!("{label}: a voucher order has no {key}");
+                cx.error(text.at, message, "remove it, or leave out voucher");
             }
         }
         if !order.data.is_empty() {
-            let what = format!("{about}: a voucher order does not use data");
-            look_up.error(order.id.at, what, "leave out data, or leave out voucher");
+            let message = format!("{label}: a voucher order does not use data");
+            cx.error(order.id.at, message, "leave out data, or leave out voucher");
         }
-        let pool = vouchers::named(voucher, pools, about, look_up)?;
+        let pool = vouchers::named(voucher, pools, label, cx)?;
         return Some(channel_of(&pool).into());
     }
-    let named = order.to.as_ref()?;
-    let to = look_up.channel(&named.value, named.at, about)?;
-    if channels.get(&to).is_none_or(|one| one.adapter.is_none()) {
+    let channel_name = order.to.as_ref()?;
+    let to = cx.channel(&channel_name.value, channel_name.at, label)?;
+    if channels.get(&to).is_none_or(|channel| channel.adapter.is_none()) {
         let fix = "name a channel of kind webhook, file or kafka";
-        look_up.error(named.at, format!("{about}: channel {to} can't send orders"), fix);
+        cx.error(channel_name.at, format!("{label}: channel {to} can't send orders"), fix);
     }
     Some(to)
 }
 
-fn done_when(order: &Written, about: &str, look_up: &mut LookUp<'_>) -> DoneWhen {
-    const TAKEN: [(&str, bool); 2] = [("reported", false), ("taken", true)];
-    let is_taken = order.done_when.as_ref().and_then(|text| look_up.word(text, about, &TAKEN));
+fn done_when(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> DoneWhen {
+    const CHOICES: [(&str, bool); 2] = [("reported", false), ("taken", true)];
+    let is_done_when_accepted = order.done_when.as_ref().and_then(|text| cx.keyword(text, label, &CHOICES));
     let within = order.report_within.as_ref();
-    if is_taken == Some(true) {
+    if is_done_when_accepted == Some(true) {
         if let Some(within) = within {
             let fix = "remove it, or write done_when: reported";
-            look_up.error(within.at, format!("{about}: report_within has no effect"), fix);
+            cx.error(within.at, format!("{label}: report_within has no effect"), fix);
         }
         return DoneWhen::Accepted;
     }
-    let within_ms = within.and_then(|text| look_up.duration(text, about)).unwrap_or(REPORT_WITHIN_MS);
+    let within_ms = within.and_then(|text| cx.duration(text, label)).unwrap_or(REPORT_WITHIN_MS);
     if let Some(within) = within.filter(|_| within_ms > REPORT_WITHIN_MS_MAX) {
-        look_up.error(within.at, format!("{about}: report_within is too long"), "give at most 90d");
+        cx.error(within.at, format!("{label}: report_within is too long"), "give at most 90d");
     }
     DoneWhen::Reported { within_ms }
 }
 
 /// The events that lead to this order, in journeys and in offers that events accept.
-pub(super) fn leading_events<'a>(order: &Written, source: &'a Source) -> Vec<&'a Text> {
-    let orders = |text: &Option<Text>| text.as_ref().is_some_and(|named| named.value == order.id.value);
-    let mut leading: Vec<&Text> = Vec::new();
+pub(super) fn leading_events<'a>(order: &Raw, source: &'a Source) -> Vec<&'a Text> {
+    let is_this_order = |text: &Option<Text>| text.as_ref().is_some_and(|id| id.value == order.id.value);
+    let mut triggers: Vec<&Text> = Vec::new();
     for extras in source.offers.iter().filter_map(|offer| offer.extras.as_deref()) {
-        let rule =
-            extras.accepted_by.as_ref().filter(|rule| orders(&extras.order) || orders(&rule.on_reversal));
-        leading.extend(rule.map(|rule| &rule.event));
+        let rule = extras
+            .accepted_by
+            .as_ref()
+            .filter(|rule| is_this_order(&extras.order) || is_this_order(&rule.on_reversal));
+        triggers.extend(rule.map(|rule| &rule.event));
     }
     for journey in &source.journeys {
-        if !journey.path.iter().any(|step| orders(&step.order)) {
+        if !journey.path.iter().any(|step| is_this_order(&step.order)) {
             continue;
         }
-        let awaited = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
-        leading.extend(journey.entry.on.iter().chain(awaited));
+        let wait_events = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
+        triggers.extend(journey.entry.on.iter().chain(wait_events));
     }
-    leading
+    triggers
 }
 
 /// The fields of an order's [`leading_events`].
@@ -147,13 +148,18 @@ pub(super) fn event_fields<'a>(
     declared.flat_map(|event| &event.data).map(|(name, field)| (Name::clone(name), *field)).collect()
 }
 
-/// An order that an offer or a step names.
-pub fn named(text: &Text, orders: &OrderCatalogue, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
-    if let Some((known, _)) = orders.get_key_value(text.value.as_str()) {
-        return Some(Name::clone(known));
+/// Resolves a reference to an order from an offer or a step.
+pub fn resolve(
+    text: &Text,
+    orders: &OrderCatalogue,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<Name> {
+    if let Some((id, _)) = orders.get_key_value(text.value.as_str()) {
+        return Some(Name::clone(id));
     }
     let fix = suggest(&text.value, orders.keys().map(|id| &**id), "declare it under orders");
-    look_up.fail(text.at, format!("{about}: unknown order {}", text.value), fix)
+    cx.fail(text.at, format!("{label}: unknown order {}", text.value), fix)
 }
 
 /// Channels used only for orders, never for customer messages.
@@ -163,17 +169,17 @@ pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
     if channels.is_empty() {
         return channels;
     }
-    let mut speaks = |named: &str| channels.retain(|channel| !is_same_name(channel, named));
+    let mut exclude = |name: &str| channels.retain(|channel| !is_same_name(channel, name));
     for offer in &source.offers {
-        offer.channels.iter().for_each(|channel| speaks(&channel.value));
-        offer.content.keys().for_each(|key| speaks(key.split(':').next().unwrap_or(key)));
+        offer.channels.iter().for_each(|channel| exclude(&channel.value));
+        offer.content.keys().for_each(|key| exclude(key.split(':').next().unwrap_or(key)));
     }
     for step in source.journeys.iter().flat_map(|journey| &journey.path) {
         let message = step.message.as_ref().map(|message| &message.channel);
-        message.into_iter().chain(&step.send).for_each(|channel| speaks(&channel.value));
+        message.into_iter().chain(&step.send).for_each(|channel| exclude(&channel.value));
     }
     let preferred = source.preferred_channel.iter().flat_map(|preferred| &preferred.order);
-    preferred.for_each(|channel| speaks(&channel.value));
+    preferred.for_each(|channel| exclude(&channel.value));
     channels
 }
 
@@ -182,23 +188,24 @@ pub fn advise_dead_ends(
     source: &Source,
     offers: &[Offer],
     journeys: &JourneyCatalogue,
-    look_up: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) {
     let steps = journeys.iter().flat_map(|journey| &journey.steps);
-    let followed: BTreeSet<&Name> = steps
+    let with_accept_step: BTreeSet<&Name> = steps
         .filter_map(|step| match &step.action {
             Action::Offer(step) => step.accept.map(|_| &step.offer),
             _ => None,
         })
         .collect();
-    for (written, offer) in source.offers.iter().zip(offers) {
-        let is_answered = matches!(offer.kind, OfferKind::Offer | OfferKind::Service | OfferKind::Retention);
-        let leads_on =
-            offer.order().is_some() || offer.price_plan().is_some() || followed.contains(&offer.id);
-        if is_answered && !leads_on && !look_up.has_advised_enough() {
-            let what = format!("offer {} can be accepted, but acceptance triggers nothing", offer.id);
+    for (raw, offer) in source.offers.iter().zip(offers) {
+        let can_be_accepted =
+            matches!(offer.kind, OfferKind::Offer | OfferKind::Service | OfferKind::Retention);
+        let has_follow_up =
+            offer.order().is_some() || offer.price_plan().is_some() || with_accept_step.contains(&offer.id);
+        if can_be_accepted && !has_follow_up && !cx.is_advice_full() {
+            let message = format!("offer {} can be accepted, but acceptance triggers nothing", offer.id);
             let fix = "add order: ID, or a step on_accept to the journey that offers it; kind: info has nothing to accept";
-            look_up.advise(written.id.at, what, fix);
+            cx.advise(raw.id.at, message, fix);
         }
     }
 }

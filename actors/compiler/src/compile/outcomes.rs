@@ -1,8 +1,8 @@
-//! The section `outcomes`: events that are declared, and what each offer belongs to in a report.
+//! Compiles `outcomes` and the other report settings: use case membership, contact costs and segments.
 
 use super::accepted_by::event_type;
-use super::context::{LookUp, optional};
-use crate::source::{Channel, Outcome as Written, Segment, Source, Text};
+use super::context::{CompileContext, optional};
+use crate::source::{Channel, Outcome as Raw, Segment, Source, Text};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::outcomes::{
@@ -12,93 +12,91 @@ use playbook::statistics::difference::DesiredDirection;
 use playbook::{EventType, Formula};
 use std::collections::{BTreeMap, HashMap};
 
-/// Outcomes of a playbook at most: each may be remembered for everything that a customer was decided for.
+/// Maximum outcomes per playbook. Each may be stored for every exposure of a customer.
 const OUTCOMES_MAX: usize = 32;
 /// The longest outcome window.
 const WITHIN_MS_MAX: i64 = 366 * DAY_MS;
 
-/// What the playbook says of results.
-pub fn results(source: &Source, events: &HashMap<Name, EventType>, look_up: &mut LookUp<'_>) -> ResultRules {
-    look_up.unique(source.outcomes.iter().map(|outcome| &outcome.id), "outcome");
-    if let Some(beyond) = source.outcomes.get(OUTCOMES_MAX) {
-        let what = format!("there are {} outcomes", source.outcomes.len());
-        look_up.error(beyond.id.at, what, format!("use at most {OUTCOMES_MAX}"));
+/// Compiles the rules for reporting results.
+pub fn results(
+    source: &Source,
+    events: &HashMap<Name, EventType>,
+    cx: &mut CompileContext<'_>,
+) -> ResultRules {
+    cx.check_unique(source.outcomes.iter().map(|outcome| &outcome.id), "outcome");
+    if let Some(first_excess) = source.outcomes.get(OUTCOMES_MAX) {
+        let message = format!("there are {} outcomes", source.outcomes.len());
+        cx.error(first_excess.id.at, message, format!("use at most {OUTCOMES_MAX}"));
         return ResultRules::default();
     }
-    let outcomes = source.outcomes.iter().filter_map(|written| outcome(written, events, look_up)).collect();
+    let outcomes = source.outcomes.iter().filter_map(|raw| outcome(raw, events, cx)).collect();
     let name = |text: &Text| Name::from(text.value.as_str());
-    let named = source.offers.iter().filter_map(|offer| {
+    let offers = source.offers.iter().filter_map(|offer| {
         let use_case = offer.extras.as_ref()?.use_case.as_ref()?;
         Some((name(&offer.id), name(use_case)))
     });
     let journeys = source.journeys.iter();
     let journeys = journeys.filter_map(|journey| Some((name(&journey.id), name(journey.use_case.as_ref()?))));
-    let contact_costs = contact_costs(source, look_up);
-    let segments = segments(source, look_up);
+    let contact_costs = contact_costs(source, cx);
+    let segments = segments(source, cx);
     ResultRules {
         outcomes,
-        use_case_of: named.collect(),
+        use_case_of: offers.collect(),
         use_case_of_journey: journeys.collect(),
         contact_costs,
         segments,
     }
 }
 
-fn segments(source: &Source, look_up: &mut LookUp<'_>) -> Vec<ReportedSegment> {
-    look_up.unique(source.segments.iter().map(|segment| &segment.id), "segment");
-    if let Some(beyond) = source.segments.get(SEGMENTS_MAX) {
-        let what = format!("there are {} segments", source.segments.len());
-        look_up.error(beyond.id.at, what, format!("use at most {SEGMENTS_MAX}"));
+fn segments(source: &Source, cx: &mut CompileContext<'_>) -> Vec<ReportedSegment> {
+    cx.check_unique(source.segments.iter().map(|segment| &segment.id), "segment");
+    if let Some(first_excess) = source.segments.get(SEGMENTS_MAX) {
+        let message = format!("there are {} segments", source.segments.len());
+        cx.error(first_excess.id.at, message, format!("use at most {SEGMENTS_MAX}"));
     }
-    let segment = |written: &Segment| {
-        let matches =
-            look_up.rule_for_all_purposes(&written.matches, &format!("segment {}", written.id.value))?;
-        Some(ReportedSegment { id: written.id.value.as_str().into(), matches })
+    let segment = |raw: &Segment| {
+        let matches = cx.rule_for_all_purposes(&raw.matches, &format!("segment {}", raw.id.value))?;
+        Some(ReportedSegment { id: raw.id.value.as_str().into(), matches })
     };
     source.segments.iter().filter_map(segment).collect()
 }
 
-/// What a contact costs, by channel.
-fn contact_costs(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, f64> {
-    let cost = |(name, written): (&String, &Channel)| {
-        let cost =
-            look_up.within(written.cost.as_ref()?, 0.0, 1e6, format_args!("cost of channel {name}"))?;
+/// The cost of a contact, by channel.
+fn contact_costs(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, f64> {
+    let cost = |(name, raw): (&String, &Channel)| {
+        let cost = cx.check_range(raw.cost.as_ref()?, 0.0, 1e6, format_args!("cost of channel {name}"))?;
         Some((name.as_str().into(), cost))
     };
     source.channels.iter().filter_map(cost).collect()
 }
 
 fn outcome(
-    written: &Written,
+    raw: &Raw,
     events: &HashMap<Name, EventType>,
-    look_up: &mut LookUp<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<OutcomeDefinition> {
-    let about = format!("outcome {}", written.id.value);
-    let (on, kind) = event_type(&written.on, events, &about, look_up)?;
-    let when = optional(&written.when, |text| look_up.rule_with_data(text, &kind.data, &about))?;
+    let label = format!("outcome {}", raw.id.value);
+    let (on, kind) = event_type(&raw.on, events, &label, cx)?;
+    let when = optional(&raw.when, |text| cx.rule_with_data(text, &kind.data, &label))?;
     let mut formula = |text: &Option<Text>| {
         let Some(text) = text else { return Some(None) };
-        let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
-        look_up.sound(compiled, text, &about).map(Some)
+        let compiled = Formula::number(&text.value, &cx.scope().with_data(&kind.data));
+        cx.ok_or_report(compiled, text, &label).map(Some)
     };
-    let (amount, worth) = (formula(&written.amount)?, formula(&written.worth)?);
-    let within_ms = optional(&written.within, |text| look_up.duration(text, &about))?
-        .unwrap_or(DEFAULT_OUTCOME_WINDOW_MS);
-    if let Some(text) = written.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
-        look_up.error(text.at, format!("{about}: within is {}", text.value), "give at most 366d");
+    let (amount, worth) = (formula(&raw.amount)?, formula(&raw.worth)?);
+    let within_ms =
+        optional(&raw.within, |text| cx.duration(text, &label))?.unwrap_or(DEFAULT_OUTCOME_WINDOW_MS);
+    if let Some(text) = raw.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
+        cx.error(text.at, format!("{label}: within is {}", text.value), "give at most 366d");
     }
-    let better = [("more", DesiredDirection::More), ("less", DesiredDirection::Less)];
-    let wanted = optional(&written.better, |text| look_up.word(text, &about, &better))?
+    let directions = [("more", DesiredDirection::More), ("less", DesiredDirection::Less)];
+    let direction = optional(&raw.better, |text| cx.keyword(text, &label, &directions))?
         .unwrap_or(DesiredDirection::More);
     let scores = [("nps", SurveyScore::Nps), ("csat", SurveyScore::Csat)];
-    let score = optional(&written.score, |text| look_up.word(text, &about, &scores))?;
-    if let Some(text) = written.score.as_ref().filter(|_| amount.is_none()) {
-        look_up.error(
-            text.at,
-            format!("{about} has a score and no amount"),
-            "add amount, such as data.answer",
-        );
+    let score = optional(&raw.score, |text| cx.keyword(text, &label, &scores))?;
+    if let Some(text) = raw.score.as_ref().filter(|_| amount.is_none()) {
+        cx.error(text.at, format!("{label} has a score and no amount"), "add amount, such as data.answer");
     }
-    let (id, on) = (look_up.name(&written.id.value), Name::clone(on));
-    Some(OutcomeDefinition { id, on, when, amount, worth, within_ms, desired_direction: wanted, score })
+    let (id, on) = (cx.intern(&raw.id.value), Name::clone(on));
+    Some(OutcomeDefinition { id, on, when, amount, worth, within_ms, desired_direction: direction, score })
 }

@@ -1,7 +1,7 @@
 //! Restricts each partner's offers to its permitted tags. Partners never see customer data; this also keeps them from targeting
 //! by it.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::extras::audience_min;
 use super::texts::tags_read;
 use crate::source::{Offer as WrittenOffer, Source};
@@ -12,8 +12,8 @@ use playbook::text_message::collect_texts;
 use playbook::{Partner, Rule, TagNumber};
 
 /// The declared partners, sorted by id.
-pub fn partners(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Partner> {
-    look_up.unique(source.partners.iter().map(|partner| &partner.id), "partner");
+pub fn partners(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Partner> {
+    look_up.check_unique(source.partners.iter().map(|partner| &partner.id), "partner");
     let mut partners = Vec::new();
     for written in &source.partners {
         let about = format!("partner {}", written.id.value);
@@ -30,7 +30,7 @@ pub fn check(
     written: &WrittenOffer,
     partners: &[Partner],
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) {
     let Some(name) = offer.owner.strip_prefix("partner:").filter(|_| !partners.is_empty()) else { return };
     let at = written.owner.as_ref().map_or(written.id.at, |owner| owner.at);
@@ -61,12 +61,12 @@ pub fn check(
 }
 
 /// Checks that what an offer reads may be read for its purpose.
-pub fn check_purposes(offer: &Offer, written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) {
-    if look_up.is_unbound() {
+pub fn check_purposes(offer: &Offer, written: &WrittenOffer, about: &str, look_up: &mut CompileContext<'_>) {
+    if look_up.has_no_restricted_tags() {
         return;
     }
     for (tag, at, part) in read_tags(offer, written, look_up) {
-        if let Some(basis) = look_up.forbidden(tag, &offer.purpose) {
+        if let Some(basis) = look_up.forbidding_basis(tag, &offer.purpose) {
             let id = look_up.dictionary().id(tag).cloned().unwrap_or_default();
             let purposes = basis.purposes.join(", ");
             let what = format!("{about}, {part}: tag {id} may not be read for {}", offer.purpose);
@@ -79,7 +79,7 @@ pub fn check_purposes(offer: &Offer, written: &WrittenOffer, about: &str, look_u
 fn read_tags(
     offer: &Offer,
     written: &WrittenOffer,
-    look_up: &LookUp<'_>,
+    look_up: &CompileContext<'_>,
 ) -> Vec<(TagNumber, FilePosition, &'static str)> {
     let mut read = Vec::new();
     let rules = [
@@ -93,16 +93,16 @@ fn read_tags(
         }
     }
     for text in written.value.values() {
-        let formula = look_up.known_number(&text.value);
+        let formula = look_up.cached_formula(&text.value);
         read.extend(formula.into_iter().flat_map(|it| it.reads_tags()).map(|tag| (tag, text.at, "value")));
     }
     for affinity in &written.affinity {
-        read.extend(look_up.known_tag(&affinity.tag.value).map(|tag| (tag, affinity.tag.at, "affinity")));
+        read.extend(look_up.tag_number(&affinity.tag.value).map(|tag| (tag, affinity.tag.at, "affinity")));
     }
     let extras = written.extras.as_deref();
     if let Some(trigger) = extras.and_then(|extras| extras.trigger.as_ref()) {
         let id = trigger.at.value.strip_prefix("t.");
-        read.extend(id.and_then(|id| look_up.known_tag(id)).map(|tag| (tag, trigger.at.at, "trigger")));
+        read.extend(id.and_then(|id| look_up.tag_number(id)).map(|tag| (tag, trigger.at.at, "trigger")));
     }
     if let Some(named) = extras.and_then(|extras| extras.price_plan.as_ref()) {
         let plan = offer.extras.as_ref().and_then(|extras| extras.price_plan.as_deref());
@@ -116,7 +116,7 @@ fn read_tags(
         collect_texts(&content.value, &mut texts);
         let tags = texts
             .into_iter()
-            .flat_map(|text| tags_read(text, &look_up.conditions, &|id| look_up.known_tag(id)));
+            .flat_map(|text| tags_read(text, &look_up.conditions, &|id| look_up.tag_number(id)));
         read.extend(tags.map(|tag| (tag, content.at, "content")));
     }
     read

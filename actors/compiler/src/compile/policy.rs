@@ -1,7 +1,7 @@
 //! Tenant and the rules of contact: weights, caps, suppressions, calendar, holdouts, exploration.
 
 use super::campaigns::check_exclusive;
-use super::context::{LookUp, optional};
+use super::context::{CompileContext, optional};
 use super::tenant_default;
 use super::times::{Edge, moment};
 use crate::edition::Edition;
@@ -39,7 +39,7 @@ const CAP_LIMIT_MAX: i64 = 100_000;
 /// Upper limit of a global cap, above any customer base.
 const TOTAL_LIMIT_MAX: i64 = 4_000_000_000;
 
-pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
+pub fn tenant(source: &Source, look_up: &mut CompileContext<'_>) -> Tenant {
     let mut tenant = tenant_default();
     let Some(written) = &source.tenant else { return tenant };
     if let Some(zone) = &written.zone {
@@ -84,17 +84,17 @@ pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
 }
 
 /// Compiles the geofences.
-pub fn fences(source: &Source, look_up: &mut LookUp<'_>) -> Fences {
-    look_up.unique(source.fences.iter().map(|fence| &fence.id), "fence");
+pub fn fences(source: &Source, look_up: &mut CompileContext<'_>) -> Fences {
+    look_up.check_unique(source.fences.iter().map(|fence| &fence.id), "fence");
     if let Some(over) = source.fences.get(FENCES_MAX) {
         let what = format!("there are {} fences", source.fences.len());
         look_up.error(over.id.at, what, format!("declare at most {FENCES_MAX}"));
     }
     let fence = |written: &crate::source::Fence| {
         let about = |what: &str| format!("{what} of fence {}", written.id.value);
-        let lat = look_up.within(&written.lat, -LAT_MAX, LAT_MAX, about("lat"));
-        let lon = look_up.within(&written.lon, -180.0, 180.0, about("lon"));
-        let within_m = look_up.within(&written.radius_m, 10.0, RADIUS_M_MAX, about("radius_m"));
+        let lat = look_up.check_range(&written.lat, -LAT_MAX, LAT_MAX, about("lat"));
+        let lon = look_up.check_range(&written.lon, -180.0, 180.0, about("lon"));
+        let within_m = look_up.check_range(&written.radius_m, 10.0, RADIUS_M_MAX, about("radius_m"));
         let group = written.group.as_ref().map(|group| group.value.as_str().into());
         let place = GeoCircle { lat: lat?, lon: lon?, within_m: within_m? };
         Some(Fence { id: written.id.value.as_str().into(), area: place, group })
@@ -119,7 +119,12 @@ impl<'a> Scoping<'a> {
     }
 
     /// The offers meant by group, family and id, in this order.
-    pub fn scope(&self, named: [&Option<Text>; 3], about: &str, look_up: &mut LookUp<'_>) -> OfferScope {
+    pub fn scope(
+        &self,
+        named: [&Option<Text>; 3],
+        about: &str,
+        look_up: &mut CompileContext<'_>,
+    ) -> OfferScope {
         for (name, (what, known)) in named.iter().zip(&self.0) {
             if let Some(name) = name
                 && !known.contains(name.value.as_str())
@@ -138,14 +143,14 @@ impl<'a> Scoping<'a> {
 pub fn context_weights(
     source: &Source,
     scoping: &Scoping<'_>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Vec<ContextWeight> {
     let about = "context weight";
     let mut weights = Vec::new();
     for written in &source.context_weights {
         let scope = scoping.scope([&written.group, &written.family, &written.offer], about, look_up);
         let when = look_up.rule_for_all_purposes(&written.when, about);
-        let weight = look_up.within(&written.weight, -100.0, 1_000_000.0, "a context weight");
+        let weight = look_up.check_range(&written.weight, -100.0, 1_000_000.0, "a context weight");
         if let (Some(when), Some(weight)) = (when, weight) {
             weights.push(ContextWeight { when, scope, weight });
         }
@@ -153,12 +158,12 @@ pub fn context_weights(
     weights
 }
 
-pub fn caps(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Cap> {
-    look_up.unique(source.caps.iter().map(|cap| &cap.id), "cap");
+pub fn caps(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Cap> {
+    look_up.check_unique(source.caps.iter().map(|cap| &cap.id), "cap");
     source.caps.iter().filter_map(|written| cap(written, look_up)).collect()
 }
 
-fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
+fn cap(written: &WrittenCap, look_up: &mut CompileContext<'_>) -> Option<Cap> {
     let about = format!("cap {}", written.id.value);
     let shared = written.subject.as_ref().and_then(|subject| {
         let id = subject.value.strip_prefix(SHARED)?.to_owned();
@@ -168,7 +173,7 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
         _ if shared.is_some() => shared
             .and_then(|tag| look_up.tag(&tag, format_args!("{about}, subject")))
             .map(|tag| CapSubject::Shared(tag.number)),
-        Some(subject) => look_up.word(
+        Some(subject) => look_up.keyword(
             subject,
             &about,
             &[
@@ -194,7 +199,7 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
     let counts = written
         .counts
         .as_ref()
-        .map_or(Some(CountedContacts::Reserved), |text| look_up.word(text, &about, &words));
+        .map_or(Some(CountedContacts::Reserved), |text| look_up.keyword(text, &about, &words));
     let is_shared = matches!(subject, Some(CapSubject::Shared(_)));
     let window = match (&written.calendar, &written.rolling) {
         (None, None) if total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
@@ -236,7 +241,7 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
     }
     let limit = u32::try_from(written.limit.value).ok();
     let reserve = written.reserve.as_ref();
-    let reserve = reserve.and_then(|it| look_up.within(it, 0.0, 1e12, format_args!("{about}: reserve")));
+    let reserve = reserve.and_then(|it| look_up.check_range(it, 0.0, 1e12, format_args!("{about}: reserve")));
     Some(Cap {
         id: written.id.value.as_str().into(),
         matches: matches?,
@@ -248,10 +253,10 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
     })
 }
 
-fn window(written: &WrittenCap, about: &str, look_up: &mut LookUp<'_>) -> Option<CapWindow> {
+fn window(written: &WrittenCap, about: &str, look_up: &mut CompileContext<'_>) -> Option<CapWindow> {
     let units = CalendarUnit::NAMES;
     match (&written.calendar, &written.rolling) {
-        (Some(unit), None) => look_up.word(unit, about, &units).map(CapWindow::Calendar),
+        (Some(unit), None) => look_up.keyword(unit, about, &units).map(CapWindow::Calendar),
         (None, Some(text)) => look_up.duration(text, about).map(|length_ms| CapWindow::Rolling { length_ms }),
         _ => {
             let what = format!("{about} needs exactly one window");
@@ -260,15 +265,15 @@ fn window(written: &WrittenCap, about: &str, look_up: &mut LookUp<'_>) -> Option
     }
 }
 
-pub fn suppress(source: &Source, look_up: &mut LookUp<'_>) -> Vec<SuppressionRule> {
+pub fn suppress(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<SuppressionRule> {
     source.suppress.iter().filter_map(|written| suppression(written, look_up)).collect()
 }
 
-fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<SuppressionRule> {
+fn suppression(written: &WrittenSuppress, look_up: &mut CompileContext<'_>) -> Option<SuppressionRule> {
     let about = "suppression";
     let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.as_str(), kind));
-    let on = look_up.word(&written.on, about, &responses);
-    let scope = look_up.word(&written.scope, about, &SuppressScope::NAMES);
+    let on = look_up.keyword(&written.on, about, &responses);
+    let scope = look_up.keyword(&written.scope, about, &SuppressScope::NAMES);
     let count = written.count.clone().unwrap_or(Located { value: 1, at: written.on.at });
     if !(1..=1000).contains(&count.value) {
         let fix = format!("give a number from 1 to {RESPONSES_MAX}");
@@ -296,7 +301,7 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
     let channels: Vec<Name> =
         written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
     let count = u32::try_from(count.value).ok();
-    let by = optional(&written.by, |text| look_up.word(text, about, &ResponseBy::NAMES));
+    let by = optional(&written.by, |text| look_up.keyword(text, about, &ResponseBy::NAMES));
     Some(SuppressionRule {
         on: on?,
         by: by?,
@@ -308,14 +313,14 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
     })
 }
 
-pub fn calendar(source: &Source, zone: &TimeZone, look_up: &mut LookUp<'_>) -> Vec<CalendarEntry> {
-    look_up.unique(source.calendar.iter().map(|entry| &entry.id), "calendar entry");
+pub fn calendar(source: &Source, zone: &TimeZone, look_up: &mut CompileContext<'_>) -> Vec<CalendarEntry> {
+    look_up.check_unique(source.calendar.iter().map(|entry| &entry.id), "calendar entry");
     let (mut entries, mut places) = (Vec::new(), Vec::new());
     for written in &source.calendar {
         let about = format!("calendar entry {}", written.id.value);
         let from = moment(&written.from, Edge::First, zone, &about, look_up);
         let to = moment(&written.to, Edge::Last, zone, &about, look_up);
-        let segment = look_up.rule_if_any(written.segment.as_ref(), &about);
+        let segment = look_up.optional_rule(written.segment.as_ref(), &about);
         let (Some(from), Some(to)) = (from, to) else { continue };
         if from >= to {
             look_up.error(written.to.at, format!("{about} ends before it begins"), "change the dates");
@@ -328,12 +333,16 @@ pub fn calendar(source: &Source, zone: &TimeZone, look_up: &mut LookUp<'_>) -> V
     entries
 }
 
-pub fn holdouts(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Holdout> {
-    look_up.unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
+pub fn holdouts(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Holdout> {
+    look_up.check_unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
     let mut holdouts = Vec::new();
     for written in &source.holdouts {
-        let share =
-            look_up.within(&written.share, 0.0, 1.0, format_args!("share of holdout {}", written.id.value));
+        let share = look_up.check_range(
+            &written.share,
+            0.0,
+            1.0,
+            format_args!("share of holdout {}", written.id.value),
+        );
         if let Some(share) = share {
             let buckets = (share * 10_000.0).round() as u32;
             let (id, salt) = (written.id.value.as_str().into(), written.salt.value.as_str().into());
@@ -352,7 +361,7 @@ fn offers_of(
     use_case: &Text,
     written: &WrittenHoldout,
     source: &Source,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<Text> {
     let about = format!("holdout {}", written.id.value);
     if let Some(matches) = &written.matches {
@@ -385,22 +394,23 @@ fn offers_of(
 }
 
 /// The use cases, sorted by id.
-pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
-    look_up.unique(source.use_cases.iter().map(|one| &one.id), "use case");
+pub fn use_cases(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<UseCase> {
+    look_up.check_unique(source.use_cases.iter().map(|one| &one.id), "use case");
     let mut use_cases = Vec::with_capacity(source.use_cases.len());
     for written in &source.use_cases {
         let about = format!("use case {}", written.id.value);
-        let Some(wave) = look_up.word(&written.stage, &about, &RolloutStage::NAMES) else { continue };
+        let Some(wave) = look_up.keyword(&written.stage, &about, &RolloutStage::NAMES) else { continue };
         let (usual, most) = match wave {
             RolloutStage::Draft => (0.0, 0.0),
             RolloutStage::Pilot => (PILOT_SHARE, PILOT_SHARE_MAX),
             RolloutStage::Scale => (1.0, 1.0),
         };
         let about = format!("{about}: share at stage {}", wave.as_str());
-        let share = written.share.as_ref().map_or(Some(usual), |it| look_up.within(it, 0.0, most, &about));
+        let share =
+            written.share.as_ref().map_or(Some(usual), |it| look_up.check_range(it, 0.0, most, &about));
         let Some(share) = share else { continue };
         let upto_bucket = (share * BUCKETS as f64).round() as u64;
-        let id = look_up.name(&written.id.value);
+        let id = look_up.intern(&written.id.value);
         let tags = written.tags.iter().filter_map(|tag| look_up.tag(tag, format!("use case {id}")));
         let tags = tags.map(|tag| tag.number).collect();
         use_cases.push(UseCase { id, stage: wave, upto_bucket, tags });
@@ -409,7 +419,7 @@ pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
 }
 
 /// Holdout membership depends only on salt and customer, so the rule may only select offers.
-fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut LookUp<'_>) -> Option<Rule> {
+fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut CompileContext<'_>) -> Option<Rule> {
     let about = format!("match of holdout {}", written.id.value);
     let rule = look_up.rule(text, &about)?;
     let of_the_moment = rule.reads_context().iter().find(|path| !OFFER_FIELDS.contains(&&***path));
@@ -421,36 +431,37 @@ fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut LookUp<'_>)
 }
 
 /// A tenth of the decisions explore, when the playbook does not say.
-pub fn explore(source: &Source, look_up: &mut LookUp<'_>) -> Explore {
+pub fn explore(source: &Source, look_up: &mut CompileContext<'_>) -> Explore {
     let mut explore = Explore { start: 0.1, steady: 0.1, ramp_ms: 60 * DAY_MS };
     if let Some(written) = &source.explore {
-        explore.start = look_up.within(&written.start, 0.0, 1.0, "start of explore").unwrap_or(explore.start);
+        explore.start =
+            look_up.check_range(&written.start, 0.0, 1.0, "start of explore").unwrap_or(explore.start);
         explore.steady =
-            look_up.within(&written.steady, 0.0, 1.0, "steady of explore").unwrap_or(explore.steady);
+            look_up.check_range(&written.steady, 0.0, 1.0, "steady of explore").unwrap_or(explore.steady);
         explore.ramp_ms = look_up.duration(&written.ramp, "explore").unwrap_or(explore.ramp_ms);
     }
     explore
 }
 
 /// Evidence moves priors unless the playbook says otherwise.
-pub fn learning(source: &Source, look_up: &mut LookUp<'_>) -> Learning {
+pub fn learning(source: &Source, look_up: &mut CompileContext<'_>) -> Learning {
     if matches!(source.learning, Some(Located { value: false, .. })) {
         return Learning::Frozen;
     }
     let written = source.learning_strength.as_ref();
-    let strength = written.and_then(|number| look_up.within(number, 1.0, 1e9, "strength of learning"));
+    let strength = written.and_then(|number| look_up.check_range(number, 1.0, 1e9, "strength of learning"));
     let model = source
         .learning_model
         .as_ref()
         .filter(|text| !(text.value == "test_release" && ClusterVersion::TEST.is_supported()))
-        .and_then(|text| look_up.word(text, "model of learning", &ModelChoice::NAMES));
+        .and_then(|text| look_up.keyword(text, "model of learning", &ModelChoice::NAMES));
     Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
 }
 
 /// Acceptance, unless the playbook says otherwise.
-pub fn objective(source: &Source, results: &ResultRules, look_up: &mut LookUp<'_>) -> Objective {
+pub fn objective(source: &Source, results: &ResultRules, look_up: &mut CompileContext<'_>) -> Objective {
     let Some(text) = &source.learning_objective else { return Objective::Acceptance };
-    if look_up.word(text, "objective of learning", &[("acceptance", false), ("incremental", true)])
+    if look_up.keyword(text, "objective of learning", &[("acceptance", false), ("incremental", true)])
         != Some(true)
     {
         return Objective::Acceptance;

@@ -1,6 +1,6 @@
 //! Compiles `price_plans`. Formulas may read only the customer; steps and bounds are fixed-point numbers.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{Located, Measure as WrittenMeasure, Offer, PricePlan as Written, Source};
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
@@ -31,8 +31,12 @@ pub struct PlanCatalogue<'a> {
     sound: Vec<Arc<PricePlan>>,
 }
 
-pub fn price_plans<'a>(source: &'a Source, currency: &Name, look_up: &mut LookUp<'_>) -> PlanCatalogue<'a> {
-    look_up.unique(source.price_plans.iter().map(|plan| &plan.id), "price plan");
+pub fn price_plans<'a>(
+    source: &'a Source,
+    currency: &Name,
+    look_up: &mut CompileContext<'_>,
+) -> PlanCatalogue<'a> {
+    look_up.check_unique(source.price_plans.iter().map(|plan| &plan.id), "price plan");
     if let Some(over) = source.price_plans.get(PLANS_MAX) {
         let what = format!("there are {} price plans", source.price_plans.len());
         look_up.error(over.id.at, what, format!("declare at most {PLANS_MAX}"));
@@ -48,7 +52,7 @@ pub fn price_plans<'a>(source: &'a Source, currency: &Name, look_up: &mut LookUp
     PlanCatalogue { declared: source.price_plans.iter().map(|plan| plan.id.value.as_str()).collect(), sound }
 }
 
-fn price_plan(written: &Written, currency: &Name, look_up: &mut LookUp<'_>) -> Option<PricePlan> {
+fn price_plan(written: &Written, currency: &Name, look_up: &mut CompileContext<'_>) -> Option<PricePlan> {
     let about = format!("price plan {}", written.id.value);
     let unit = &written.unit;
     if unit.value.is_empty() || unit.value.len() > 32 || unit.value.chars().any(char::is_control) {
@@ -74,8 +78,8 @@ fn price_plan(written: &Written, currency: &Name, look_up: &mut LookUp<'_>) -> O
     }
     let lasts_ms = lasts_ms?;
     Some(PricePlan {
-        id: look_up.name(&written.id.value),
-        unit: look_up.name(&unit.value),
+        id: look_up.intern(&written.id.value),
+        unit: look_up.intern(&unit.value),
         volume: volume?,
         price: price?,
         currency: Name::clone(currency),
@@ -85,7 +89,7 @@ fn price_plan(written: &Written, currency: &Name, look_up: &mut LookUp<'_>) -> O
 }
 
 /// The minimum volume defaults to one step, so that no plan is empty.
-fn volume(written: &WrittenMeasure, about: &str, look_up: &mut LookUp<'_>) -> Option<BoundedNumber> {
+fn volume(written: &WrittenMeasure, about: &str, look_up: &mut CompileContext<'_>) -> Option<BoundedNumber> {
     let Some(step) = &written.step else {
         return look_up.fail(
             written.formula.at,
@@ -118,7 +122,7 @@ fn price(
     written: &WrittenMeasure,
     currency: &Name,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<BoundedNumber> {
     let decimals = currency_decimals(currency);
     let step = match &written.step {
@@ -146,15 +150,17 @@ fn measure(
     (step, decimals): (i64, u8),
     min_default: i64,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<BoundedNumber> {
-    let formula = look_up.number(&written.formula, about);
-    let rounding =
-        written.round.as_ref().map_or(Some(Rounding::HalfUp), |word| look_up.word(word, about, &ROUNDINGS));
+    let formula = look_up.number_formula(&written.formula, about);
+    let rounding = written
+        .round
+        .as_ref()
+        .map_or(Some(Rounding::HalfUp), |word| look_up.keyword(word, about, &ROUNDINGS));
     let outside = written
         .outside
         .as_ref()
-        .map_or(Some(OutOfBounds::Refuse), |word| look_up.word(word, about, &OUTSIDES));
+        .map_or(Some(OutOfBounds::Refuse), |word| look_up.keyword(word, about, &OUTSIDES));
     let negative = [&written.min, &written.max].into_iter().flatten().find(|bound| bound.value < 0.0);
     if let Some(bound) = negative {
         return look_up.fail(bound.at, format!("{about}: a bound is {}", bound.value), "give bounds from 0");
@@ -185,7 +191,7 @@ fn parts(
     decimals: u8,
     which: &str,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<i64> {
     let found = exact_minor_units(number.value, decimals);
     if found.is_none() {
@@ -201,7 +207,7 @@ fn reads_only(
     allowed: Option<&str>,
     written: &WrittenMeasure,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) {
     if let Some(path) = measure.formula.reads_context().iter().find(|path| Some(&***path) != allowed) {
         let fix = match allowed {
@@ -217,7 +223,7 @@ pub fn named_by(
     offer: &Offer,
     plans: &PlanCatalogue<'_>,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<Arc<PricePlan>> {
     let extras = offer.extras.as_ref()?;
     let named = extras.price_plan.as_ref()?;

@@ -1,6 +1,6 @@
 //! The keys of channels of kind `smpp` and `smtp`.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{Channel as Written, Source, Text};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::value::Name;
@@ -41,7 +41,7 @@ const BINDS_MAX: u32 = 64;
 const KEEP_ALIVE_MS: i64 = 30_000;
 
 /// The destination of a channel of kind `smpp`.
-pub fn smpp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Destination> {
+pub fn smpp(written: &Written, about: &str, look_up: &mut CompileContext<'_>) -> Option<Destination> {
     let mut keys = Settings { written, about, look_up };
     let is_tls = keys.word("tls", &[("false", false), ("true", true)]);
     let (host, port) = keys.server(if is_tls { 3550 } else { 2775 });
@@ -139,7 +139,7 @@ fn sender_type(sender: &str) -> [u8; 2] {
 }
 
 /// The destination of a channel of kind `smtp`.
-pub fn smtp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Destination> {
+pub fn smtp(written: &Written, about: &str, look_up: &mut CompileContext<'_>) -> Option<Destination> {
     let mut keys = Settings { written, about, look_up };
     let ways = [("starttls", SmtpTls::StartTls), ("implicit", SmtpTls::Implicit), ("none", SmtpTls::None)];
     let tls = keys.word("tls", &ways);
@@ -170,7 +170,7 @@ pub fn smtp(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<
 }
 
 /// Reports keys of another kind, orders to a channel that takes only messages, and channels that disagree about their SMPP account.
-pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, look_up: &mut LookUp<'_>) {
+pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, look_up: &mut CompileContext<'_>) {
     let mut accounts = BTreeMap::new();
     for (name, written) in &source.channels {
         let Some(channel) = channels.get(name.as_str()) else { continue };
@@ -207,7 +207,7 @@ pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, look_up: &mut 
 struct Settings<'a, 'b> {
     written: &'a Written,
     about: &'a str,
-    look_up: &'a mut LookUp<'b>,
+    look_up: &'a mut CompileContext<'b>,
 }
 
 impl<'a> Settings<'a, '_> {
@@ -242,7 +242,7 @@ impl<'a> Settings<'a, '_> {
     /// The first of `words` is the default.
     fn word<T: Copy>(&mut self, key: &str, words: &[(&'static str, T)]) -> T {
         let about = format!("{key} of {}", self.about);
-        self.get(key).and_then(|text| self.look_up.word(text, about, words)).unwrap_or(words[0].1)
+        self.get(key).and_then(|text| self.look_up.keyword(text, about, words)).unwrap_or(words[0].1)
     }
 
     fn duration(&mut self, key: &str, default_ms: i64) -> i64 {

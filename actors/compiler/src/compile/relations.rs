@@ -1,6 +1,6 @@
 //! Checks relations between offers for cycles and contradictions, and adds the inverse relations.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::extras::Extras as Written;
 use crate::source::{Offer as WrittenOffer, Source, Text};
 use crate::text::nearest;
@@ -10,7 +10,7 @@ use playbook::offer::Offer;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks the relations of all offers and completes them: components of components, bundles and rivals.
-pub fn link(source: &Source, offers: &mut [Offer], look_up: &mut LookUp<'_>) {
+pub fn link(source: &Source, offers: &mut [Offer], look_up: &mut CompileContext<'_>) {
     let related: Vec<(&WrittenOffer, &Written)> =
         source.offers.iter().filter_map(|offer| Some((offer, offer.extras.as_deref()?))).collect();
     if related.is_empty() {
@@ -29,7 +29,7 @@ pub fn link(source: &Source, offers: &mut [Offer], look_up: &mut LookUp<'_>) {
 }
 
 /// Products need not be offers, so only likely typos are reported.
-fn names(offer: &WrittenOffer, written: &Written, known: &BTreeSet<&str>, look_up: &mut LookUp<'_>) {
+fn names(offer: &WrittenOffer, written: &Written, known: &BTreeSet<&str>, look_up: &mut CompileContext<'_>) {
     let lists = [&written.requires, &written.excludes, &written.follows, &written.components];
     for name in lists.into_iter().flatten().filter(|name| !known.contains(name.value.as_str())) {
         if let Some(near) = nearest(&name.value, known.iter().copied()) {
@@ -39,7 +39,7 @@ fn names(offer: &WrittenOffer, written: &Written, known: &BTreeSet<&str>, look_u
     }
 }
 
-fn contradictions(offer: &WrittenOffer, written: &Written, look_up: &mut LookUp<'_>) {
+fn contradictions(offer: &WrittenOffer, written: &Written, look_up: &mut CompileContext<'_>) {
     let needed = written.requires.iter().map(|name| (name, "requires"));
     for (name, word) in needed.chain(written.components.iter().map(|name| (name, "holds"))) {
         if written.excludes.iter().any(|other| other.value == name.value) {
@@ -54,7 +54,7 @@ fn contradictions(offer: &WrittenOffer, written: &Written, look_up: &mut LookUp<
 }
 
 /// Reports cycles: requiring, following and containing another offer must form a DAG.
-fn report_cycles(related: &[(&WrittenOffer, &Written)], look_up: &mut LookUp<'_>) -> bool {
+fn report_cycles(related: &[(&WrittenOffer, &Written)], look_up: &mut CompileContext<'_>) -> bool {
     let edges: BTreeMap<&str, Vec<&Text>> = related
         .iter()
         .map(|(offer, written)| {

@@ -1,6 +1,6 @@
 //! Compiles `replies`. Keywords must be non-empty and unambiguous.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::Source;
 use playbook::base::value::Name;
 use playbook::replies::{Replies, ReplyIntent, normalize_keyword};
@@ -9,7 +9,7 @@ use playbook::replies::{Replies, ReplyIntent, normalize_keyword};
 const WORDS_MAX: usize = 64;
 
 /// All declared words.
-pub fn replies(source: &Source, look_up: &mut LookUp<'_>) -> Replies {
+pub fn replies(source: &Source, look_up: &mut CompileContext<'_>) -> Replies {
     let mut replies = Replies::default();
     for (language, written) in &source.replies {
         let name: Name = language.as_str().into();

@@ -3,7 +3,7 @@
 //! Before validation, a reference is replaced by the text for the same channel. Sibling fields are kept. For placeholder checks,
 //! see [`super::texts`].
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::texts::content_key;
 use crate::source::{Located, Offer, SharedText, Source};
 use crate::text::nearest;
@@ -23,8 +23,8 @@ const KEYS_MAX: usize = 200;
 pub struct SharedTexts<'a>(BTreeMap<&'a str, &'a SharedText>);
 
 impl<'a> SharedTexts<'a> {
-    pub fn of(source: &'a Source, look_up: &mut LookUp<'_>) -> Self {
-        look_up.unique(source.texts.iter().map(|text| &text.id), "text");
+    pub fn of(source: &'a Source, look_up: &mut CompileContext<'_>) -> Self {
+        look_up.check_unique(source.texts.iter().map(|text| &text.id), "text");
         let is_usable = |text: &&SharedText| text.content.len() <= KEYS_MAX;
         for text in source.texts.iter().filter(|text| !is_usable(text)) {
             let what = format!("text {} has content for {} channels", text.id.value, text.content.len());
@@ -43,7 +43,7 @@ impl<'a> SharedTexts<'a> {
     }
 
     /// The offer with its references expanded.
-    pub fn put_into_offer<'b>(&self, offer: &'b Offer, look_up: &mut LookUp<'_>) -> Cow<'b, Offer> {
+    pub fn put_into_offer<'b>(&self, offer: &'b Offer, look_up: &mut CompileContext<'_>) -> Cow<'b, Offer> {
         if self.0.is_empty() {
             return Cow::Borrowed(offer);
         }
@@ -61,7 +61,7 @@ impl<'a> SharedTexts<'a> {
         &self,
         written: &BTreeMap<String, Located<Value>>,
         about: &str,
-        look_up: &mut LookUp<'_>,
+        look_up: &mut CompileContext<'_>,
     ) -> BTreeMap<String, Located<Value>> {
         let mut contents = BTreeMap::new();
         for (key, content) in written {
@@ -93,7 +93,7 @@ impl<'a> SharedTexts<'a> {
         content: &'b Located<Value>,
         channel: Option<&str>,
         about: &str,
-        look_up: &mut LookUp<'_>,
+        look_up: &mut CompileContext<'_>,
     ) -> Cow<'b, Located<Value>> {
         let text = self.named_by(content, about, look_up);
         let told = text
@@ -106,7 +106,7 @@ impl<'a> SharedTexts<'a> {
         &self,
         content: &Located<Value>,
         about: &str,
-        look_up: &mut LookUp<'_>,
+        look_up: &mut CompileContext<'_>,
     ) -> Option<&'a SharedText> {
         let name = content.value.at(TEXT)?.as_text().filter(|_| !self.0.is_empty())?;
         if let Some(text) = self.0.get(name) {
@@ -126,7 +126,7 @@ fn words_or_finding(
     key: &str,
     content: &Located<Value>,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<Located<Value>> {
     let found = words(text, key, content);
     if found.is_none() {

@@ -1,7 +1,7 @@
 //! Compiles Kafka event sources.
 
 use super::channels::{brokers, topic};
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{EventSource as Written, RecordMapping as WrittenMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::nearest::suggest;
@@ -17,8 +17,8 @@ const GROUP_BYTES_MAX: usize = 128;
 /// have to fit into an id.
 const TOPIC_CHARS_MAX: usize = 200;
 
-pub fn sources(source: &Source, look_up: &mut LookUp<'_>) -> Vec<EventSource> {
-    look_up.unique(source.sources.iter().map(|written| &written.id), "source");
+pub fn sources(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<EventSource> {
+    look_up.check_unique(source.sources.iter().map(|written| &written.id), "source");
     let events: BTreeSet<&str> = source.events.iter().map(|event| event.id.value.as_str()).collect();
     let mut sources: Vec<EventSource> = Vec::new();
     for written in source.sources.iter().filter(|written| written.kind.value != super::folders::KIND) {
@@ -36,10 +36,14 @@ pub fn sources(source: &Source, look_up: &mut LookUp<'_>) -> Vec<EventSource> {
     sources
 }
 
-fn event_source(written: &Written, events: &BTreeSet<&str>, look_up: &mut LookUp<'_>) -> Option<EventSource> {
+fn event_source(
+    written: &Written,
+    events: &BTreeSet<&str>,
+    look_up: &mut CompileContext<'_>,
+) -> Option<EventSource> {
     let about = format!("source {}", written.id.value);
     let at = written.id.at;
-    let kind = look_up.word(&written.kind, &about, &[("kafka", ()), (super::folders::KIND, ())]);
+    let kind = look_up.keyword(&written.kind, &about, &[("kafka", ()), (super::folders::KIND, ())]);
     let of_table =
         written.mapping.iter().flat_map(|mapping| &mapping.table).map(|(key, value)| (key, value.at));
     for (key, at) in written.folder.iter().map(|(key, text)| (key, text.at)).chain(of_table) {
@@ -78,12 +82,20 @@ fn event_source(written: &Written, events: &BTreeSet<&str>, look_up: &mut LookUp
     Some(EventSource { id, brokers, topic: read?, group: group?, mapping, dead_letter, unknown_subjects })
 }
 
-pub(super) fn unknown_subjects(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> UnknownSubjects {
+pub(super) fn unknown_subjects(
+    written: &Written,
+    about: &str,
+    look_up: &mut CompileContext<'_>,
+) -> UnknownSubjects {
     let words = [("create", UnknownSubjects::Create), ("reject", UnknownSubjects::Reject)];
-    written.unknown_subjects.as_ref().and_then(|text| look_up.word(text, about, &words)).unwrap_or_default()
+    written
+        .unknown_subjects
+        .as_ref()
+        .and_then(|text| look_up.keyword(text, about, &words))
+        .unwrap_or_default()
 }
 
-fn group(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+fn group(written: &Written, about: &str, look_up: &mut CompileContext<'_>) -> Option<Name> {
     let Some(group) = &written.group else {
         let fix = "add group: a name that no other system uses at these brokers";
         return look_up.fail(written.id.at, format!("{about} lacks group"), fix);
@@ -101,10 +113,10 @@ pub fn user(
     name: Option<&Text>,
     written_mechanism: Option<&Text>,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<BrokerUser> {
     let mechanism = match written_mechanism {
-        Some(text) => look_up.word(text, about, &Mechanism::NAMES),
+        Some(text) => look_up.keyword(text, about, &Mechanism::NAMES),
         None => Some(Mechanism::Plain),
     };
     match (name, written_mechanism) {
@@ -120,7 +132,7 @@ fn record_mapping(
     written: &WrittenMapping,
     about: &str,
     events: &BTreeSet<&str>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<RecordMapping> {
     let kind = record_type(written, about, events, look_up);
     let mut path = |text: &Option<Text>, key: &str| {
@@ -154,7 +166,7 @@ fn record_type(
     written: &WrittenMapping,
     about: &str,
     events: &BTreeSet<&str>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<RecordType> {
     let text = written.kind.as_ref()?;
     let mut words = BTreeMap::new();
@@ -178,7 +190,7 @@ fn record_type(
 }
 
 /// The path of a field.
-fn field(path: &str, at: FilePosition, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+fn field(path: &str, at: FilePosition, about: &str, look_up: &mut CompileContext<'_>) -> Option<Name> {
     if path.split('.').any(str::is_empty) {
         return look_up.fail(at, format!("{about} names no field"), "name one, such as usage.mb");
     }

@@ -1,7 +1,7 @@
 //! The life cycle and the pauses.
 
 use super::accepted_by::event_type;
-use super::context::{LookUp, optional};
+use super::context::{CompileContext, optional};
 use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
 use playbook::base::case_folding::fold_name;
 use playbook::base::nearest::suggest;
@@ -18,7 +18,7 @@ const ABOUT: &str = "lifecycle";
 pub fn life_cycle(
     source: &Source,
     events: &HashMap<Name, EventType>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<LifeCycle> {
     let written = source.lifecycle.as_ref()?;
     if written.stages.is_empty() || written.stages.len().max(written.moves.len()) > STAGES_MAX {
@@ -52,7 +52,7 @@ pub fn life_cycle(
     Some(LifeCycle { tag: tag.number, stages, transitions: moves })
 }
 
-fn stages(written: &WrittenLifeCycle, tag: &Tag, look_up: &mut LookUp<'_>) -> Option<Vec<LifeStage>> {
+fn stages(written: &WrittenLifeCycle, tag: &Tag, look_up: &mut CompileContext<'_>) -> Option<Vec<LifeStage>> {
     if tag.kind != TagKind::Enum {
         let what = format!("{ABOUT}: tag {} is {}", tag.id, tag.kind.as_str());
         return look_up.fail(written.tag.at, what, "declare it as an enum whose values are the stages");
@@ -82,7 +82,7 @@ fn one_move(
     written: &WrittenMove,
     stages: &[LifeStage],
     events: &HashMap<Name, EventType>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<StageTransition> {
     let from: Vec<Option<usize>> = written
         .from
@@ -105,7 +105,7 @@ fn one_move(
     Some(StageTransition { from: from.into_iter().collect::<Option<_>>()?, to: to?, on, when })
 }
 
-fn stage(text: &Text, stages: &[LifeStage], look_up: &mut LookUp<'_>) -> Option<usize> {
+fn stage(text: &Text, stages: &[LifeStage], look_up: &mut CompileContext<'_>) -> Option<usize> {
     let place = stages.iter().position(|stage| *stage.name == *text.value);
     if place.is_none() {
         let fix = suggest(&text.value, stages.iter().map(|stage| &*stage.name), "name one of its stages");
@@ -114,8 +114,8 @@ fn stage(text: &Text, stages: &[LifeStage], look_up: &mut LookUp<'_>) -> Option<
     place
 }
 
-pub fn pauses(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Pause> {
-    look_up.unique(source.pauses.iter().map(|pause| &pause.id), "pause");
+pub fn pauses(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Pause> {
+    look_up.check_unique(source.pauses.iter().map(|pause| &pause.id), "pause");
     let mut pauses = Vec::new();
     for written in &source.pauses {
         let when = look_up.rule(&written.when, format_args!("pause {}", written.id.value));
@@ -132,11 +132,11 @@ pub fn pauses(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Pause> {
 }
 
 /// Resolves a paused purpose. An unknown one would pause nothing.
-fn rested(text: &Text, pause: &str, look_up: &mut LookUp<'_>) -> Name {
+fn rested(text: &Text, pause: &str, look_up: &mut CompileContext<'_>) -> Name {
     let vocabulary = look_up.vocabulary;
     if vocabulary.purposes.is_unknown(&text.value) {
         let what = format!("pause {pause}: nothing has the purpose {}", text.value);
-        look_up.unknown_word(text.at, what, vocabulary.purposes.suggestion(&text.value));
+        look_up.report_unknown_name(text.at, what, vocabulary.purposes.suggestion(&text.value));
     }
     look_up.canonical_purpose(text)
 }

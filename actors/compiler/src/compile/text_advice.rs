@@ -2,7 +2,7 @@
 //!
 //! They need declared channels. For placeholder errors, see [`super::texts`].
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::journeys::JourneyDependencies;
 use crate::source::{Located, Offer as WrittenOffer, journeys as written};
 use playbook::base::value::{Name, Value};
@@ -37,8 +37,13 @@ const CODE_LETTERS: usize = 14;
 const ANSWER_LETTERS: usize = 4;
 
 /// Warns if an offer can't be presented in some channel or to some customers, or needs more than one SMS part.
-pub fn advise_offer(written: &WrittenOffer, offer: &Offer, channels: &Channels, look_up: &mut LookUp<'_>) {
-    let can_advise = (1..=CHANNELS_MAX).contains(&channels.len()) && !look_up.has_advised_enough();
+pub fn advise_offer(
+    written: &WrittenOffer,
+    offer: &Offer,
+    channels: &Channels,
+    look_up: &mut CompileContext<'_>,
+) {
+    let can_advise = (1..=CHANNELS_MAX).contains(&channels.len()) && !look_up.is_advice_full();
     if !can_advise || offer.kind == OfferKind::Nothing {
         return;
     }
@@ -84,7 +89,7 @@ pub fn advise_journey(
     journey: &Journey,
     events: &[&EventType],
     known: &JourneyDependencies<'_>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) {
     let (channels, preferred) = (known.channels, known.preferred_channel);
     let knows = |tag: TagNumber| journey.entry.when.as_ref().is_some_and(|when| when.requires_tag(tag));
@@ -135,7 +140,13 @@ struct KnownWords<'a> {
 
 impl KnownWords<'_> {
     /// Looks at a content that leaves by these channels.
-    fn advise(&self, content: &Located<Value>, sent_by: &[&Channel], about: &str, look_up: &mut LookUp<'_>) {
+    fn advise(
+        &self,
+        content: &Located<Value>,
+        sent_by: &[&Channel],
+        about: &str,
+        look_up: &mut CompileContext<'_>,
+    ) {
         if sent_by.is_empty() {
             return;
         }
@@ -160,16 +171,16 @@ impl KnownWords<'_> {
         }
     }
 
-    fn may_lack(&self, name: &str, look_up: &LookUp<'_>) -> bool {
+    fn may_lack(&self, name: &str, look_up: &CompileContext<'_>) -> bool {
         if let Some(field) = name.strip_prefix("event.") {
             let mut declared = self.events.iter().filter_map(|event| event.data.get(field)).peekable();
             return declared.peek().is_some() && declared.all(|field| field.optional);
         }
-        let tag = name.strip_prefix("t.").and_then(|id| look_up.known_tag(id));
+        let tag = name.strip_prefix("t.").and_then(|id| look_up.tag_number(id));
         tag.is_some_and(|tag| !(self.knows)(tag))
     }
 
-    fn advise_length(&self, content: &Located<Value>, about: &str, look_up: &mut LookUp<'_>) {
+    fn advise_length(&self, content: &Located<Value>, about: &str, look_up: &mut CompileContext<'_>) {
         let said = text_message(&content.value, |text| self.longest(text, look_up));
         let length = TextMessageLength::from_text(&said);
         if length.parts < 2 {
@@ -191,7 +202,7 @@ impl KnownWords<'_> {
     }
 
     /// The text's first branches, with placeholders expanded to their maximum length.
-    fn longest(&self, text: &str, look_up: &LookUp<'_>) -> String {
+    fn longest(&self, text: &str, look_up: &CompileContext<'_>) -> String {
         let filled =
             select_branches(text, &mut |_| Some(true)).into_iter().flatten().map(|piece| match piece {
                 Piece::Literal(words) => words.to_owned(),
@@ -206,7 +217,7 @@ impl KnownWords<'_> {
         filled.collect()
     }
 
-    fn letters_of(&self, placeholder: &Placeholder<'_>, look_up: &LookUp<'_>) -> usize {
+    fn letters_of(&self, placeholder: &Placeholder<'_>, look_up: &CompileContext<'_>) -> usize {
         let (of, field) = placeholder.name.split_once('.').unwrap_or_default();
         match (of, field) {
             ("plan", "unit") => self.unit_letters,
@@ -220,12 +231,12 @@ impl KnownWords<'_> {
                 let declared = self.events.iter().filter_map(|event| event.data.get(field));
                 declared.map(|field| letters(field.kind)).max().unwrap_or_default()
             }
-            (_, id) => look_up.tag_if_any(id).map_or(0, |tag| letters_of_tag(tag, look_up)),
+            (_, id) => look_up.find_tag(id).map_or(0, |tag| letters_of_tag(tag, look_up)),
         }
     }
 }
 
-fn letters_of_tag(tag: &Tag, look_up: &LookUp<'_>) -> usize {
+fn letters_of_tag(tag: &Tag, look_up: &CompileContext<'_>) -> usize {
     match tag.kind {
         _ if tag.money => MONEY_LETTERS,
         TagKind::Enum => {

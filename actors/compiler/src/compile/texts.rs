@@ -1,6 +1,6 @@
 //! Validates the placeholders and conditions in the texts of offers and journeys.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use super::rule_names::ContactOrigin;
 use crate::source::Text;
 use crate::text::{FilePosition, nearest};
@@ -47,22 +47,22 @@ pub struct JourneyWords<'a> {
 
 /// The key of a content in the playbook's words: `default`, a channel, or a placement in one (`web:home_banner`). `None`: there is
 /// no such channel.
-pub fn content_key(written: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+pub fn content_key(written: &str, look_up: &mut CompileContext<'_>) -> Option<Name> {
     match written.split_once(':') {
-        _ if written == ANY_CHANNEL => Some(look_up.name(written)),
+        _ if written == ANY_CHANNEL => Some(look_up.intern(written)),
         Some((channel, placement)) if look_up.vocabulary.channels.find(written).is_none() => {
             let channel = look_up.canonical_channel(channel)?;
-            Some(look_up.name(&format!("{channel}:{}", placement.trim())))
+            Some(look_up.intern(&format!("{channel}:{}", placement.trim())))
         }
         _ => look_up.canonical_channel(written),
     }
 }
 
 /// Warns of placeholders in a title. They are filled in only for customers.
-pub fn check_title(title: &Text, about: &str, look_up: &mut LookUp<'_>) {
+pub fn check_title(title: &Text, about: &str, look_up: &mut CompileContext<'_>) {
     look_up.check_filters(&title.value, title.at, &about);
     if rules_in(&title.value).next().is_some() {
-        look_up.unknown_word(
+        look_up.report_unknown_name(
             title.at,
             format!("{about}: its title has a condition"),
             "write it into the content",
@@ -80,7 +80,7 @@ pub fn check_texts(
     at: FilePosition,
     about: impl Display + Copy,
     names: Names<'_>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) {
     match value {
         Value::Text(text) => check_text(text, at, about, names, look_up),
@@ -109,7 +109,7 @@ fn check_text(
     at: FilePosition,
     about: impl Display + Copy,
     names: Names<'_>,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) {
     if !text.contains('{') {
         return;
@@ -118,7 +118,7 @@ fn check_text(
     // Errors in conditions are tolerated in stored playbooks, for which `{%` was literal text.
     if select_branches(text, &mut |_| Some(true)).is_none() {
         let fix = "write {% if RULE %}, any {% elsif RULE %}, at most one {% else %}, and {% endif %}";
-        look_up.unknown_word(at, format!("{about}: its conditions are not balanced"), fix);
+        look_up.report_unknown_name(at, format!("{about}: its conditions are not balanced"), fix);
     }
     for token in tokens(text) {
         let piece = match token {
@@ -128,10 +128,12 @@ fn check_text(
                 look_up.check_functions(rule, at, &about);
                 match compile_condition(rule, names, look_up) {
                     Ok(compiled) => {
-                        look_up.check_words(&compiled, ContactOrigin::Ours, at, about);
+                        look_up.check_names(&compiled, ContactOrigin::Ours, at, about);
                         look_up.conditions.insert(rule.into(), compiled);
                     }
-                    Err((what, fix)) => look_up.unknown_word(at, format!("{about}, {source}: {what}"), fix),
+                    Err((what, fix)) => {
+                        look_up.report_unknown_name(at, format!("{about}, {source}: {what}"), fix)
+                    }
                 }
                 continue;
             }
@@ -166,7 +168,7 @@ fn check_text(
         let Some((what, fix)) = found else { continue };
         match names {
             // Tolerated in stored playbooks: earlier releases did not validate journey texts.
-            Names::Journey(..) => look_up.unknown_word(at, format!("{about}: {what}"), fix),
+            Names::Journey(..) => look_up.report_unknown_name(at, format!("{about}: {what}"), fix),
             Names::Offer(_) => look_up.error(at, format!("{about}: {what}"), fix),
         }
     }
@@ -176,7 +178,7 @@ fn check_text(
 type TextFault = (String, String);
 
 /// The branch that a customer gets reveals the tags that its rule reads, so they are restricted like printed ones.
-fn compile_condition(text: &str, names: Names<'_>, look_up: &LookUp<'_>) -> Result<Rule, TextFault> {
+fn compile_condition(text: &str, names: Names<'_>, look_up: &CompileContext<'_>) -> Result<Rule, TextFault> {
     let compiled = match names {
         Names::Offer(_) => Rule::compile(text, look_up.scope()),
         Names::Journey(words) => {
@@ -187,12 +189,12 @@ fn compile_condition(text: &str, names: Names<'_>, look_up: &LookUp<'_>) -> Resu
     let rule = compiled.map_err(|faults| {
         faults.into_iter().next().map(|fault| (fault.message, fault.fix)).unwrap_or_default()
     })?;
-    for tag in rule.reads_tags().filter_map(|number| look_up.tag_if_any(look_up.dictionary().id(number)?)) {
+    for tag in rule.reads_tags().filter_map(|number| look_up.find_tag(look_up.dictionary().id(number)?)) {
         if tag.private {
             return Err(private(&tag.id));
         }
         if let Names::Journey(JourneyWords { purpose, .. }) = names
-            && look_up.forbidden(tag.number, purpose).is_some()
+            && look_up.forbidding_basis(tag.number, purpose).is_some()
         {
             return Err((format!("tag {} may not be read for {purpose}", tag.id), "remove it".to_owned()));
         }
@@ -200,8 +202,8 @@ fn compile_condition(text: &str, names: Names<'_>, look_up: &LookUp<'_>) -> Resu
     Ok(rule)
 }
 
-fn has_fitting_filters(placeholder: Placeholder<'_>, look_up: &LookUp<'_>) -> bool {
-    let kind = tag_id(placeholder.name).and_then(|id| look_up.tag_if_any(id)).map(|tag| tag.kind);
+fn has_fitting_filters(placeholder: Placeholder<'_>, look_up: &CompileContext<'_>) -> bool {
+    let kind = tag_id(placeholder.name).and_then(|id| look_up.find_tag(id)).map(|tag| tag.kind);
     placeholder.filters().all(|filter| match filter {
         Filter::Default(_) => true,
         _ if LINK_PLACEHOLDERS.contains(&placeholder.name) => false,
@@ -217,7 +219,7 @@ fn offer_fault(
     has_plan: bool,
     at: FilePosition,
     about: impl Display,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<TextFault> {
     if let Some(field) = name.strip_prefix("plan.").filter(|field| has_plan && !field.contains('|')) {
         let fix = || format!("write plan. and one of {}", PLAN_PLACEHOLDERS.join(", "));
@@ -233,7 +235,7 @@ fn journey_fault(
     words: JourneyWords<'_>,
     at: FilePosition,
     about: impl Display,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<TextFault> {
     let JourneyWords { purpose, events, has_orders } = words;
     if name == ORDER_CODE {
@@ -256,11 +258,11 @@ fn journey_fault(
     let Some(id) = tag_id(name) else {
         return Some(not_a_name(name, "{{ t.<tag> }} or {{ event.<field> }}"));
     };
-    let Some(number) = look_up.known_tag(id) else {
+    let Some(number) = look_up.tag_number(id) else {
         let near = look_up.nearest_tag(id).map(|near| format!("did you mean {near}?"));
         return Some((format!("unknown tag {id}"), near.unwrap_or_else(|| "declare it under tags".into())));
     };
-    if let Some(basis) = look_up.forbidden(number, purpose) {
+    if let Some(basis) = look_up.forbidding_basis(number, purpose) {
         let fix = format!("remove it: it is restricted to {}", basis.purposes.join(", "));
         return Some((format!("tag {id} may not be read for {purpose}"), fix));
     }

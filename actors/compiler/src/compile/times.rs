@@ -1,6 +1,6 @@
 //! Dates, zones and times of day.
 
-use super::context::{LookUp, optional};
+use super::context::{CompileContext, optional};
 use crate::source::{Located, Source, Text};
 use crate::text::Findings;
 use jiff::civil::Date;
@@ -24,7 +24,7 @@ pub fn moment(
     edge: Edge,
     zone: &TimeZone,
     about: &str,
-    look_up: &mut LookUp<'_>,
+    look_up: &mut CompileContext<'_>,
 ) -> Option<Timestamp> {
     let found = Timestamp::parse(&text.value).or_else(|| day_edge(&text.value, edge, zone));
     if found.is_none() {
@@ -86,18 +86,20 @@ pub fn duration_ms(text: &str) -> Option<i64> {
 const QUIET_EXPIRE_MS: i64 = DAY_MS;
 
 /// When contacts of a kind wait.
-pub fn quiet_hours(source: &Source, look_up: &mut LookUp<'_>) -> Vec<QuietHours> {
+pub fn quiet_hours(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<QuietHours> {
     let about = "quiet hours";
     let mut compiled = Vec::new();
     for written in &source.quiet_hours {
         let matches = look_up.rule(&written.matches, about);
         let local: Vec<(u16, u16)> =
             written.local.iter().filter_map(|text| span(text, about, look_up)).collect();
-        let days = written.days.iter().filter_map(|text| look_up.word(text, about, &DAYS)).collect();
+        let days = written.days.iter().filter_map(|text| look_up.keyword(text, about, &DAYS)).collect();
         let holidays: Vec<Date> =
             written.holidays.iter().filter_map(|text| date(text, about, look_up)).collect();
-        let on_hit =
-            written.on_hit.as_ref().map_or(Some(OnQuiet::Defer), |text| look_up.word(text, about, &ON_HIT));
+        let on_hit = written
+            .on_hit
+            .as_ref()
+            .map_or(Some(OnQuiet::Defer), |text| look_up.keyword(text, about, &ON_HIT));
         let expire = written.expire.as_ref().and_then(|expire| look_up.duration(expire, about));
         let expire_ms = expire.unwrap_or(QUIET_EXPIRE_MS);
         if written.local.is_empty() && written.holidays.is_empty() {
@@ -117,7 +119,7 @@ const LOOKS_MIN: i64 = 5;
 const LOOKS_MIN_MAX: i64 = 200;
 
 /// Which messages wait for a better hour.
-pub fn best_hour(source: &Source, look_up: &mut LookUp<'_>) -> Option<BestHour> {
+pub fn best_hour(source: &Source, look_up: &mut CompileContext<'_>) -> Option<BestHour> {
     let written = source.best_hour.as_ref()?;
     let about = "best_hour";
     let matches = look_up.rule(&written.matches, about);
@@ -151,7 +153,7 @@ pub const DAYS: [(&str, u8); 7] =
     [("mon", 0), ("tue", 1), ("wed", 2), ("thu", 3), ("fri", 4), ("sat", 5), ("sun", 6)];
 
 /// A stretch of the day, in minutes after midnight: `21:00-08:00`.
-pub fn span(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<(u16, u16)> {
+pub fn span(text: &Text, about: &str, look_up: &mut CompileContext<'_>) -> Option<(u16, u16)> {
     let found = span_minutes(&text.value);
     if found.is_none() {
         let what = format!("{about}: `{}` is not a time of day", text.value);
@@ -182,7 +184,7 @@ fn minute_of_day(text: &str) -> Option<u16> {
 }
 
 /// A local date: `2026-12-25`.
-pub fn date(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<Date> {
+pub fn date(text: &Text, about: &str, look_up: &mut CompileContext<'_>) -> Option<Date> {
     let date = plain_date(&text.value);
     if date.is_none() {
         look_up.error(text.at, format!("{about}: {} is not a date", text.value), "write 2026-12-25");

@@ -1,6 +1,6 @@
 //! The section `vouchers`, and the pools that orders name.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::{Source, Text, Voucher as Written};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::nearest::suggest;
@@ -30,8 +30,8 @@ const POOL_ADAPTER: Adapter = Adapter {
 /// Pools by id.
 pub type PoolCatalogue = BTreeMap<Name, VoucherPool>;
 
-pub fn vouchers(source: &Source, look_up: &mut LookUp<'_>) -> PoolCatalogue {
-    look_up.unique(source.vouchers.iter().map(|pool| &pool.id), "voucher pool");
+pub fn vouchers(source: &Source, look_up: &mut CompileContext<'_>) -> PoolCatalogue {
+    look_up.check_unique(source.vouchers.iter().map(|pool| &pool.id), "voucher pool");
     if let Some(first) = source.vouchers.get(POOLS_MAX) {
         let what = format!("there are {} voucher pools", source.vouchers.len());
         look_up.error(first.id.at, what, format!("use at most {POOLS_MAX}"));
@@ -44,7 +44,7 @@ pub fn vouchers(source: &Source, look_up: &mut LookUp<'_>) -> PoolCatalogue {
         .collect()
 }
 
-fn compiled(pool: &Written, source: &Source, look_up: &mut LookUp<'_>) -> VoucherPool {
+fn compiled(pool: &Written, source: &Source, look_up: &mut CompileContext<'_>) -> VoucherPool {
     let about = format!("pool {}", pool.id.value);
     let warn_below = pool.warn_below.as_ref().map_or(WARN_BELOW, |number| number.value);
     if let Some(number) = pool.warn_below.as_ref().filter(|number| number.value < 0) {
@@ -59,7 +59,12 @@ fn compiled(pool: &Written, source: &Source, look_up: &mut LookUp<'_>) -> Vouche
 }
 
 /// A pool that an order names.
-pub fn named(text: &Text, pools: &PoolCatalogue, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+pub fn named(
+    text: &Text,
+    pools: &PoolCatalogue,
+    about: &str,
+    look_up: &mut CompileContext<'_>,
+) -> Option<Name> {
     if let Some((known, _)) = pools.get_key_value(text.value.as_str()) {
         return Some(Name::clone(known));
     }

@@ -1,6 +1,6 @@
 //! The section `web`: it opens declared events and tags only.
 
-use super::context::LookUp;
+use super::context::CompileContext;
 use crate::source::Source;
 use crate::text::nearest;
 use playbook::EventType;
@@ -12,7 +12,11 @@ use std::collections::HashMap;
 const RESERVED: &str = "rapport.";
 
 /// What is open to web pages.
-pub fn web(source: &Source, events: &HashMap<Name, EventType>, look_up: &mut LookUp<'_>) -> WebAccess {
+pub fn web(
+    source: &Source,
+    events: &HashMap<Name, EventType>,
+    look_up: &mut CompileContext<'_>,
+) -> WebAccess {
     let mut open = WebAccess::default();
     let Some(written) = &source.web else { return open };
     for event in &written.events {

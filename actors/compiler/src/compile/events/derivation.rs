@@ -1,7 +1,7 @@
 //! Determines how an update derives its tag, and validates the update's parameters.
 
 use super::UpdateCompiler;
-use crate::compile::context::LookUp;
+use crate::compile::context::CompileContext;
 use crate::source::Text;
 use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, MonthSelector, WindowFold};
@@ -52,7 +52,7 @@ fn operations_hint(parameter: &str) -> &'static str {
 
 impl UpdateCompiler<'_> {
     /// The update's derivation; `None` if a parameter is missing, unexpected or invalid.
-    pub(super) fn derivation(&self, operation: &str, cx: &mut LookUp<'_>) -> Option<Option<Derived>> {
+    pub(super) fn derivation(&self, operation: &str, cx: &mut CompileContext<'_>) -> Option<Option<Derived>> {
         self.check_parameters(operation, cx)?;
         let parameter = |name: &str| self.raw.terms.get(name);
         let label = &self.label;
@@ -88,7 +88,7 @@ impl UpdateCompiler<'_> {
     }
 
     /// Checks for unexpected and missing parameters, and that at most one sets the time range.
-    pub(super) fn check_parameters(&self, operation: &str, cx: &mut LookUp<'_>) -> Option<()> {
+    pub(super) fn check_parameters(&self, operation: &str, cx: &mut CompileContext<'_>) -> Option<()> {
         let (required, optional) = parameters_of(operation);
         let mut is_valid = true;
         for (name, text) in &self.raw.terms {
@@ -123,7 +123,7 @@ impl UpdateCompiler<'_> {
         is_valid.then_some(())
     }
 
-    fn months(&self, text: &Text, min: u8, cx: &mut LookUp<'_>) -> Option<u8> {
+    fn months(&self, text: &Text, min: u8, cx: &mut CompileContext<'_>) -> Option<u8> {
         let count = text.value.parse().ok().filter(|count| (min..=MONTHS_MAX).contains(count));
         if count.is_none() {
             let message = format!("{}: {} is not a valid number of months", self.label, text.value);
@@ -132,9 +132,9 @@ impl UpdateCompiler<'_> {
         count
     }
 
-    fn thresholds(&self, cx: &mut LookUp<'_>) -> Option<Derived> {
+    fn thresholds(&self, cx: &mut CompileContext<'_>) -> Option<Derived> {
         let units = CalendarUnit::NAMES;
-        let per = cx.word(self.raw.terms.get("per")?, &self.label, &units);
+        let per = cx.keyword(self.raw.terms.get("per")?, &self.label, &units);
         let raw = &self.raw.at;
         if raw.is_empty() || raw.len() > THRESHOLDS_MAX {
             let message = format!("{}: crosses has {} thresholds", self.label, raw.len());

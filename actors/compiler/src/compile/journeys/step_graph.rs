@@ -1,57 +1,57 @@
 //! Checks a journey's step graph.
 
-use super::place_of;
-use crate::compile::context::LookUp;
-use crate::source::journeys as written;
+use super::step_position;
+use crate::compile::context::CompileContext;
+use crate::source::journeys as raw;
 use playbook::journeys::{Action, Journey, JourneyStep, StepTarget, WaitCondition};
 use std::collections::BTreeSet;
 
 /// Reports unreachable steps, and cycles without a wait.
-pub fn check(journey: &Journey, written: &written::Journey, look_up: &mut LookUp<'_>) {
-    let reached = reached_from(0, journey, all_transitions);
-    for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reached.contains(ix)) {
-        let what = format!("journey {}: step {} is unreachable", journey.id, step.id);
-        look_up.warning(place_of(written, ix), what, "add a transition to it, or remove it");
+pub fn check(journey: &Journey, raw: &raw::Journey, cx: &mut CompileContext<'_>) {
+    let reachable = reachable_from(0, journey, all_transitions);
+    for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reachable.contains(ix)) {
+        let message = format!("journey {}: step {} is unreachable", journey.id, step.id);
+        cx.warning(step_position(raw, ix), message, "add a transition to it, or remove it");
     }
     for (ix, step) in journey.steps.iter().enumerate() {
-        let comes_back = immediate_transitions(step)
+        let is_in_cycle = immediate_transitions(step)
             .into_iter()
             .flatten()
-            .any(|next| next == ix || reached_from(next, journey, immediate_transitions).contains(&ix));
-        if comes_back {
-            let what = format!("journey {}: step {} is in a loop that never waits", journey.id, step.id);
-            look_up.error(place_of(written, ix), what, "put a step with wait: {for: ..} in the loop");
+            .any(|next| next == ix || reachable_from(next, journey, immediate_transitions).contains(&ix));
+        if is_in_cycle {
+            let message = format!("journey {}: step {} is in a loop that never waits", journey.id, step.id);
+            cx.error(step_position(raw, ix), message, "put a step with wait: {for: ..} in the loop");
             return;
         }
     }
 }
 
-fn reached_from(
+fn reachable_from(
     start: usize,
     journey: &Journey,
-    ways: impl Fn(&JourneyStep) -> Vec<StepTarget>,
+    transitions: impl Fn(&JourneyStep) -> Vec<StepTarget>,
 ) -> BTreeSet<usize> {
-    let (mut reached, mut open) = (BTreeSet::from([start]), vec![start]);
-    while let Some(ix) = open.pop() {
-        for next in ways(&journey.steps[ix]).into_iter().flatten() {
-            if reached.insert(next) {
-                open.push(next);
+    let (mut reachable, mut stack) = (BTreeSet::from([start]), vec![start]);
+    while let Some(ix) = stack.pop() {
+        for next in transitions(&journey.steps[ix]).into_iter().flatten() {
+            if reachable.insert(next) {
+                stack.push(next);
             }
         }
     }
-    reached
+    reachable
 }
 
 fn all_transitions(step: &JourneyStep) -> Vec<StepTarget> {
     match &step.action {
         Action::Wait(wait) => vec![wait.then, wait.otherwise],
-        Action::Branch(ways) => ways.iter().map(|(_, then)| *then).collect(),
+        Action::Branch(branches) => branches.iter().map(|(_, then)| *then).collect(),
         Action::Offer(offer) => {
-            let capped = offer.capped.and_then(|later| later.then);
+            let capped = offer.capped.and_then(|transition| transition.then);
             vec![offer.accept, offer.reject, offer.ignore.then, capped]
         }
         Action::Message(message) => {
-            vec![message.then, message.otherwise, message.capped.and_then(|later| later.then)]
+            vec![message.then, message.otherwise, message.capped.and_then(|transition| transition.then)]
         }
         Action::Order(order) => vec![order.then, order.otherwise.flatten()],
         Action::SetTag { then, .. } | Action::Goal { then, .. } => vec![*then],
@@ -70,7 +70,7 @@ fn immediate_transitions(step: &JourneyStep) -> Vec<StepTarget> {
         },
         Action::Offer(offer) => vec![offer.reject],
         Action::Message(message) => vec![message.then, message.otherwise],
-        // A file takes an order before anybody has looked.
+        // This includes orders: a file channel accepts one immediately.
         _ => all_transitions(step),
     }
 }
