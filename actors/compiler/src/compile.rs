@@ -271,7 +271,7 @@ fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &
     let use_cases = policy::use_cases(source, &mut cx);
     let aliases = alias_kinds::alias_kinds(source, &mut cx);
     let web = web::web(source, &events, &mut cx);
-    let texts = shared_texts::SharedTexts::of(source, &mut cx);
+    let texts = shared_texts::SharedTexts::new(source, &mut cx);
     mails::check_layouts(source, &mut cx);
     let vouchers = vouchers::vouchers(source, &mut cx);
     let orders = orders::orders(source, &events, &channels, &vouchers, &mut cx);
@@ -293,7 +293,7 @@ fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &
     let languages = languages::languages(source, &mut cx);
     let replies = replies::replies(source, &mut cx);
     let best_hour = times::best_hour(source, &mut cx);
-    let scope_resolver = policy::Scoping::of(source);
+    let scope_resolver = policy::ScopeResolver::new(source);
     let context_weights = policy::context_weights(source, &scope_resolver, &mut cx);
     let caps = policy::caps(source, &mut cx);
     let suppress = policy::suppress(source, &mut cx);

@@ -1,6 +1,6 @@
 //! Name resolution and rule compilation, shared by all sections. Failed look-ups are recorded as diagnostics.
 
-use super::rule_names::{ContactOrigin, RuleWords};
+use super::rule_names::{ContactOrigin, RuleVocabulary};
 use super::times::duration;
 use crate::edition::Edition;
 use crate::parallel::in_halves;
@@ -37,7 +37,7 @@ pub struct CompileContext<'a> {
     /// The large contents compiled so far.
     pub large_contents: HashMap<u64, Value>,
     pub has_unsubscribe_links: bool,
-    rule_vocabulary: RuleWords<'a>,
+    rule_vocabulary: RuleVocabulary<'a>,
     diagnostics: &'a mut Findings,
 }
 
@@ -67,7 +67,7 @@ impl<'a> CompileContext<'a> {
             conditions: Conditions::new(),
             large_contents: HashMap::new(),
             has_unsubscribe_links: false,
-            rule_vocabulary: RuleWords::of(source, vocabulary),
+            rule_vocabulary: RuleVocabulary::new(source, vocabulary),
             diagnostics,
         }
     }
@@ -151,7 +151,7 @@ impl<'a> CompileContext<'a> {
 
     /// Compiles a rule that has no access to event data.
     pub fn rule(&mut self, text: &Text, label: impl Display) -> Option<Rule> {
-        self.rule_for_origin(ContactOrigin::Ours, text, label)
+        self.rule_for_origin(ContactOrigin::Internal, text, label)
     }
 
     /// Compiles a rule about contacts of the given origin. Results are cached by text, since catalogues repeat their rules.
@@ -184,14 +184,14 @@ impl<'a> CompileContext<'a> {
     ) -> Option<Rule> {
         let compiled = Rule::compile(&text.value, &self.scope.with_data(data));
         let rule = self.ok_or_report(compiled, text, &label)?;
-        self.check_names(&rule, ContactOrigin::Ours, text.at, label);
+        self.check_names(&rule, ContactOrigin::Internal, text.at, label);
         Some(rule)
     }
 
     /// Reports unknown names in a rule.
     pub fn check_names(&mut self, rule: &Rule, origin: ContactOrigin, at: FilePosition, label: impl Display) {
         let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
-        for error in self.rule_vocabulary.faults(expr, origin) {
+        for error in self.rule_vocabulary.check(expr, origin) {
             self.diagnostics.unknown_word(at, format!("{label}: {}", error.message), error.fix);
         }
     }
@@ -299,7 +299,7 @@ impl<'a> CompileContext<'a> {
         };
         let formula = self.ok_or_report(compiled, text, &label)?;
         if !formula.reads_context().is_empty() {
-            for error in self.rule_vocabulary.faults(formula.expr(), ContactOrigin::Ours) {
+            for error in self.rule_vocabulary.check(formula.expr(), ContactOrigin::Internal) {
                 self.diagnostics.unknown_word(text.at, format!("{label}: {}", error.message), error.fix);
             }
         }
@@ -316,7 +316,7 @@ impl<'a> CompileContext<'a> {
         let compiled = Formula::any_type(&text.value, &self.scope.with_data(data));
         let formula = self.ok_or_report(compiled, text, label)?;
         self.check_tags_unrestricted(formula.reads_tags(), text.at, label);
-        for error in self.rule_vocabulary.faults(formula.expr(), ContactOrigin::Ours) {
+        for error in self.rule_vocabulary.check(formula.expr(), ContactOrigin::Internal) {
             self.diagnostics.unknown_word(text.at, format!("{label}: {}", error.message), error.fix);
         }
         Some(formula)

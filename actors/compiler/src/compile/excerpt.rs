@@ -73,7 +73,7 @@ impl Excerpt {
         audiences::audiences(source, look_up);
         let tenant = policy::tenant(source, look_up);
         let (events, _) = events::events(source, look_up);
-        let texts = SharedTexts::of(source, look_up);
+        let texts = SharedTexts::new(source, look_up);
         let orders = self.compile_orders(&events, look_up)?;
         if source.journeys.is_empty() {
             let dependencies = OfferDependencies {

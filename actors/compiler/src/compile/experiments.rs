@@ -3,7 +3,7 @@
 use super::context::{CompileContext, optional};
 use super::mails::{MailContext, apply_layout};
 use super::offers::{check_templates, contents, placeholder_scope};
-use super::policy::Scoping;
+use super::policy::ScopeResolver;
 use super::shared_texts::SharedTexts;
 use super::times::{Edge, moment};
 use crate::source::{
@@ -28,7 +28,7 @@ const LEVERS_MAX: usize = 32;
 
 pub fn experiments(
     source: &Source,
-    scope_resolver: &Scoping<'_>,
+    scope_resolver: &ScopeResolver<'_>,
     zone: &TimeZone,
     costs: &BTreeMap<Name, f64>,
     texts: &SharedTexts<'_>,
@@ -69,7 +69,7 @@ fn advise_starved(source: &Source, experiments: &[Experiment], cx: &mut CompileC
 /// The declarations that experiments and their arms may reference.
 struct ArmScope<'a> {
     offers: &'a BTreeSet<&'a str>,
-    scope_resolver: &'a Scoping<'a>,
+    scope_resolver: &'a ScopeResolver<'a>,
     /// The valid KPIs and guardrails.
     metrics: &'a BTreeSet<&'a str>,
     /// The tenant's time zone, for dates.
@@ -236,7 +236,7 @@ fn arm(
         cx.error(first_excess.lever.at, message, format!("keep {LEVERS_MAX}"));
     }
     let mut lever = |raw_lever: &RawLever| {
-        let scope = arm_scope.scope_resolver.scope(
+        let scope = arm_scope.scope_resolver.resolve(
             [&raw_lever.group, &raw_lever.family, &raw_lever.offer],
             &label,
             cx,
@@ -305,7 +305,7 @@ fn arm_content(
         };
         let located =
             channels.iter().map(|(key, value)| (key.to_string(), Located { value: value.clone(), at: *at }));
-        let mut by_channel = arm_scope.texts.put_into_contents(&located.collect(), &label, cx);
+        let mut by_channel = arm_scope.texts.expand_contents(&located.collect(), &label, cx);
         for (key, content) in &mut by_channel {
             apply_layout(content, MailContext { purpose: &purpose, language }, &label, cx);
             if super::texts::content_key(key, cx).is_none() {

@@ -127,7 +127,7 @@ pub fn extras(
             ..Relations::default()
         },
         volume_fit: fit(offer, raw, dependencies.fit_rules, label, cx),
-        price_plan: price_plans::named_by(offer, dependencies.plans, label, cx),
+        price_plan: price_plans::resolve(offer, dependencies.plans, label, cx),
         location: raw_location.and_then(|raw_location| location(raw_location, label, cx)),
         hours: raw.hours.iter().filter_map(|raw_hours| hours(raw_hours, label, cx)).collect(),
         zone: raw_location

@@ -523,7 +523,7 @@ impl JourneyCompiler<'_, '_> {
         let dependencies = self.scope.dependencies;
         let mut compile = |raw: &Located<Value>, language: Option<&Text>| {
             let mut content =
-                dependencies.texts.put_into_message(raw, channel.as_deref(), label, cx).into_owned();
+                dependencies.texts.expand_message(raw, channel.as_deref(), label, cx).into_owned();
             apply_layout(&mut content, MailContext { purpose: &purpose, language }, label, cx);
             check_texts(&content.value, content.at, label, placeholders, cx);
             let packed = Contents::new([(ANY_CHANNEL, &content.value)]);

@@ -105,7 +105,7 @@ pub fn offers(
     let mut offers = Vec::with_capacity(source.offers.len());
     let mut affinities = Vec::with_capacity(source.offers.len());
     for raw in &source.offers {
-        let raw = &*dependencies.texts.put_into_offer(raw, cx);
+        let raw = &*dependencies.texts.expand_offer(raw, cx);
         let raw = &*super::mails::apply_offer_layouts(raw, cx);
         let offer = offer(raw, dependencies, &calendar, cx);
         advise_offer(raw, &offer, dependencies.channels, cx);

@@ -1,4 +1,4 @@
-//! Tenant and the rules of contact: weights, caps, suppressions, calendar, holdouts, exploration.
+//! Compiles the tenant and the contact policy: weights, caps, suppressions, calendar, holdouts and exploration.
 
 use super::campaigns::check_exclusive;
 use super::context::{CompileContext, optional};
@@ -6,8 +6,7 @@ use super::tenant_default;
 use super::times::{Edge, moment};
 use crate::edition::Edition;
 use crate::source::{
-    Cap as WrittenCap, Holdout as WrittenHoldout, Located, Offer, SHARED, Source,
-    Suppress as WrittenSuppress, Text,
+    Cap as RawCap, Holdout as RawHoldout, Located, Offer, SHARED, Source, Suppress as RawSuppress, Text,
 };
 use crate::text::nearest;
 use jiff::tz::TimeZone;
@@ -32,29 +31,29 @@ use playbook::use_cases::{PILOT_SHARE, PILOT_SHARE_MAX, RolloutStage, UseCase};
 use playbook::{Learning, ModelChoice, Objective, Rule, STRENGTH_DEFAULT, TagKind, Tenant};
 use std::collections::BTreeSet;
 
-/// Fences of a playbook at most: a few megabytes of grid.
+/// Maximum geofences per playbook; their grid index then takes a few megabytes.
 const FENCES_MAX: usize = 100_000;
 /// A higher cap is assumed to be a typo.
 const CAP_LIMIT_MAX: i64 = 100_000;
 /// Upper limit of a global cap, above any customer base.
 const TOTAL_LIMIT_MAX: i64 = 4_000_000_000;
 
-pub fn tenant(source: &Source, look_up: &mut CompileContext<'_>) -> Tenant {
+pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
     let mut tenant = tenant_default();
-    let Some(written) = &source.tenant else { return tenant };
-    if let Some(zone) = &written.zone {
+    let Some(raw) = &source.tenant else { return tenant };
+    if let Some(zone) = &raw.zone {
         match find_zone(&zone.value) {
-            Some(found) => tenant.zone = found,
-            None => look_up.error(
+            Some(time_zone) => tenant.zone = time_zone,
+            None => cx.error(
                 zone.at,
                 format!("unknown time zone {}", zone.value),
                 "write an IANA name, such as Europe/Berlin",
             ),
         }
     }
-    if let Some(currency) = &written.currency {
+    if let Some(currency) = &raw.currency {
         if currency.value.len() != 3 || !currency.value.bytes().all(|byte| byte.is_ascii_uppercase()) {
-            look_up.error(
+            cx.error(
                 currency.at,
                 format!("{} is not a currency", currency.value),
                 "write its ISO 4217 code, such as EUR",
@@ -62,21 +61,21 @@ pub fn tenant(source: &Source, look_up: &mut CompileContext<'_>) -> Tenant {
         }
         tenant.currency = currency.value.as_str().into();
     }
-    if let Some(tag) = written.zone_tag.as_ref().and_then(|id| look_up.tag(id, "tenant"))
-        && let Some(id) = &written.zone_tag
+    if let Some(tag) = raw.zone_tag.as_ref().and_then(|id| cx.tag(id, "tenant"))
+        && let Some(id) = &raw.zone_tag
     {
         if tag.kind != TagKind::Text {
-            let what = format!("zone_tag {} is {}", tag.id, tag.kind.as_str());
-            look_up.error(id.at, what, "name a string tag that holds an IANA name");
+            let message = format!("zone_tag {} is {}", tag.id, tag.kind.as_str());
+            cx.error(id.at, message, "name a string tag that holds an IANA name");
         }
         tenant.zone_tag = Some(tag.number);
     }
-    if let Some(id) = &written.bill_day_tag
-        && let Some(tag) = look_up.tag(id, "tenant")
+    if let Some(id) = &raw.bill_day_tag
+        && let Some(tag) = cx.tag(id, "tenant")
     {
         if tag.kind != TagKind::Int {
-            let what = format!("bill_day_tag {} is {}", tag.id, tag.kind.as_str());
-            look_up.error(id.at, what, "name an int tag that holds a day of the month");
+            let message = format!("bill_day_tag {} is {}", tag.id, tag.kind.as_str());
+            cx.error(id.at, message, "name an int tag that holds a day of the month");
         }
         tenant.bill_day_tag = Some(tag.number);
     }
@@ -84,73 +83,68 @@ pub fn tenant(source: &Source, look_up: &mut CompileContext<'_>) -> Tenant {
 }
 
 /// Compiles the geofences.
-pub fn fences(source: &Source, look_up: &mut CompileContext<'_>) -> Fences {
-    look_up.check_unique(source.fences.iter().map(|fence| &fence.id), "fence");
-    if let Some(over) = source.fences.get(FENCES_MAX) {
-        let what = format!("there are {} fences", source.fences.len());
-        look_up.error(over.id.at, what, format!("declare at most {FENCES_MAX}"));
+pub fn fences(source: &Source, cx: &mut CompileContext<'_>) -> Fences {
+    cx.check_unique(source.fences.iter().map(|fence| &fence.id), "fence");
+    if let Some(first_excess) = source.fences.get(FENCES_MAX) {
+        let message = format!("there are {} fences", source.fences.len());
+        cx.error(first_excess.id.at, message, format!("declare at most {FENCES_MAX}"));
     }
-    let fence = |written: &crate::source::Fence| {
-        let about = |what: &str| format!("{what} of fence {}", written.id.value);
-        let lat = look_up.check_range(&written.lat, -LAT_MAX, LAT_MAX, about("lat"));
-        let lon = look_up.check_range(&written.lon, -180.0, 180.0, about("lon"));
-        let within_m = look_up.check_range(&written.radius_m, 10.0, RADIUS_M_MAX, about("radius_m"));
-        let group = written.group.as_ref().map(|group| group.value.as_str().into());
-        let place = GeoCircle { lat: lat?, lon: lon?, within_m: within_m? };
-        Some(Fence { id: written.id.value.as_str().into(), area: place, group })
+    let fence = |raw: &crate::source::Fence| {
+        let label = |key: &str| format!("{key} of fence {}", raw.id.value);
+        let lat = cx.check_range(&raw.lat, -LAT_MAX, LAT_MAX, label("lat"));
+        let lon = cx.check_range(&raw.lon, -180.0, 180.0, label("lon"));
+        let within_m = cx.check_range(&raw.radius_m, 10.0, RADIUS_M_MAX, label("radius_m"));
+        let group = raw.group.as_ref().map(|group| group.value.as_str().into());
+        let area = GeoCircle { lat: lat?, lon: lon?, within_m: within_m? };
+        Some(Fence { id: raw.id.value.as_str().into(), area, group })
     };
     Fences::new(source.fences.iter().filter_map(fence).collect())
 }
 
-/// What scopes may name: groups, families and ids of the offers there are.
-pub struct Scoping<'a>([(&'static str, BTreeSet<&'a str>); 3]);
+/// The offer groups, families and ids that a scope may reference.
+pub struct ScopeResolver<'a>([(&'static str, BTreeSet<&'a str>); 3]);
 
-impl<'a> Scoping<'a> {
-    pub fn of(source: &'a Source) -> Self {
+impl<'a> ScopeResolver<'a> {
+    pub fn new(source: &'a Source) -> Self {
         let offers = &source.offers;
         let groups = offers.iter().filter_map(|offer| offer.group.as_ref()).map(|text| text.value.as_str());
         let family = |offer: &'a Offer| offer.family.as_ref().unwrap_or(&offer.id).value.as_str();
         let ids = offers.iter().map(|offer| offer.id.value.as_str());
-        Scoping([
+        ScopeResolver([
             ("group", groups.collect()),
             ("family", offers.iter().map(family).collect()),
             ("offer", ids.collect()),
         ])
     }
 
-    /// The offers meant by group, family and id, in this order.
-    pub fn scope(
-        &self,
-        named: [&Option<Text>; 3],
-        about: &str,
-        look_up: &mut CompileContext<'_>,
-    ) -> OfferScope {
-        for (name, (what, known)) in named.iter().zip(&self.0) {
+    /// Resolves a scope given as `[group, family, offer id]`.
+    pub fn resolve(&self, names: [&Option<Text>; 3], label: &str, cx: &mut CompileContext<'_>) -> OfferScope {
+        for (name, (kind, declared)) in names.iter().zip(&self.0) {
             if let Some(name) = name
-                && !known.contains(name.value.as_str())
+                && !declared.contains(name.value.as_str())
             {
                 let fix =
-                    suggest(&name.value, known.iter().copied(), &format!("name a {what} of some offer"));
-                look_up.error(name.at, format!("{about}: no offer has the {what} {}", name.value), fix);
+                    suggest(&name.value, declared.iter().copied(), &format!("name a {kind} of some offer"));
+                cx.error(name.at, format!("{label}: no offer has the {kind} {}", name.value), fix);
             }
         }
         let [group, family, offer] =
-            named.map(|text| text.as_ref().map(|text| Name::from(text.value.as_str())));
+            names.map(|text| text.as_ref().map(|text| Name::from(text.value.as_str())));
         OfferScope { group, family, offer }
     }
 }
 
 pub fn context_weights(
     source: &Source,
-    scoping: &Scoping<'_>,
-    look_up: &mut CompileContext<'_>,
+    resolver: &ScopeResolver<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Vec<ContextWeight> {
-    let about = "context weight";
+    let label = "context weight";
     let mut weights = Vec::new();
-    for written in &source.context_weights {
-        let scope = scoping.scope([&written.group, &written.family, &written.offer], about, look_up);
-        let when = look_up.rule_for_all_purposes(&written.when, about);
-        let weight = look_up.check_range(&written.weight, -100.0, 1_000_000.0, "a context weight");
+    for raw in &source.context_weights {
+        let scope = resolver.resolve([&raw.group, &raw.family, &raw.offer], label, cx);
+        let when = cx.rule_for_all_purposes(&raw.when, label);
+        let weight = cx.check_range(&raw.weight, -100.0, 1_000_000.0, "a context weight");
         if let (Some(when), Some(weight)) = (when, weight) {
             weights.push(ContextWeight { when, scope, weight });
         }
@@ -158,24 +152,24 @@ pub fn context_weights(
     weights
 }
 
-pub fn caps(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Cap> {
-    look_up.check_unique(source.caps.iter().map(|cap| &cap.id), "cap");
-    source.caps.iter().filter_map(|written| cap(written, look_up)).collect()
+pub fn caps(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Cap> {
+    cx.check_unique(source.caps.iter().map(|cap| &cap.id), "cap");
+    source.caps.iter().filter_map(|raw| cap(raw, cx)).collect()
 }
 
-fn cap(written: &WrittenCap, look_up: &mut CompileContext<'_>) -> Option<Cap> {
-    let about = format!("cap {}", written.id.value);
-    let shared = written.subject.as_ref().and_then(|subject| {
+fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
+    let label = format!("cap {}", raw.id.value);
+    let shared_tag = raw.subject.as_ref().and_then(|subject| {
         let id = subject.value.strip_prefix(SHARED)?.to_owned();
         Some(Text { value: id, at: subject.at })
     });
-    let subject = match written.subject.as_ref() {
-        _ if shared.is_some() => shared
-            .and_then(|tag| look_up.tag(&tag, format_args!("{about}, subject")))
+    let subject = match raw.subject.as_ref() {
+        _ if shared_tag.is_some() => shared_tag
+            .and_then(|tag| cx.tag(&tag, format_args!("{label}, subject")))
             .map(|tag| CapSubject::Shared(tag.number)),
-        Some(subject) => look_up.keyword(
+        Some(subject) => cx.keyword(
             subject,
-            &about,
+            &label,
             &[
                 ("customer", CapSubject::Customer),
                 ("line", CapSubject::Line),
@@ -184,66 +178,63 @@ fn cap(written: &WrittenCap, look_up: &mut CompileContext<'_>) -> Option<Cap> {
         ),
         None => Some(CapSubject::Customer),
     };
-    let matches = look_up.rule(&written.matches, &about);
-    let total = subject == Some(CapSubject::OfferTotal);
-    let limit_max = if total { TOTAL_LIMIT_MAX } else { CAP_LIMIT_MAX };
-    if !(0..=limit_max).contains(&written.limit.value) {
-        let what = format!("{about}: the limit is {}", written.limit.value);
-        look_up.error(written.limit.at, what, format!("give a number from 0 to {limit_max}"));
+    let matches = cx.rule(&raw.matches, &label);
+    let is_total = subject == Some(CapSubject::OfferTotal);
+    let limit_max = if is_total { TOTAL_LIMIT_MAX } else { CAP_LIMIT_MAX };
+    if !(0..=limit_max).contains(&raw.limit.value) {
+        let message = format!("{label}: the limit is {}", raw.limit.value);
+        cx.error(raw.limit.at, message, format!("give a number from 0 to {limit_max}"));
     }
-    let words = [
+    let choices = [
         ("reserved", CountedContacts::Reserved),
         ("shown", CountedContacts::Shown),
         ("accepted", CountedContacts::Accepted),
     ];
-    let counts = written
+    let counts = raw
         .counts
         .as_ref()
-        .map_or(Some(CountedContacts::Reserved), |text| look_up.keyword(text, &about, &words));
+        .map_or(Some(CountedContacts::Reserved), |text| cx.keyword(text, &label, &choices));
     let is_shared = matches!(subject, Some(CapSubject::Shared(_)));
-    let window = match (&written.calendar, &written.rolling) {
-        (None, None) if total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
-        (_, Some(rolling)) if total => {
+    let window = match (&raw.calendar, &raw.rolling) {
+        (None, None) if is_total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
+        (_, Some(rolling)) if is_total => {
             let fix =
                 "write window: {calendar: month}, or leave the window out for a total for its whole life";
-            look_up.fail(
-                rolling.at,
-                format!("{about} is a total, and totals can't have a rolling window"),
-                fix,
-            )
+            cx.fail(rolling.at, format!("{label} is a total, and totals can't have a rolling window"), fix)
         }
-        _ => window(written, &about, look_up),
+        _ => window(raw, &label, cx),
     };
     if let (Some(CapSubject::Shared(_)), Some(CapWindow::Rolling { length_ms }), Some(rolling)) =
-        (subject, window, &written.rolling)
+        (subject, window, &raw.rolling)
         && length_ms < DAY_MS
     {
-        let what = format!("{about} is shared and rolls by {}", rolling.value);
-        look_up.error(rolling.at, what, "give a day or more");
+        let message = format!("{label} is shared and rolls by {}", rolling.value);
+        cx.error(rolling.at, message, "give a day or more");
     }
-    if let (Some(CountedContacts::Accepted), Some(text)) = (counts, &written.counts) {
-        let mut refuse = |what: &str, fix: &str| {
-            look_up.error(text.at, format!("{about} counts acceptances, and {what}"), fix.to_owned());
+    if let (Some(CountedContacts::Accepted), Some(text)) = (counts, &raw.counts) {
+        let mut report = |problem: &str, fix: &str| {
+            cx.error(text.at, format!("{label} counts acceptances, and {problem}"), fix.to_owned());
         };
-        if subject.is_some() && !total && !is_shared {
-            refuse(
+        if subject.is_some() && !is_total && !is_shared {
+            report(
                 "is not over several customers",
                 "add subject: offer_total, or subject: {tag: t.household}",
             );
         }
-        if written.reserve.is_some() {
-            refuse("has a reserve", "remove reserve");
+        if raw.reserve.is_some() {
+            report("has a reserve", "remove reserve");
         }
         let mut paths = matches.iter().flat_map(|rule| rule.reads_context());
         if let Some(path) = paths.find(|path| !playbook::fields::STORED_CONTACT_FIELDS.contains(&&***path)) {
-            refuse(&format!("an acceptance has no c.{path}"), "match by the offer, the channel or tags");
+            report(&format!("an acceptance has no c.{path}"), "match by the offer, the channel or tags");
         }
     }
-    let limit = u32::try_from(written.limit.value).ok();
-    let reserve = written.reserve.as_ref();
-    let reserve = reserve.and_then(|it| look_up.check_range(it, 0.0, 1e12, format_args!("{about}: reserve")));
+    let limit = u32::try_from(raw.limit.value).ok();
+    let reserve = raw.reserve.as_ref();
+    let reserve =
+        reserve.and_then(|reserve| cx.check_range(reserve, 0.0, 1e12, format_args!("{label}: reserve")));
     Some(Cap {
-        id: written.id.value.as_str().into(),
+        id: raw.id.value.as_str().into(),
         matches: matches?,
         subject: subject?,
         limit: limit?,
@@ -253,55 +244,55 @@ fn cap(written: &WrittenCap, look_up: &mut CompileContext<'_>) -> Option<Cap> {
     })
 }
 
-fn window(written: &WrittenCap, about: &str, look_up: &mut CompileContext<'_>) -> Option<CapWindow> {
+fn window(raw: &RawCap, label: &str, cx: &mut CompileContext<'_>) -> Option<CapWindow> {
     let units = CalendarUnit::NAMES;
-    match (&written.calendar, &written.rolling) {
-        (Some(unit), None) => look_up.keyword(unit, about, &units).map(CapWindow::Calendar),
-        (None, Some(text)) => look_up.duration(text, about).map(|length_ms| CapWindow::Rolling { length_ms }),
+    match (&raw.calendar, &raw.rolling) {
+        (Some(unit), None) => cx.keyword(unit, label, &units).map(CapWindow::Calendar),
+        (None, Some(text)) => cx.duration(text, label).map(|length_ms| CapWindow::Rolling { length_ms }),
         _ => {
-            let what = format!("{about} needs exactly one window");
-            look_up.fail(written.id.at, what, "write window: {calendar: month} or {rolling: 7d}")
+            let message = format!("{label} needs exactly one window");
+            cx.fail(raw.id.at, message, "write window: {calendar: month} or {rolling: 7d}")
         }
     }
 }
 
-pub fn suppress(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<SuppressionRule> {
-    source.suppress.iter().filter_map(|written| suppression(written, look_up)).collect()
+pub fn suppress(source: &Source, cx: &mut CompileContext<'_>) -> Vec<SuppressionRule> {
+    source.suppress.iter().filter_map(|raw| suppression(raw, cx)).collect()
 }
 
-fn suppression(written: &WrittenSuppress, look_up: &mut CompileContext<'_>) -> Option<SuppressionRule> {
-    let about = "suppression";
+fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<SuppressionRule> {
+    let label = "suppression";
     let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.as_str(), kind));
-    let on = look_up.keyword(&written.on, about, &responses);
-    let scope = look_up.keyword(&written.scope, about, &SuppressScope::NAMES);
-    let count = written.count.clone().unwrap_or(Located { value: 1, at: written.on.at });
+    let on = cx.keyword(&raw.on, label, &responses);
+    let scope = cx.keyword(&raw.scope, label, &SuppressScope::NAMES);
+    let count = raw.count.clone().unwrap_or(Located { value: 1, at: raw.on.at });
     if !(1..=1000).contains(&count.value) {
         let fix = format!("give a number from 1 to {RESPONSES_MAX}");
-        look_up.error(count.at, format!("{about}: count is {}", count.value), fix);
+        cx.error(count.at, format!("{label}: count is {}", count.value), fix);
     } else if count.value > RESPONSES_MAX as i64 {
-        let what =
-            format!("{about}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
-        look_up.error_since(Edition::SECOND, count.at, what, format!("count {RESPONSES_MAX} at most"));
+        let message =
+            format!("{label}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
+        cx.error_since(Edition::SECOND, count.at, message, format!("count {RESPONSES_MAX} at most"));
     }
-    let within_ms = optional(&written.within, |text| look_up.duration(text, about));
-    if let (Some(text), Some(Some(ms))) = (&written.within, within_ms)
+    let within_ms = optional(&raw.within, |text| cx.duration(text, label));
+    if let (Some(text), Some(Some(ms))) = (&raw.within, within_ms)
         && ms > RESPONSE_RETENTION_MS
     {
-        let what = format!("{about}: responses from {} ago are not retained", text.value);
+        let message = format!("{label}: responses from {} ago are not retained", text.value);
         let days = RESPONSE_RETENTION_MS / DAY_MS;
-        look_up.error(text.at, what, format!("count within {days}d at most, or leave `within` out"));
+        cx.error(text.at, message, format!("count within {days}d at most, or leave `within` out"));
     }
-    let for_ms = match written.then.value.as_str() {
+    let duration_ms = match raw.then.value.as_str() {
         "forever" => Some(None),
         then => {
             let length = then.strip_prefix("suppress for ").unwrap_or(then).to_owned();
-            look_up.duration(&Text { value: length, at: written.then.at }, about).map(Some)
+            cx.duration(&Text { value: length, at: raw.then.at }, label).map(Some)
         }
     };
     let channels: Vec<Name> =
-        written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
+        raw.channels.iter().filter_map(|name| cx.channel(&name.value, name.at, label)).collect();
     let count = u32::try_from(count.value).ok();
-    let by = optional(&written.by, |text| look_up.keyword(text, about, &ResponseBy::NAMES));
+    let by = optional(&raw.by, |text| cx.keyword(text, label, &ResponseBy::NAMES));
     Some(SuppressionRule {
         on: on?,
         by: by?,
@@ -309,165 +300,157 @@ fn suppression(written: &WrittenSuppress, look_up: &mut CompileContext<'_>) -> O
         within_ms: within_ms?,
         scope: scope?,
         channels,
-        duration_ms: for_ms?,
+        duration_ms: duration_ms?,
     })
 }
 
-pub fn calendar(source: &Source, zone: &TimeZone, look_up: &mut CompileContext<'_>) -> Vec<CalendarEntry> {
-    look_up.check_unique(source.calendar.iter().map(|entry| &entry.id), "calendar entry");
-    let (mut entries, mut places) = (Vec::new(), Vec::new());
-    for written in &source.calendar {
-        let about = format!("calendar entry {}", written.id.value);
-        let from = moment(&written.from, Edge::First, zone, &about, look_up);
-        let to = moment(&written.to, Edge::Last, zone, &about, look_up);
-        let segment = look_up.optional_rule(written.segment.as_ref(), &about);
+pub fn calendar(source: &Source, zone: &TimeZone, cx: &mut CompileContext<'_>) -> Vec<CalendarEntry> {
+    cx.check_unique(source.calendar.iter().map(|entry| &entry.id), "calendar entry");
+    let (mut entries, mut positions) = (Vec::new(), Vec::new());
+    for raw in &source.calendar {
+        let label = format!("calendar entry {}", raw.id.value);
+        let from = moment(&raw.from, Edge::First, zone, &label, cx);
+        let to = moment(&raw.to, Edge::Last, zone, &label, cx);
+        let segment = cx.optional_rule(raw.segment.as_ref(), &label);
         let (Some(from), Some(to)) = (from, to) else { continue };
         if from >= to {
-            look_up.error(written.to.at, format!("{about} ends before it begins"), "change the dates");
+            cx.error(raw.to.at, format!("{label} ends before it begins"), "change the dates");
         }
-        let id = written.id.value.as_str().into();
-        entries.push(CalendarEntry { id, segment, from, to, exclusive: written.exclusive });
-        places.push(written.id.at);
+        let id = raw.id.value.as_str().into();
+        entries.push(CalendarEntry { id, segment, from, to, exclusive: raw.exclusive });
+        positions.push(raw.id.at);
     }
-    check_exclusive(&entries, &places, look_up);
+    check_exclusive(&entries, &positions, cx);
     entries
 }
 
-pub fn holdouts(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Holdout> {
-    look_up.check_unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
+pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
+    cx.check_unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
     let mut holdouts = Vec::new();
-    for written in &source.holdouts {
-        let share = look_up.check_range(
-            &written.share,
-            0.0,
-            1.0,
-            format_args!("share of holdout {}", written.id.value),
-        );
+    for raw in &source.holdouts {
+        let share = cx.check_range(&raw.share, 0.0, 1.0, format_args!("share of holdout {}", raw.id.value));
         if let Some(share) = share {
             let buckets = (share * 10_000.0).round() as u32;
-            let (id, salt) = (written.id.value.as_str().into(), written.salt.value.as_str().into());
-            let named = written.use_case.as_ref().and_then(|text| offers_of(text, written, source, look_up));
-            let matches = named.as_ref().or(written.matches.as_ref());
-            let matches = matches.and_then(|text| of_the_offer(text, written, look_up));
-            let use_case = written.use_case.as_ref().map(|text| text.value.as_str().into());
+            let (id, salt) = (raw.id.value.as_str().into(), raw.salt.value.as_str().into());
+            let use_case_rule =
+                raw.use_case.as_ref().and_then(|text| rule_for_use_case(text, raw, source, cx));
+            let matches = use_case_rule.as_ref().or(raw.matches.as_ref());
+            let matches = matches.and_then(|text| holdout_rule(text, raw, cx));
+            let use_case = raw.use_case.as_ref().map(|text| text.value.as_str().into());
             holdouts.push(Holdout { id, buckets, salt, matches, use_case });
         }
     }
     holdouts
 }
 
-/// The offers of a use case, as a rule.
-fn offers_of(
+/// Builds the source of a rule that matches a use case's offers.
+fn rule_for_use_case(
     use_case: &Text,
-    written: &WrittenHoldout,
+    raw: &RawHoldout,
     source: &Source,
-    look_up: &mut CompileContext<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Text> {
-    let about = format!("holdout {}", written.id.value);
-    if let Some(matches) = &written.matches {
-        let what = format!("{about} has a match and a use_case");
-        return look_up.fail(matches.at, what, "keep one of them");
+    let label = format!("holdout {}", raw.id.value);
+    if let Some(matches) = &raw.matches {
+        let message = format!("{label} has a match and a use_case");
+        return cx.fail(matches.at, message, "keep one of them");
     }
     let belongs = |offer: &&Offer| {
-        let named = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
-        named.is_some_and(|named| named.value == use_case.value)
+        let id = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
+        id.is_some_and(|id| id.value == use_case.value)
     };
     let quoted = |offer: &Offer| format!("'{}'", offer.id.value.replace('\\', "\\\\").replace('\'', "\\'"));
     let offers: Vec<String> = source.offers.iter().filter(belongs).map(quoted).collect();
     if offers.is_empty() {
-        let mut of_journeys = source.journeys.iter().filter_map(|journey| journey.use_case.as_ref());
-        if of_journeys.any(|named| named.value == use_case.value) {
+        let mut journey_use_cases = source.journeys.iter().filter_map(|journey| journey.use_case.as_ref());
+        if journey_use_cases.any(|id| id.value == use_case.value) {
             return Some(Text { value: "false".into(), at: use_case.at });
         }
-        let known = source.use_cases.iter().map(|one| one.id.value.as_str());
-        let fix = match nearest(&use_case.value, known) {
-            Some(near) if near != use_case.value => format!("did you mean {near}?"),
+        let declared = source.use_cases.iter().map(|other| other.id.value.as_str());
+        let fix = match nearest(&use_case.value, declared) {
+            Some(suggestion) if suggestion != use_case.value => format!("did you mean {suggestion}?"),
             _ => "name the use case of some offer or journey".into(),
         };
-        return look_up.fail(
-            use_case.at,
-            format!("{about}: no offer is of use case {}", use_case.value),
-            fix,
-        );
+        return cx.fail(use_case.at, format!("{label}: no offer is of use case {}", use_case.value), fix);
     }
     Some(Text { value: format!("c.offer in [{}]", offers.join(", ")), at: use_case.at })
 }
 
 /// The use cases, sorted by id.
-pub fn use_cases(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<UseCase> {
-    look_up.check_unique(source.use_cases.iter().map(|one| &one.id), "use case");
+pub fn use_cases(source: &Source, cx: &mut CompileContext<'_>) -> Vec<UseCase> {
+    cx.check_unique(source.use_cases.iter().map(|use_case| &use_case.id), "use case");
     let mut use_cases = Vec::with_capacity(source.use_cases.len());
-    for written in &source.use_cases {
-        let about = format!("use case {}", written.id.value);
-        let Some(wave) = look_up.keyword(&written.stage, &about, &RolloutStage::NAMES) else { continue };
-        let (usual, most) = match wave {
+    for raw in &source.use_cases {
+        let label = format!("use case {}", raw.id.value);
+        let Some(stage) = cx.keyword(&raw.stage, &label, &RolloutStage::NAMES) else { continue };
+        let (default_share, max_share) = match stage {
             RolloutStage::Draft => (0.0, 0.0),
             RolloutStage::Pilot => (PILOT_SHARE, PILOT_SHARE_MAX),
             RolloutStage::Scale => (1.0, 1.0),
         };
-        let about = format!("{about}: share at stage {}", wave.as_str());
-        let share =
-            written.share.as_ref().map_or(Some(usual), |it| look_up.check_range(it, 0.0, most, &about));
+        let label = format!("{label}: share at stage {}", stage.as_str());
+        let share = raw
+            .share
+            .as_ref()
+            .map_or(Some(default_share), |share| cx.check_range(share, 0.0, max_share, &label));
         let Some(share) = share else { continue };
         let upto_bucket = (share * BUCKETS as f64).round() as u64;
-        let id = look_up.intern(&written.id.value);
-        let tags = written.tags.iter().filter_map(|tag| look_up.tag(tag, format!("use case {id}")));
+        let id = cx.intern(&raw.id.value);
+        let tags = raw.tags.iter().filter_map(|tag| cx.tag(tag, format!("use case {id}")));
         let tags = tags.map(|tag| tag.number).collect();
-        use_cases.push(UseCase { id, stage: wave, upto_bucket, tags });
+        use_cases.push(UseCase { id, stage, upto_bucket, tags });
     }
     use_cases
 }
 
 /// Holdout membership depends only on salt and customer, so the rule may only select offers.
-fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut CompileContext<'_>) -> Option<Rule> {
-    let about = format!("match of holdout {}", written.id.value);
-    let rule = look_up.rule(text, &about)?;
-    let of_the_moment = rule.reads_context().iter().find(|path| !OFFER_FIELDS.contains(&&***path));
-    if rule.reads_tags().next().is_some() || rule.reads_history() || of_the_moment.is_some() {
+fn holdout_rule(text: &Text, raw: &RawHoldout, cx: &mut CompileContext<'_>) -> Option<Rule> {
+    let label = format!("match of holdout {}", raw.id.value);
+    let rule = cx.rule(text, &label)?;
+    let request_field = rule.reads_context().iter().find(|path| !OFFER_FIELDS.contains(&&***path));
+    if rule.reads_tags().next().is_some() || rule.reads_history() || request_field.is_some() {
         let fix = format!("read only c.{}", OFFER_FIELDS.join(", c."));
-        look_up.error(text.at, format!("{about} reads more than the offer's properties"), fix);
+        cx.error(text.at, format!("{label} reads more than the offer's properties"), fix);
     }
     Some(rule)
 }
 
-/// A tenth of the decisions explore, when the playbook does not say.
-pub fn explore(source: &Source, look_up: &mut CompileContext<'_>) -> Explore {
+/// Compiles `explore`. By default, 10% of decisions explore.
+pub fn explore(source: &Source, cx: &mut CompileContext<'_>) -> Explore {
     let mut explore = Explore { start: 0.1, steady: 0.1, ramp_ms: 60 * DAY_MS };
-    if let Some(written) = &source.explore {
-        explore.start =
-            look_up.check_range(&written.start, 0.0, 1.0, "start of explore").unwrap_or(explore.start);
-        explore.steady =
-            look_up.check_range(&written.steady, 0.0, 1.0, "steady of explore").unwrap_or(explore.steady);
-        explore.ramp_ms = look_up.duration(&written.ramp, "explore").unwrap_or(explore.ramp_ms);
+    if let Some(raw) = &source.explore {
+        explore.start = cx.check_range(&raw.start, 0.0, 1.0, "start of explore").unwrap_or(explore.start);
+        explore.steady = cx.check_range(&raw.steady, 0.0, 1.0, "steady of explore").unwrap_or(explore.steady);
+        explore.ramp_ms = cx.duration(&raw.ramp, "explore").unwrap_or(explore.ramp_ms);
     }
     explore
 }
 
-/// Evidence moves priors unless the playbook says otherwise.
-pub fn learning(source: &Source, look_up: &mut CompileContext<'_>) -> Learning {
+/// Compiles `learning`. By default, observed outcomes update the priors.
+pub fn learning(source: &Source, cx: &mut CompileContext<'_>) -> Learning {
     if matches!(source.learning, Some(Located { value: false, .. })) {
         return Learning::Frozen;
     }
-    let written = source.learning_strength.as_ref();
-    let strength = written.and_then(|number| look_up.check_range(number, 1.0, 1e9, "strength of learning"));
+    let raw = source.learning_strength.as_ref();
+    let strength = raw.and_then(|number| cx.check_range(number, 1.0, 1e9, "strength of learning"));
     let model = source
         .learning_model
         .as_ref()
         .filter(|text| !(text.value == "test_release" && ClusterVersion::TEST.is_supported()))
-        .and_then(|text| look_up.keyword(text, "model of learning", &ModelChoice::NAMES));
+        .and_then(|text| cx.keyword(text, "model of learning", &ModelChoice::NAMES));
     Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
 }
 
-/// Acceptance, unless the playbook says otherwise.
-pub fn objective(source: &Source, results: &ResultRules, look_up: &mut CompileContext<'_>) -> Objective {
+/// Compiles the learning objective. The default is acceptance.
+pub fn objective(source: &Source, results: &ResultRules, cx: &mut CompileContext<'_>) -> Objective {
     let Some(text) = &source.learning_objective else { return Objective::Acceptance };
-    if look_up.keyword(text, "objective of learning", &[("acceptance", false), ("incremental", true)])
+    if cx.keyword(text, "objective of learning", &[("acceptance", false), ("incremental", true)])
         != Some(true)
     {
         return Objective::Acceptance;
     }
     if matches!(source.learning, Some(Located { value: false, .. })) {
-        look_up.error(
+        cx.error(
             text.at,
             "the objective is incremental, but learning is not enabled",
             "remove one of the two keys",
@@ -475,19 +458,21 @@ pub fn objective(source: &Source, results: &ResultRules, look_up: &mut CompileCo
     }
     if source.outcomes.iter().all(|outcome| outcome.worth.is_none()) {
         let fix = "give the outcomes a worth, such as data.eur for a purchase and \"-300\" for churn";
-        look_up.error(text.at, "the objective is incremental, but no outcome has a worth", fix);
+        cx.error(text.at, "the objective is incremental, but no outcome has a worth", fix);
     }
     if source.explore.as_ref().is_some_and(|explore| explore.steady.value == 0.0) {
-        let what = "without exploration the incremental model can't notice that a contact has begun to help";
-        look_up.warning(text.at, what, "set steady of explore above 0");
+        let message =
+            "without exploration the incremental model can't notice that a contact has begun to help";
+        cx.warning(text.at, message, "set steady of explore above 0");
     }
     let windows =
         results.outcomes.iter().filter(|outcome| outcome.worth.is_some()).map(|outcome| outcome.within_ms);
     let window_ms = windows.fold(1, i64::max);
     // The learner's sample is kept for about twice as long.
     if window_ms > 90 * DAY_MS {
-        let what = "the objective is incremental, but an outcome with a worth counts for more than 90 days";
-        look_up.error(text.at, what, "give it a within of at most 90d");
+        let message =
+            "the objective is incremental, but an outcome with a worth counts for more than 90 days";
+        cx.error(text.at, message, "give it a within of at most 90d");
     }
     Objective::Incremental { window_ms }
 }

@@ -16,7 +16,7 @@ const ACTIVE_PLAYBOOK: &str = "the active playbook";
 /// A proposal that passed validation.
 #[derive(Debug)]
 pub struct ValidProposal {
-    /// Its offers.
+    /// The ids of the proposed offers.
     pub offers: Vec<Name>,
     /// Warnings about the proposal.
     pub warnings: Vec<Diagnostic>,
@@ -29,59 +29,61 @@ pub fn propose(
     files: &[(String, String)],
     dictionary: &Dictionary,
 ) -> Result<ValidProposal, Vec<Diagnostic>> {
-    let mut findings = Findings::of_stored().with_limit(VersionLimit::Active);
-    findings.file(ACTIVE_PLAYBOOK);
-    let nodes = text::read_all(files, &mut findings);
+    let mut sink = Findings::of_stored().with_limit(VersionLimit::Active);
+    sink.file(ACTIVE_PLAYBOOK);
+    let nodes = text::read_all(files, &mut sink);
     for (name, node) in nodes.iter().filter_map(|file| sections(&file.kind)).flatten() {
         if name != "offers" {
-            findings.error(node.at, format!("a proposal has no section {name}"), "propose only offers");
+            sink.error(node.at, format!("a proposal has no section {name}"), "propose only offers");
         }
     }
-    let findings = RefCell::new(findings);
-    let proposed = source::read(&nodes, &findings).offers;
-    let mut findings = findings.into_inner();
-    if proposed.is_empty() && !findings.has_errors() {
+    let sink = RefCell::new(sink);
+    let proposed = source::read(&nodes, &sink).offers;
+    let mut sink = sink.into_inner();
+    if proposed.is_empty() && !sink.has_errors() {
         let at = FilePosition { file: 1, line: 1 };
-        findings.error(at, "the proposal has no offers", "add a section `offers:`");
+        sink.error(at, "the proposal has no offers", "add a section `offers:`");
     }
     let owner = format!("partner:{partner}");
-    for offer in proposed.iter().filter(|offer| !is_of(offer, &owner)) {
-        let what = format!("offer {} is not owned by {owner}", offer.id.value);
-        findings.error(offer.id.at, what, format!("write `owner: {owner}`"));
+    for offer in proposed.iter().filter(|offer| !is_owned_by(offer, &owner)) {
+        let message = format!("offer {} is not owned by {owner}", offer.id.value);
+        sink.error(offer.id.at, message, format!("write `owner: {owner}`"));
     }
     let offers: Vec<Name> = proposed.iter().map(|offer| offer.id.value.as_str().into()).collect();
-    active.offers.retain(|offer| !is_of(offer, &owner));
+    active.offers.retain(|offer| !is_owned_by(offer, &owner));
     active.offers.extend(proposed);
     resolve_defaults(&mut active);
     active.sort();
-    if !findings.has_errors()
-        && let Some(dictionary) = tags::dictionary(&active, dictionary, &mut findings)
+    if !sink.has_errors()
+        && let Some(dictionary) = tags::dictionary(&active, dictionary, &mut sink)
     {
-        compile_sections(&active, dictionary, &mut findings);
+        compile_sections(&active, dictionary, &mut sink);
     }
-    // What the rest of the playbook could do better is not the partner's business.
-    let has_errors = findings.has_errors();
-    let is_own = |found: &Diagnostic| found.file != ACTIVE_PLAYBOOK || found.severity == Severity::Error;
-    let told: Vec<Diagnostic> = findings.diagnostics.into_iter().filter(is_own).collect();
-    if has_errors { Err(told) } else { Ok(ValidProposal { offers, warnings: told }) }
+    // Warnings about the rest of the playbook are hidden from the partner.
+    let has_errors = sink.has_errors();
+    let is_visible = |diagnostic: &Diagnostic| {
+        diagnostic.file != ACTIVE_PLAYBOOK || diagnostic.severity == Severity::Error
+    };
+    let diagnostics: Vec<Diagnostic> = sink.diagnostics.into_iter().filter(is_visible).collect();
+    if has_errors { Err(diagnostics) } else { Ok(ValidProposal { offers, warnings: diagnostics }) }
 }
 
-/// Whether the offers of a partner in a playbook are these, whatever their order.
+/// Whether the partner's offers in the active playbook equal those in `files`, ignoring order.
 pub fn is_published(partner: &str, active: &Source, files: &[(String, String)]) -> bool {
-    let mut findings = Findings::of_stored();
-    let nodes = text::read_all(files, &mut findings);
-    let mut proposed = source::read(&nodes, &RefCell::new(findings));
+    let mut sink = Findings::of_stored();
+    let nodes = text::read_all(files, &mut sink);
+    let mut proposed = source::read(&nodes, &RefCell::new(sink));
     proposed.edition.clone_from(&active.edition);
     resolve_defaults(&mut proposed);
     proposed.sort();
     let owner = format!("partner:{partner}");
-    let own: Vec<&Offer> = active.offers.iter().filter(|offer| is_of(offer, &owner)).collect();
-    let bytes = |offers: &[&Offer]| msgpack::to_vec_named(offers);
-    bytes(&own) == bytes(&proposed.offers.iter().collect::<Vec<_>>())
+    let published: Vec<&Offer> = active.offers.iter().filter(|offer| is_owned_by(offer, &owner)).collect();
+    let encode = |offers: &[&Offer]| msgpack::to_vec_named(offers);
+    encode(&published) == encode(&proposed.offers.iter().collect::<Vec<_>>())
 }
 
-fn is_of(offer: &Offer, owner: &str) -> bool {
-    offer.owner.as_ref().is_some_and(|named| named.value == owner)
+fn is_owned_by(offer: &Offer, owner: &str) -> bool {
+    offer.owner.as_ref().is_some_and(|text| text.value == owner)
 }
 
 fn sections(file: &NodeKind) -> Option<&Vec<(String, text::Node)>> {
@@ -106,19 +108,21 @@ offers:
     #[test]
     fn a_partner_proposes_its_own_offers_over_the_tags_it_may_read() {
         let dictionary = Dictionary::default();
-        let compiled = compile(&[("p.yaml".to_owned(), PLAYBOOK.to_owned())], &dictionary).expect("sound");
+        let compiled =
+            compile(&[("p.yaml".to_owned(), PLAYBOOK.to_owned())], &dictionary).expect("valid playbook");
         let source = || Source::from_canonical(&compiled.canonical).expect("stored");
         let check = |text: &str, expected: &str| {
             let files = [("beans.yaml".to_owned(), text.to_owned())];
-            let told = match propose("beans", source(), &files, &compiled.playbook.dictionary) {
-                Ok(sound) => sound.offers.join(" "),
+            let output = match propose("beans", source(), &files, &compiled.playbook.dictionary) {
+                Ok(proposal) => proposal.offers.join(" "),
                 Err(diagnostics) => diagnostics.iter().map(ToString::to_string).collect(),
             };
-            assert!(told.contains(expected), "{text}: {told}");
+            assert!(output.contains(expected), "{text}: {output}");
             is_published("beans", &source(), &files)
         };
-        let offer =
-            |more: &str| format!("offers: [{{id: tea, owner: \"partner:beans\", value: {{clv: 2}}{more}}}]");
+        let offer = |extra_keys: &str| {
+            format!("offers: [{{id: tea, owner: \"partner:beans\", value: {{clv: 2}}{extra_keys}}}]")
+        };
         assert!(!check(&offer(""), "tea"));
         check(&offer(", rules: {eligible: \"t.age > 20\"}"), "tea");
         check(&offer(", rules: {eligible: \"t.debt > 20\"}"), "may not read tag debt");

@@ -1,7 +1,7 @@
-//! The keys of channels of kind `smpp` and `smtp`.
+//! Compiles the settings of `smpp` and `smtp` channels.
 
 use super::context::CompileContext;
-use crate::source::{Channel as Written, Source, Text};
+use crate::source::{Channel as Raw, Source, Text};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::value::Name;
 use playbook::channels::{Channel, Destination};
@@ -12,7 +12,7 @@ use playbook::protocols::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The keys that only one of the two kinds has.
+/// Keys specific to SMPP; those specific to SMTP follow.
 const SMPP_KEYS: [&str; 19] = [
     "system_id",
     "system_type",
@@ -35,67 +35,65 @@ const SMPP_KEYS: [&str; 19] = [
     "permanent_statuses",
 ];
 const SMTP_KEYS: [&str; 3] = ["from", "reply_to", "return_path"];
-/// More than any account allows.
+/// Maximum binds per account, above what any SMSC allows.
 const BINDS_MAX: u32 = 64;
 /// SMSCs close a bind after a minute or more of silence.
 const KEEP_ALIVE_MS: i64 = 30_000;
 
 /// The destination of a channel of kind `smpp`.
-pub fn smpp(written: &Written, about: &str, look_up: &mut CompileContext<'_>) -> Option<Destination> {
-    let mut keys = Settings { written, about, look_up };
-    let is_tls = keys.word("tls", &[("false", false), ("true", true)]);
-    let (host, port) = keys.server(if is_tls { 3550 } else { 2775 });
+pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Destination> {
+    let mut settings = Settings { raw, label, cx };
+    let is_tls = settings.keyword("tls", &[("false", false), ("true", true)]);
+    let (host, port) = settings.server(if is_tls { 3550 } else { 2775 });
     let ascii = |max: usize| {
         move |text: &str| {
-            let fits =
+            let is_valid =
                 (1..=max).contains(&text.len()) && text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
-            fits.then(|| Name::from(text))
+            is_valid.then(|| Name::from(text))
         }
     };
-    let system_id = keys.required("system_id", "give up to 15 ASCII characters", ascii(15));
-    let system_type = keys.optional("system_type", "give up to 12 ASCII characters", ascii(12));
-    let sender = keys.required("sender", "give a number, or a name of up to 11 ASCII characters", |text| {
-        let is_number = text.strip_prefix('+').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit());
-        ascii(if is_number { 20 } else { 11 })(text)
+    let system_id = settings.required("system_id", "give up to 15 ASCII characters", ascii(15));
+    let system_type = settings.optional("system_type", "give up to 12 ASCII characters", ascii(12));
+    let sender =
+        settings.required("sender", "give a number, or a name of up to 11 ASCII characters", |text| {
+            let is_number = text.strip_prefix('+').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit());
+            ascii(if is_number { 20 } else { 11 })(text)
+        });
+    let binds_max = raw.rate.as_ref().map_or(BINDS_MAX, |rate| rate.value.clamp(1, BINDS_MAX.into()) as u32);
+    let binds = settings.optional("binds", &format!("give a number from 1 to {binds_max}"), |text| {
+        text.parse().ok().filter(|binds| (1..=binds_max).contains(binds))
     });
-    let most = written.rate.as_ref().map_or(BINDS_MAX, |rate| rate.value.clamp(1, BINDS_MAX.into()) as u32);
-    let binds = keys.optional("binds", &format!("give a number from 1 to {most}"), |text| {
-        text.parse().ok().filter(|binds| (1..=most).contains(binds))
-    });
-    let ids = [("auto", ReceiptIds::Auto), ("hex", ReceiptIds::Hex), ("decimal", ReceiptIds::Decimal)];
-    let receipt_ids = keys.word("receipt_ids", &ids);
+    let id_formats = [("auto", ReceiptIds::Auto), ("hex", ReceiptIds::Hex), ("decimal", ReceiptIds::Decimal)];
+    let receipt_ids = settings.keyword("receipt_ids", &id_formats);
     let alphabets = [("gsm", Alphabet::Gsm), ("latin1", Alphabet::Latin1), ("ascii", Alphabet::Ascii)];
-    let alphabet = keys.word("alphabet", &alphabets);
-    let keep_alive_ms = keys.duration("keep_alive", KEEP_ALIVE_MS);
-    let sends_validity = keys.get("validity").is_none_or(|text| text.value != "none");
-    let validity_ms = if sends_validity { keys.duration("validity", CONTACT_TTL_MS) } else { CONTACT_TTL_MS };
-    let failover = keys.failover(port);
-    let has_separate_binds = keys.word("bind", &[("transceiver", false), ("separate", true)]);
-    let service_type = keys.optional("service_type", "give up to 5 ASCII characters", ascii(5));
-    let source_type = keys.address_type("source", sender_type(sender.as_deref().unwrap_or_default()));
-    let destination_type = keys.address_type("destination", [1, 1]);
-    let ways = [
+    let alphabet = settings.keyword("alphabet", &alphabets);
+    let keep_alive_ms = settings.duration("keep_alive", KEEP_ALIVE_MS);
+    let sends_validity = settings.get("validity").is_none_or(|text| text.value != "none");
+    let validity_ms =
+        if sends_validity { settings.duration("validity", CONTACT_TTL_MS) } else { CONTACT_TTL_MS };
+    let failover = settings.failover(port);
+    let has_separate_binds = settings.keyword("bind", &[("transceiver", false), ("separate", true)]);
+    let service_type = settings.optional("service_type", "give up to 5 ASCII characters", ascii(5));
+    let source_type = settings.address_type("source", sender_type(sender.as_deref().unwrap_or_default()));
+    let destination_type = settings.address_type("destination", [1, 1]);
+    let modes = [
         ("udh", Concatenation::Udh),
         ("sar", Concatenation::Sar),
         ("message_payload", Concatenation::Payload),
     ];
-    let concatenation = keys.word("concatenation", &ways);
-    let has_receipt_per_part = keys.word("part_receipts", &[("all", true), ("one", false)]);
+    let concatenation = settings.keyword("concatenation", &modes);
+    let has_receipt_per_part = settings.keyword("part_receipts", &[("all", true), ("one", false)]);
     let permanent_statuses: Option<Vec<u32>> =
-        keys.optional("permanent_statuses", "give error statuses such as 0x410", |list| {
+        settings.optional("permanent_statuses", "give error statuses such as 0x410", |list| {
             list.split(", ").map(|status| smpp_number(status).filter(|status| *status != 0)).collect()
         });
     let mut tlvs = Vec::new();
-    for (tag, value) in &written.tlvs {
+    for (tag, value) in &raw.tlvs {
         match tlv_tag(tag).filter(|_| value.value.len() <= TLV_BYTES_MAX) {
             Some(tag) => tlvs.push((tag, value.value.as_str().into())),
             None => {
                 let fix = format!("give a tag from 0x0000 to 0xffff and up to {TLV_BYTES_MAX} bytes of text");
-                look_up.error(
-                    value.at,
-                    format!("{about}: {tag} in tlvs is not a valid optional parameter"),
-                    fix,
-                );
+                cx.error(value.at, format!("{label}: {tag} in tlvs is not a valid optional parameter"), fix);
             }
         }
     }
@@ -139,27 +137,27 @@ fn sender_type(sender: &str) -> [u8; 2] {
 }
 
 /// The destination of a channel of kind `smtp`.
-pub fn smtp(written: &Written, about: &str, look_up: &mut CompileContext<'_>) -> Option<Destination> {
-    let mut keys = Settings { written, about, look_up };
-    let ways = [("starttls", SmtpTls::StartTls), ("implicit", SmtpTls::Implicit), ("none", SmtpTls::None)];
-    let tls = keys.word("tls", &ways);
-    let (host, port) = keys.server(match tls {
+pub fn smtp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Destination> {
+    let mut settings = Settings { raw, label, cx };
+    let modes = [("starttls", SmtpTls::StartTls), ("implicit", SmtpTls::Implicit), ("none", SmtpTls::None)];
+    let tls = settings.keyword("tls", &modes);
+    let (host, port) = settings.server(match tls {
         SmtpTls::None => 25,
         SmtpTls::StartTls => 587,
         SmtpTls::Implicit => 465,
     });
     let fix = "write news@telco.example or \"Telco <news@telco.example>\", with the address in ASCII";
     let mailbox = |text: &str| Mailbox::parse(text).filter(|mailbox| mailbox.address.is_ascii());
-    let from = keys.required("from", fix, mailbox);
+    let from = settings.required("from", fix, mailbox);
     let (reply_to, return_path) =
-        (keys.optional("reply_to", fix, mailbox), keys.optional("return_path", fix, mailbox));
-    let user = keys.optional("user", "give the name of the account at the relay", |text| {
+        (settings.optional("reply_to", fix, mailbox), settings.optional("return_path", fix, mailbox));
+    let user = settings.optional("user", "give the name of the account at the relay", |text| {
         (!text.is_empty() && !text.contains(char::is_control)).then(|| Name::from(text))
     });
-    if let Some(user) = written.user.as_ref().filter(|_| tls == SmtpTls::None) {
-        look_up.warning(
+    if let Some(user) = raw.user.as_ref().filter(|_| tls == SmtpTls::None) {
+        cx.warning(
             user.at,
-            format!("{about} sends its password unencrypted"),
+            format!("{label} sends its password unencrypted"),
             "set tls to starttls or implicit",
         );
     }
@@ -169,53 +167,55 @@ pub fn smtp(written: &Written, about: &str, look_up: &mut CompileContext<'_>) ->
     Some(Destination::Smtp(Arc::new(Smtp { host, port, tls, user, from, reply_to, return_path })))
 }
 
-/// Reports keys of another kind, orders to a channel that takes only messages, and channels that disagree about their SMPP account.
-pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, look_up: &mut CompileContext<'_>) {
+/// Reports keys that belong to another channel kind, orders sent to a message-only channel, and conflicting settings for a shared SMPP
+/// account.
+pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, cx: &mut CompileContext<'_>) {
     let mut accounts = BTreeMap::new();
-    for (name, written) in &source.channels {
+    for (name, raw) in &source.channels {
         let Some(channel) = channels.get(name.as_str()) else { continue };
-        let kind = written.kind.value.as_str();
-        let tlvs = written.tlvs.values().take(1).map(|value| ("tlvs", value));
-        for (key, value) in written.server.iter().map(|(key, value)| (key.as_str(), value)).chain(tlvs) {
-            let belongs = match kind {
+        let kind = raw.kind.value.as_str();
+        let tlvs = raw.tlvs.values().take(1).map(|value| ("tlvs", value));
+        for (key, value) in raw.server.iter().map(|(key, value)| (key.as_str(), value)).chain(tlvs) {
+            let is_allowed = match kind {
                 "smpp" => !SMTP_KEYS.contains(&key),
                 "smtp" => !SMPP_KEYS.contains(&key) && key != "tlvs",
                 _ => false,
             };
-            if !belongs {
-                look_up.error(value.at, format!("channel {name} of kind {kind} has no {key}"), "remove it");
+            if !is_allowed {
+                cx.error(value.at, format!("channel {name} of kind {kind} has no {key}"), "remove it");
             }
         }
         if channel.orders_only && matches!(kind, "smpp" | "smtp") {
-            let what = format!("channel {name} of kind {kind} sends messages, and can't take orders");
-            look_up.error(written.kind.at, what, "send the order to a channel of another kind");
+            let message = format!("channel {name} of kind {kind} sends messages, and can't take orders");
+            cx.error(raw.kind.at, message, "send the order to a channel of another kind");
         }
         let Some(adapter) = &channel.adapter else { continue };
         let Some(Destination::Smpp(smpp)) = &adapter.destination else { continue };
-        let shared = (&smpp.account, adapter.in_flight_max, adapter.rate, adapter.timeout_ms);
-        let (first, of_first) = *accounts.entry(smpp.account.id()).or_insert((name, shared));
-        if of_first != shared {
-            let what = format!("channels {first} and {name} share an SMPP account, with different settings");
+        let settings = (&smpp.account, adapter.in_flight_max, adapter.rate, adapter.timeout_ms);
+        let (first, first_settings) = *accounts.entry(smpp.account.id()).or_insert((name, settings));
+        if first_settings != settings {
+            let message =
+                format!("channels {first} and {name} share an SMPP account, with different settings");
             let fix = "give both the same tls, system_type, binds, in_flight, rate, timeout, keep_alive, \
                        bind, failover_host, failover_port, receipt_ids and alphabet";
-            look_up.error(written.kind.at, what, fix);
+            cx.error(raw.kind.at, message, fix);
         }
     }
 }
 
-/// Reads the settings of one channel, and reports what is wrong with them.
+/// Reads one channel's settings and reports invalid ones.
 struct Settings<'a, 'b> {
-    written: &'a Written,
-    about: &'a str,
-    look_up: &'a mut CompileContext<'b>,
+    raw: &'a Raw,
+    label: &'a str,
+    cx: &'a mut CompileContext<'b>,
 }
 
 impl<'a> Settings<'a, '_> {
     fn get(&self, key: &str) -> Option<&'a Text> {
         match key {
-            "tls" => self.written.tls.as_ref(),
-            "user" => self.written.user.as_ref(),
-            _ => self.written.server.get(key),
+            "tls" => self.raw.tls.as_ref(),
+            "user" => self.raw.user.as_ref(),
+            _ => self.raw.server.get(key),
         }
     }
 
@@ -223,33 +223,29 @@ impl<'a> Settings<'a, '_> {
         let text = self.get(key)?;
         let parsed = parse(&text.value);
         if parsed.is_none() {
-            self.look_up.error(text.at, format!("{}: {key} is {:?}", self.about, text.value), fix);
+            self.cx.error(text.at, format!("{}: {key} is {:?}", self.label, text.value), fix);
         }
         parsed
     }
 
     fn required<T>(&mut self, key: &str, fix: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         if self.get(key).is_none() {
-            self.look_up.error(
-                self.written.kind.at,
-                format!("{} lacks {key}", self.about),
-                format!("add {key}"),
-            );
+            self.cx.error(self.raw.kind.at, format!("{} lacks {key}", self.label), format!("add {key}"));
         }
         self.optional(key, fix, parse)
     }
 
-    /// The first of `words` is the default.
-    fn word<T: Copy>(&mut self, key: &str, words: &[(&'static str, T)]) -> T {
-        let about = format!("{key} of {}", self.about);
-        self.get(key).and_then(|text| self.look_up.keyword(text, about, words)).unwrap_or(words[0].1)
+    /// The first of `choices` is the default.
+    fn keyword<T: Copy>(&mut self, key: &str, choices: &[(&'static str, T)]) -> T {
+        let label = format!("{key} of {}", self.label);
+        self.get(key).and_then(|text| self.cx.keyword(text, label, choices)).unwrap_or(choices[0].1)
     }
 
     fn duration(&mut self, key: &str, default_ms: i64) -> i64 {
         let Some(text) = self.get(key) else { return default_ms };
-        let ms = self.look_up.duration(text, self.about).unwrap_or(default_ms);
+        let ms = self.cx.duration(text, self.label).unwrap_or(default_ms);
         if !(1_000..=CONTACT_TTL_MS).contains(&ms) {
-            self.look_up.error(text.at, format!("{}: {key} is {}", self.about, text.value), "give 1s to 24h");
+            self.cx.error(text.at, format!("{}: {key} is {}", self.label, text.value), "give 1s to 24h");
         }
         ms
     }

@@ -5,34 +5,34 @@ use crate::source::Source;
 use playbook::base::value::Name;
 use playbook::replies::{Replies, ReplyIntent, normalize_keyword};
 
-/// Words of one language and meaning at most.
-const WORDS_MAX: usize = 64;
+/// Maximum keywords per language and meaning.
+const KEYWORDS_MAX: usize = 64;
 
-/// All declared words.
-pub fn replies(source: &Source, look_up: &mut CompileContext<'_>) -> Replies {
+pub fn replies(source: &Source, cx: &mut CompileContext<'_>) -> Replies {
     let mut replies = Replies::default();
-    for (language, written) in &source.replies {
+    for (language, raw) in &source.replies {
         let name: Name = language.as_str().into();
         let lists = [
-            (&written.stop, ReplyIntent::Stop),
-            (&written.start, ReplyIntent::Start),
-            (&written.yes, ReplyIntent::Yes),
-            (&written.no, ReplyIntent::No),
+            (&raw.stop, ReplyIntent::Stop),
+            (&raw.start, ReplyIntent::Start),
+            (&raw.yes, ReplyIntent::Yes),
+            (&raw.no, ReplyIntent::No),
         ];
-        for (words, meaning) in lists {
-            for word in words.iter().skip(WORDS_MAX).take(1) {
-                let what = format!("replies, {language}: {} has {} words", meaning.as_str(), words.len());
-                look_up.error(word.at, what, format!("keep {WORDS_MAX}"));
+        for (keywords, meaning) in lists {
+            for keyword in keywords.iter().skip(KEYWORDS_MAX).take(1) {
+                let message =
+                    format!("replies, {language}: {} has {} words", meaning.as_str(), keywords.len());
+                cx.error(keyword.at, message, format!("keep {KEYWORDS_MAX}"));
             }
-            for word in words.iter().take(WORDS_MAX) {
-                let about = format!("replies, {language}: {}", word.value);
-                if normalize_keyword(&word.value).is_empty() {
-                    look_up.error(word.at, format!("{about} contains no letter or digit"), "write a word");
-                } else if let Some(other) = replies.add(&name, &word.value, meaning) {
-                    let what = format!("{about} already means {}", other.as_str());
-                    look_up.error(
-                        word.at,
-                        what,
+            for keyword in keywords.iter().take(KEYWORDS_MAX) {
+                let label = format!("replies, {language}: {}", keyword.value);
+                if normalize_keyword(&keyword.value).is_empty() {
+                    cx.error(keyword.at, format!("{label} contains no letter or digit"), "write a word");
+                } else if let Some(other) = replies.add(&name, &keyword.value, meaning) {
+                    let message = format!("{label} already means {}", other.as_str());
+                    cx.error(
+                        keyword.at,
+                        message,
                         "give each word one meaning; a stop word applies in all languages",
                     );
                 }

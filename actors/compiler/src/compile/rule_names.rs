@@ -1,6 +1,6 @@
 //! Detects unknown names in rules: a misspelt field of `c.`, or a value that its field never has.
 //!
-//! Such a rule evaluates without error but protects nobody. Case is ignored: `'SMS'` is `sms`. All other fields of `c.` come from
+//! Such a rule evaluates without error but never matches as intended. Case is ignored: `'SMS'` is `sms`. All other fields of `c.` come from
 //! the request context and are not declared.
 
 use crate::source::{Source, Text};
@@ -14,8 +14,8 @@ use playbook::rules::expr::{Expr, Literal};
 use playbook::vocabulary::{NameSet, Vocabulary};
 use std::cell::OnceCell;
 
-/// What rules may compare fields of `c.` with.
-pub struct RuleWords<'a> {
+/// The valid values of the fields of `c.`.
+pub struct RuleVocabulary<'a> {
     source: &'a Source,
     vocabulary: &'a Vocabulary,
     directions: NameSet,
@@ -27,52 +27,53 @@ pub struct RuleWords<'a> {
     groups: OnceCell<NameSet>,
 }
 
-/// Whose contacts a rule is about.
+/// The contacts that a rule applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContactOrigin {
-    /// Ours: their offers and owners are declared.
-    Ours,
-    /// Those of other tools as well, whose campaigns nobody declares.
+    /// Only contacts made by Rapport, whose offers and owners are declared.
+    Internal,
+    /// Also contacts made by external tools, whose campaigns are not declared.
     Any,
 }
 
-impl<'a> RuleWords<'a> {
-    pub fn of(source: &'a Source, vocabulary: &'a Vocabulary) -> Self {
+impl<'a> RuleVocabulary<'a> {
+    pub fn new(source: &'a Source, vocabulary: &'a Vocabulary) -> Self {
         let channels = source.channels.iter();
-        let carriers =
-            channels.map(|(name, channel)| channel.provider.as_ref().map_or(name.as_str(), |it| &it.value));
+        let providers = channels.map(|(name, channel)| {
+            channel.provider.as_ref().map_or(name.as_str(), |provider| &provider.value)
+        });
         let kinds = OfferKind::ALL.map(OfferKind::as_str).into_iter().chain([MESSAGE, EXTERNAL]);
-        RuleWords {
+        RuleVocabulary {
             source,
             vocabulary,
             directions: NameSet::from_names([Direction::Inbound.as_str(), Direction::Outbound.as_str()]),
             kinds: NameSet::from_names(kinds),
-            providers: NameSet::from_names(carriers),
+            providers: NameSet::from_names(providers),
             offers: OnceCell::new(),
             families: OnceCell::new(),
             groups: OnceCell::new(),
         }
     }
 
-    /// What is wrong with the words of an expression that reads these fields of `c.`.
-    pub fn faults(&self, expr: &Expr, whose: ContactOrigin) -> Vec<RuleError> {
-        let mut faults = Vec::new();
-        let is_foreign = whose == ContactOrigin::Any || speaks_of_other_tools(expr);
-        expr.visit(&mut |part| {
-            if let Expr::Context(path) | Expr::HasContext(path) = part {
-                faults.extend(misspelt_field(path));
+    /// Returns an error for each misspelt field of `c.` and each impossible value in the expression.
+    pub fn check(&self, expr: &Expr, origin: ContactOrigin) -> Vec<RuleError> {
+        let mut errors = Vec::new();
+        let includes_external = origin == ContactOrigin::Any || mentions_external_kind(expr);
+        expr.visit(&mut |node| {
+            if let Expr::Context(path) | Expr::HasContext(path) = node {
+                errors.extend(misspelt_field(path));
             }
-            for (field, text) in compared(part) {
-                let is_free = is_foreign && matches!(field, "offer" | "owner");
-                faults.extend(self.unknown_word(field, text).filter(|_| !is_free));
+            for (field, text) in text_comparisons(node) {
+                let is_free_form = includes_external && matches!(field, "offer" | "owner");
+                errors.extend(self.check_value(field, text).filter(|_| !is_free_form));
             }
         });
-        faults.dedup();
-        faults
+        errors.dedup();
+        errors
     }
 
-    fn unknown_word(&self, field: &str, text: &str) -> Option<RuleError> {
-        let list = self.list(field)?;
+    fn check_value(&self, field: &str, text: &str) -> Option<RuleError> {
+        let list = self.valid_values(field)?;
         if list.find(text).is_some() {
             return None;
         }
@@ -86,8 +87,8 @@ impl<'a> RuleWords<'a> {
         Some(RuleError { message: format!("c.{field} is never '{text}'"), fix })
     }
 
-    /// The words that a field can have; `None`: whichever.
-    fn list(&self, field: &str) -> Option<&NameSet> {
+    /// The valid values of a field, or `None` if any value is allowed.
+    fn valid_values(&self, field: &str) -> Option<&NameSet> {
         let declares_channels = self.vocabulary.channels.is_closed;
         match field {
             "purpose" => Some(&self.vocabulary.purposes),
@@ -98,29 +99,29 @@ impl<'a> RuleWords<'a> {
             "kind" => Some(&self.kinds),
             "offer" => Some(self.offers.get_or_init(|| {
                 let journeys = self.source.journeys.iter().map(|journey| &journey.id);
-                words(self.source.offers.iter().map(|offer| &offer.id).chain(journeys))
+                values_or_empty(self.source.offers.iter().map(|offer| &offer.id).chain(journeys))
             })),
             "family" => Some(self.families.get_or_init(|| {
-                words(self.source.offers.iter().map(|offer| offer.family.as_ref().unwrap_or(&offer.id)))
+                values_or_empty(
+                    self.source.offers.iter().map(|offer| offer.family.as_ref().unwrap_or(&offer.id)),
+                )
             })),
-            "group" => {
-                Some(self.groups.get_or_init(|| {
-                    words(self.source.offers.iter().filter_map(|offer| offer.group.as_ref()))
-                }))
-            }
+            "group" => Some(self.groups.get_or_init(|| {
+                values_or_empty(self.source.offers.iter().filter_map(|offer| offer.group.as_ref()))
+            })),
             _ => None,
         }
     }
 }
 
-/// These values and the empty string: a contact without an offer has no family or group.
-fn words<'a>(texts: impl Iterator<Item = &'a Text>) -> NameSet {
+/// Lists the values plus the empty string: a contact without an offer has no family or group.
+fn values_or_empty<'a>(texts: impl Iterator<Item = &'a Text>) -> NameSet {
     NameSet::from_names(texts.map(|text| text.value.as_str()).chain([""]))
 }
 
-/// The fields of `c.` that a part compares with texts by `==`, `!=` or `in`, and these texts.
-fn compared(part: &Expr) -> Vec<(&str, &str)> {
-    match part {
+/// The `(field, text)` pairs where this node compares a field of `c.` with a text by `==`, `!=` or `in`.
+fn text_comparisons(node: &Expr) -> Vec<(&str, &str)> {
+    match node {
         Expr::Compare(comparison, left, right) if comparison.is_equality() => match (&**left, &**right) {
             (Expr::Context(field), Expr::Literal(literal))
             | (Expr::Literal(literal), Expr::Context(field)) => {
@@ -145,22 +146,24 @@ fn text_of(literal: &Literal) -> Option<&str> {
     }
 }
 
-/// Whether a rule compares the kind of a contact with that of other tools' contacts.
-fn speaks_of_other_tools(expr: &Expr) -> bool {
-    let mut speaks = false;
-    expr.visit(&mut |part| {
-        speaks |= compared(part).iter().any(|(field, text)| *field == "kind" && is_same_name(text, EXTERNAL));
+/// Whether a rule compares `c.kind` with the kind of external contacts.
+fn mentions_external_kind(expr: &Expr) -> bool {
+    let mut found = false;
+    expr.visit(&mut |node| {
+        found |= text_comparisons(node)
+            .iter()
+            .any(|(field, text)| *field == "kind" && is_same_name(text, EXTERNAL));
     });
-    speaks
+    found
 }
 
 fn misspelt_field(path: &str) -> Option<RuleError> {
     if TEXT_FIELDS.contains(&path) {
         return None;
     }
-    let near = typo_of(path, TEXT_FIELDS)?;
+    let suggestion = typo_of(path, TEXT_FIELDS)?;
     let fix = format!(
-        "did you mean c.{near}? A field of your own context needs a name less like it, such as c.session.{path}"
+        "did you mean c.{suggestion}? A field of your own context needs a name less like it, such as c.session.{path}"
     );
     Some(RuleError { message: format!("there is no c.{path}"), fix })
 }
@@ -171,7 +174,7 @@ mod tests {
     use crate::compile::{CompiledPlaybook, compile, compile_stored, from_canonical, id_of};
     use playbook::{Diagnostic, Dictionary};
 
-    /// The sound playbook of the tests with another rule for its cap.
+    /// The valid test playbook, with this rule as its cap's `match`.
     fn files(rule: &str) -> Vec<(String, String)> {
         let offers = OFFERS.replace("c.purpose == 'marketing'\", subject", &format!("{rule}\", subject"));
         [("tags.yaml", TAGS), ("events.yaml", EVENTS), ("offers.yaml", &offers)]
@@ -179,21 +182,21 @@ mod tests {
             .to_vec()
     }
 
-    fn compiled(rule: &str) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
+    fn compile_with_rule(rule: &str) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
         compile(&files(rule), &Dictionary::default())
     }
 
     #[test]
     fn an_unknown_name_in_a_rule_is_an_error_with_a_suggestion() {
-        let check = |rule: &str, what: &str, fix: &str| {
-            let diagnostics = compiled(rule).expect_err(rule);
+        let check = |rule: &str, message: &str, fix: &str| {
+            let diagnostics = compile_with_rule(rule).expect_err(rule);
             let found: Vec<String> = diagnostics
                 .iter()
-                .filter(|one| one.message.starts_with("cap month4: "))
+                .filter(|diagnostic| diagnostic.message.starts_with("cap month4: "))
                 .map(ToString::to_string)
                 .collect();
             assert!(
-                found.len() == 1 && found[0].contains(what) && found[0].contains(fix),
+                found.len() == 1 && found[0].contains(message) && found[0].contains(fix),
                 "{rule}: {found:?}"
             );
         };
@@ -240,13 +243,13 @@ mod tests {
             "c.kind == 'external' && c.owner == 'classic' && c.offer == 'spring'",
             "c.kind == 'message' || c.family == ''",
         ] {
-            let found = compiled(rule).map(|_| ()).map_err(|found| format!("{found:#?}"));
+            let found = compile_with_rule(rule).map(|_| ()).map_err(|found| format!("{found:#?}"));
             assert_eq!(found, Ok(()), "{rule}");
         }
     }
 
     #[test]
-    fn a_playbook_that_is_stored_with_such_a_word_opens_as_it_was_and_names_the_rule() {
+    fn a_stored_playbook_with_an_unknown_name_still_opens_and_reports_the_rule() {
         let files = files("c.purpos == 'marketing'");
         let stored = compile_stored(&files, &Dictionary::default()).expect("it was valid when it was stored");
         assert_eq!(Some(&stored.playbook.id), id_of(&files).as_ref());
@@ -259,7 +262,11 @@ mod tests {
             assert_eq!(found.message, "cap month4: there is no c.purpos");
         }
         assert!(
-            compiled("c.purpose == 'marketing'").expect("sound").playbook.unknown_name_warnings.is_empty()
+            compile_with_rule("c.purpose == 'marketing'")
+                .expect("valid playbook")
+                .playbook
+                .unknown_name_warnings
+                .is_empty()
         );
     }
 }

@@ -13,7 +13,7 @@ use playbook::contents::ANY_CHANNEL;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// The field of a content that names a text, and that holds one of which only the words are written.
+/// The content field that references a shared text. It also receives the expansion of a plain string.
 const TEXT: &str = "text";
 
 /// Maximum channels and placements per text.
@@ -23,17 +23,17 @@ const KEYS_MAX: usize = 200;
 pub struct SharedTexts<'a>(BTreeMap<&'a str, &'a SharedText>);
 
 impl<'a> SharedTexts<'a> {
-    pub fn of(source: &'a Source, look_up: &mut CompileContext<'_>) -> Self {
-        look_up.check_unique(source.texts.iter().map(|text| &text.id), "text");
+    pub fn new(source: &'a Source, cx: &mut CompileContext<'_>) -> Self {
+        cx.check_unique(source.texts.iter().map(|text| &text.id), "text");
         let is_usable = |text: &&SharedText| text.content.len() <= KEYS_MAX;
         for text in source.texts.iter().filter(|text| !is_usable(text)) {
-            let what = format!("text {} has content for {} channels", text.id.value, text.content.len());
-            look_up.error(text.id.at, what, format!("use at most {KEYS_MAX}"));
+            let message = format!("text {} has content for {} channels", text.id.value, text.content.len());
+            cx.error(text.id.at, message, format!("use at most {KEYS_MAX}"));
         }
         for text in source.texts.iter().filter(is_usable) {
-            for (key, words) in &text.content {
-                if content_key(key, look_up).is_none() {
-                    look_up.channel(key, words.at, format_args!("text {}", text.id.value));
+            for (key, content) in &text.content {
+                if content_key(key, cx).is_none() {
+                    cx.channel(key, content.at, format_args!("text {}", text.id.value));
                 }
             }
         }
@@ -43,40 +43,42 @@ impl<'a> SharedTexts<'a> {
     }
 
     /// The offer with its references expanded.
-    pub fn put_into_offer<'b>(&self, offer: &'b Offer, look_up: &mut CompileContext<'_>) -> Cow<'b, Offer> {
+    pub fn expand_offer<'b>(&self, offer: &'b Offer, cx: &mut CompileContext<'_>) -> Cow<'b, Offer> {
         if self.0.is_empty() {
             return Cow::Borrowed(offer);
         }
-        let about = format!("offer {}", offer.id.value);
+        let label = format!("offer {}", offer.id.value);
         let mut offer = offer.clone();
         let variants = offer.extras.iter_mut().flat_map(|extras| &mut extras.variants);
         for contents in variants.map(|variant| &mut variant.content).chain([&mut offer.content]) {
-            *contents = self.put_into_contents(contents, &about, look_up);
+            *contents = self.expand_contents(contents, &label, cx);
         }
         Cow::Owned(offer)
     }
 
     /// A reference under `default` applies to every channel that the text covers and the offer does not.
-    pub fn put_into_contents(
+    pub fn expand_contents(
         &self,
-        written: &BTreeMap<String, Located<Value>>,
-        about: &str,
-        look_up: &mut CompileContext<'_>,
+        raw: &BTreeMap<String, Located<Value>>,
+        label: &str,
+        cx: &mut CompileContext<'_>,
     ) -> BTreeMap<String, Located<Value>> {
         let mut contents = BTreeMap::new();
-        for (key, content) in written {
-            let about = format!("{about}, content of {key}");
-            match self.named_by(content, &about, look_up) {
+        for (key, content) in raw {
+            let label = format!("{label}, content of {key}");
+            match self.resolve(content, &label, cx) {
                 Some(text) if key == ANY_CHANNEL => {
-                    let own = |key: &&String| {
-                        written.keys().any(|own| own != ANY_CHANNEL && is_same_name(own, key))
+                    let is_overridden = |key: &&String| {
+                        raw.keys().any(|declared| declared != ANY_CHANNEL && is_same_name(declared, key))
                     };
-                    let others = text.content.keys().filter(|key| !own(key));
-                    contents.extend(others.filter_map(|key| Some((key.clone(), words(text, key, content)?))));
+                    let inherited = text.content.keys().filter(|key| !is_overridden(key));
+                    contents
+                        .extend(inherited.filter_map(|key| Some((key.clone(), expand(text, key, content)?))));
                 }
                 Some(text) => {
                     contents.extend(
-                        words_or_finding(text, key, content, &about, look_up).map(|it| (key.clone(), it)),
+                        expand_or_report(text, key, content, &label, cx)
+                            .map(|expanded| (key.clone(), expanded)),
                     );
                 }
                 None => {
@@ -87,77 +89,80 @@ impl<'a> SharedTexts<'a> {
         contents
     }
 
-    /// What a message says in a channel; to the preferred one, whichever that is, what the text says everywhere.
-    pub fn put_into_message<'b>(
+    /// Expands a message's reference for `channel`. For the preferred channel (`None`), the text's default content is used.
+    pub fn expand_message<'b>(
         &self,
         content: &'b Located<Value>,
         channel: Option<&str>,
-        about: &str,
-        look_up: &mut CompileContext<'_>,
+        label: &str,
+        cx: &mut CompileContext<'_>,
     ) -> Cow<'b, Located<Value>> {
-        let text = self.named_by(content, about, look_up);
-        let told = text
-            .and_then(|text| words_or_finding(text, channel.unwrap_or(ANY_CHANNEL), content, about, look_up));
-        told.map_or(Cow::Borrowed(content), Cow::Owned)
+        let text = self.resolve(content, label, cx);
+        let expanded =
+            text.and_then(|text| expand_or_report(text, channel.unwrap_or(ANY_CHANNEL), content, label, cx));
+        expanded.map_or(Cow::Borrowed(content), Cow::Owned)
     }
 
-    /// The text that a content names. A single word that is nearly an id, or looks like one, would be sent to customers.
-    fn named_by(
+    /// Resolves the shared text that a content references. A single word that resembles an id is an error, because it would be sent to
+    /// customers verbatim.
+    fn resolve(
         &self,
         content: &Located<Value>,
-        about: &str,
-        look_up: &mut CompileContext<'_>,
+        label: &str,
+        cx: &mut CompileContext<'_>,
     ) -> Option<&'a SharedText> {
         let name = content.value.at(TEXT)?.as_text().filter(|_| !self.0.is_empty())?;
         if let Some(text) = self.0.get(name) {
             return Some(text);
         }
-        let near = nearest(name, self.0.keys().copied());
-        if !name.contains(char::is_whitespace) && (near.is_some() || name.contains(['-', '_'])) {
-            let fix = near.map_or("declare it under texts".into(), |near| format!("did you mean {near}?"));
-            look_up.error(content.at, format!("{about}: unknown text {name}"), fix);
+        let suggestion = nearest(name, self.0.keys().copied());
+        if !name.contains(char::is_whitespace) && (suggestion.is_some() || name.contains(['-', '_'])) {
+            let fix = suggestion
+                .map_or("declare it under texts".into(), |suggestion| format!("did you mean {suggestion}?"));
+            cx.error(content.at, format!("{label}: unknown text {name}"), fix);
         }
         None
     }
 }
 
-fn words_or_finding(
+fn expand_or_report(
     text: &SharedText,
     key: &str,
     content: &Located<Value>,
-    about: &str,
-    look_up: &mut CompileContext<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Located<Value>> {
-    let found = words(text, key, content);
-    if found.is_none() {
-        let what = format!("{about}: text {} has no content for {key}", text.id.value);
-        look_up.error(
+    let expanded = expand(text, key, content);
+    if expanded.is_none() {
+        let message = format!("{label}: text {} has no content for {key}", text.id.value);
+        cx.error(
             content.at,
-            what,
+            message,
             format!("add {ANY_CHANNEL} to the text, which applies to every channel"),
         );
     }
-    found
+    expanded
 }
 
-/// What a text says in a channel, or at a placement, with the fields that stand beside its name.
-fn words(text: &SharedText, key: &str, named: &Located<Value>) -> Option<Located<Value>> {
-    let under =
-        |key: &str| text.content.iter().find(|(own, _)| is_same_name(own, key)).map(|(_, words)| words);
+/// The text's content for a channel or placement, merged with the reference's sibling fields.
+fn expand(text: &SharedText, key: &str, reference: &Located<Value>) -> Option<Located<Value>> {
+    let find = |key: &str| {
+        text.content.iter().find(|(candidate, _)| is_same_name(candidate, key)).map(|(_, content)| content)
+    };
     let channel = key.split_once(':').map_or(key, |(channel, _)| channel);
-    let words = under(key).or_else(|| under(channel)).or_else(|| under(ANY_CHANNEL))?;
-    let mut fields = match &words.value {
+    let content = find(key).or_else(|| find(channel)).or_else(|| find(ANY_CHANNEL))?;
+    let mut fields = match &content.value {
         Value::Map(fields) => fields.clone().into_map(),
-        // An agent reads a script.
-        words => {
-            BTreeMap::from([(if channel == "desk" { "script" } else { TEXT }.to_owned(), words.clone())])
+        // On the agent desk, a plain string becomes the agent's script.
+        content => {
+            BTreeMap::from([(if channel == "desk" { "script" } else { TEXT }.to_owned(), content.clone())])
         }
     };
-    if let Value::Map(beside) = &named.value {
-        let beside = beside.iter().filter(|(name, _)| *name != TEXT);
-        fields.extend(beside.map(|(name, value)| (name.to_owned(), value.clone())));
+    if let Value::Map(siblings) = &reference.value {
+        let siblings = siblings.iter().filter(|(name, _)| *name != TEXT);
+        fields.extend(siblings.map(|(name, value)| (name.to_owned(), value.clone())));
     }
-    Some(Located { value: Value::Map(fields.into()), at: words.at })
+    Some(Located { value: Value::Map(fields.into()), at: content.at })
 }
 
 #[cfg(test)]
@@ -175,7 +180,7 @@ mod tests {
             );
             let found = match compile(&[("p.yaml".into(), text)], &Dictionary::default()) {
                 Ok(compiled) => compiled.warnings,
-                Err(mistakes) => mistakes,
+                Err(diagnostics) => diagnostics,
             };
             let found: Vec<String> = found.iter().map(ToString::to_string).collect();
             assert_eq!(found, expected, "{content}");

@@ -2,7 +2,7 @@
 
 use super::channels::{brokers, topic};
 use super::context::CompileContext;
-use crate::source::{EventSource as Written, RecordMapping as WrittenMapping, Source, Text};
+use crate::source::{EventSource as Raw, RecordMapping as RawMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
@@ -11,188 +11,182 @@ use playbook::sources::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes of a group's name at most, as for any id.
+/// Maximum length of a consumer group name, the same as for any id.
 const GROUP_BYTES_MAX: usize = 128;
-/// Letters of a source's topic at most: an event without an id is named by topic, partition and offset, which
-/// have to fit into an id.
+/// Maximum length of a source's topic. An event without an id gets one made of topic, partition and offset, which must fit the id limit.
 const TOPIC_CHARS_MAX: usize = 200;
 
-pub fn sources(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<EventSource> {
-    look_up.check_unique(source.sources.iter().map(|written| &written.id), "source");
+pub fn sources(source: &Source, cx: &mut CompileContext<'_>) -> Vec<EventSource> {
+    cx.check_unique(source.sources.iter().map(|raw| &raw.id), "source");
     let events: BTreeSet<&str> = source.events.iter().map(|event| event.id.value.as_str()).collect();
     let mut sources: Vec<EventSource> = Vec::new();
-    for written in source.sources.iter().filter(|written| written.kind.value != super::folders::KIND) {
-        let Some(read) = event_source(written, &events, look_up) else { continue };
+    for raw in source.sources.iter().filter(|raw| raw.kind.value != super::folders::KIND) {
+        let Some(compiled) = event_source(raw, &events, cx) else { continue };
         // Both would be members of one group and get half of the records each.
-        let same = |other: &&EventSource| {
-            (&other.brokers, &other.group, &other.topic) == (&read.brokers, &read.group, &read.topic)
+        let is_duplicate = |other: &&EventSource| {
+            (&other.brokers, &other.group, &other.topic)
+                == (&compiled.brokers, &compiled.group, &compiled.topic)
         };
-        if let Some(other) = sources.iter().find(same) {
-            let what = format!("source {} shares topic and group with source {}", read.id, other.id);
-            look_up.error(written.id.at, what, "keep one of them, or give one another group");
+        if let Some(other) = sources.iter().find(is_duplicate) {
+            let message = format!("source {} shares topic and group with source {}", compiled.id, other.id);
+            cx.error(raw.id.at, message, "keep one of them, or give one another group");
         }
-        sources.push(read);
+        sources.push(compiled);
     }
     sources
 }
 
-fn event_source(
-    written: &Written,
-    events: &BTreeSet<&str>,
-    look_up: &mut CompileContext<'_>,
-) -> Option<EventSource> {
-    let about = format!("source {}", written.id.value);
-    let at = written.id.at;
-    let kind = look_up.keyword(&written.kind, &about, &[("kafka", ()), (super::folders::KIND, ())]);
-    let of_table =
-        written.mapping.iter().flat_map(|mapping| &mapping.table).map(|(key, value)| (key, value.at));
-    for (key, at) in written.folder.iter().map(|(key, text)| (key, text.at)).chain(of_table) {
-        look_up.error(at, format!("{about}: only a folder has {key}"), "remove it, or write kind: folder");
+fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>) -> Option<EventSource> {
+    let label = format!("source {}", raw.id.value);
+    let at = raw.id.at;
+    let kind = cx.keyword(&raw.kind, &label, &[("kafka", ()), (super::folders::KIND, ())]);
+    let table_keys =
+        raw.mapping.iter().flat_map(|mapping| &mapping.table).map(|(key, value)| (key, value.at));
+    for (key, at) in raw.folder.iter().map(|(key, text)| (key, text.at)).chain(table_keys) {
+        cx.error(at, format!("{label}: only a folder has {key}"), "remove it, or write kind: folder");
     }
-    let addresses = brokers(written.brokers.as_ref(), at, &about, look_up);
-    let read = topic(written.topic.as_ref(), at, &about, look_up);
-    if let Some(text) = written.topic.as_ref().filter(|text| text.value.len() > TOPIC_CHARS_MAX) {
+    let addresses = brokers(raw.brokers.as_ref(), at, &label, cx);
+    let input_topic = topic(raw.topic.as_ref(), at, &label, cx);
+    if let Some(text) = raw.topic.as_ref().filter(|text| text.value.len() > TOPIC_CHARS_MAX) {
         let fix = format!("read a topic whose name has at most {TOPIC_CHARS_MAX} letters");
-        look_up.error(text.at, format!("{about}: the topic's name is too long"), fix);
+        cx.error(text.at, format!("{label}: the topic's name is too long"), fix);
     }
-    let group = group(written, &about, look_up);
-    let dead_letter = match &written.dead_letter {
+    let group = group(raw, &label, cx);
+    let dead_letter = match &raw.dead_letter {
         Some(text) => {
-            if read.as_deref() == Some(text.value.as_str()) {
+            if input_topic.as_deref() == Some(text.value.as_str()) {
                 let fix = "name another topic: rejected records would be read in a loop";
-                look_up.error(text.at, format!("{about}: dead_letter is its own topic"), fix);
+                cx.error(text.at, format!("{label}: dead_letter is its own topic"), fix);
             }
-            Some(topic(Some(text), at, &about, look_up)?)
+            Some(topic(Some(text), at, &label, cx)?)
         }
         None => None,
     };
-    let user = user(written.user.as_ref(), written.mechanism.as_ref(), &about, look_up);
-    let mapping = match &written.mapping {
-        Some(WrittenMapping { kind: None, .. }) => {
-            return look_up.fail(at, format!("mapping of {about} lacks type"), "add type");
+    let user = user(raw.user.as_ref(), raw.mechanism.as_ref(), &label, cx);
+    let mapping = match &raw.mapping {
+        Some(RawMapping { kind: None, .. }) => {
+            return cx.fail(at, format!("mapping of {label} lacks type"), "add type");
         }
-        Some(mapping) => Some(record_mapping(mapping, &about, events, look_up)?),
+        Some(mapping) => Some(record_mapping(mapping, &label, events, cx)?),
         None => None,
     };
-    let unknown_subjects = unknown_subjects(written, &about, look_up);
+    let unknown_subjects = unknown_subjects(raw, &label, cx);
     kind?;
-    let tls = written.tls.as_ref().is_some_and(|flag| flag.value);
+    let tls = raw.tls.as_ref().is_some_and(|flag| flag.value);
     let brokers = BrokerAccess { addresses: addresses?, tls, user };
-    let id = written.id.value.as_str().into();
-    Some(EventSource { id, brokers, topic: read?, group: group?, mapping, dead_letter, unknown_subjects })
+    let id = raw.id.value.as_str().into();
+    Some(EventSource {
+        id,
+        brokers,
+        topic: input_topic?,
+        group: group?,
+        mapping,
+        dead_letter,
+        unknown_subjects,
+    })
 }
 
-pub(super) fn unknown_subjects(
-    written: &Written,
-    about: &str,
-    look_up: &mut CompileContext<'_>,
-) -> UnknownSubjects {
-    let words = [("create", UnknownSubjects::Create), ("reject", UnknownSubjects::Reject)];
-    written
-        .unknown_subjects
-        .as_ref()
-        .and_then(|text| look_up.keyword(text, about, &words))
-        .unwrap_or_default()
+pub(super) fn unknown_subjects(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> UnknownSubjects {
+    let choices = [("create", UnknownSubjects::Create), ("reject", UnknownSubjects::Reject)];
+    raw.unknown_subjects.as_ref().and_then(|text| cx.keyword(text, label, &choices)).unwrap_or_default()
 }
 
-fn group(written: &Written, about: &str, look_up: &mut CompileContext<'_>) -> Option<Name> {
-    let Some(group) = &written.group else {
+fn group(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
+    let Some(group) = &raw.group else {
         let fix = "add group: a name that no other system uses at these brokers";
-        return look_up.fail(written.id.at, format!("{about} lacks group"), fix);
+        return cx.fail(raw.id.at, format!("{label} lacks group"), fix);
     };
     let name = group.value.as_str();
     if name.is_empty() || name.len() > GROUP_BYTES_MAX || name.chars().any(char::is_control) {
         let fix = format!("give a name of 1 to {GROUP_BYTES_MAX} bytes");
-        return look_up.fail(group.at, format!("{about} has an unusable group"), fix);
+        return cx.fail(group.at, format!("{label} has an unusable group"), fix);
     }
     Some(name.into())
 }
 
-/// As whom a source, channel or feed logs in to its brokers.
+/// The user with which a source, channel or feed authenticates to its brokers.
 pub fn user(
     name: Option<&Text>,
-    written_mechanism: Option<&Text>,
-    about: &str,
-    look_up: &mut CompileContext<'_>,
+    mechanism_name: Option<&Text>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
 ) -> Option<BrokerUser> {
-    let mechanism = match written_mechanism {
-        Some(text) => look_up.keyword(text, about, &Mechanism::NAMES),
+    let mechanism = match mechanism_name {
+        Some(text) => cx.keyword(text, label, &Mechanism::NAMES),
         None => Some(Mechanism::Plain),
     };
-    match (name, written_mechanism) {
-        (None, Some(text)) => {
-            look_up.fail(text.at, format!("{about} has a mechanism and no user"), "add user")
-        }
+    match (name, mechanism_name) {
+        (None, Some(text)) => cx.fail(text.at, format!("{label} has a mechanism and no user"), "add user"),
         (Some(user), _) => Some(BrokerUser { name: user.value.as_str().into(), mechanism: mechanism? }),
         (None, None) => None,
     }
 }
 
 fn record_mapping(
-    written: &WrittenMapping,
-    about: &str,
+    raw: &RawMapping,
+    label: &str,
     events: &BTreeSet<&str>,
-    look_up: &mut CompileContext<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<RecordMapping> {
-    let kind = record_type(written, about, events, look_up);
+    let kind = record_type(raw, label, events, cx);
     let mut path = |text: &Option<Text>, key: &str| {
         let text = text.as_ref()?;
-        field(&text.value, text.at, &format!("{about}: {key} of its mapping"), look_up)
+        field_path(&text.value, text.at, &format!("{label}: {key} of its mapping"), cx)
     };
     let (customer, id, time) =
-        (path(&written.customer, "customer"), path(&written.id, "id"), path(&written.time, "time"));
-    let source = written.source.as_ref().map(|text| Name::from(text.value.as_str()));
-    let about = format!("{about}: data of its mapping");
-    let data = match written.data.as_ref().map(|data| (&data.value, data.at)) {
+        (path(&raw.customer, "customer"), path(&raw.id, "id"), path(&raw.time, "time"));
+    let source = raw.source.as_ref().map(|text| Name::from(text.value.as_str()));
+    let label = format!("{label}: data of its mapping");
+    let data = match raw.data.as_ref().map(|data| (&data.value, data.at)) {
         None => RecordData::Whole,
-        Some((Value::Text(text), at)) => RecordData::Field(field(text, at, &about, look_up)?),
+        Some((Value::Text(text), at)) => RecordData::Field(field_path(text, at, &label, cx)?),
         Some((Value::Map(fields), at)) => {
-            let mut each = BTreeMap::new();
+            let mut paths = BTreeMap::new();
             for (name, value) in fields.iter() {
                 let path = value.as_text().unwrap_or_default();
-                each.insert(Name::from(name), field(path, at, &about, look_up)?);
+                paths.insert(Name::from(name), field_path(path, at, &label, cx)?);
             }
-            RecordData::Fields(each)
+            RecordData::Fields(paths)
         }
         Some((_, at)) => {
-            return look_up.fail(at, format!("{about} names no field"), "name one, or write {name: field}");
+            return cx.fail(at, format!("{label} names no field"), "name one, or write {name: field}");
         }
     };
     Some(RecordMapping { kind: kind?, customer, id, time, source, data })
 }
 
-/// A type that is declared is the type of all records; anything else is the field that says it.
+/// A declared event type applies to all records. Any other value is the path of the field that holds the type.
 fn record_type(
-    written: &WrittenMapping,
-    about: &str,
+    raw: &RawMapping,
+    label: &str,
     events: &BTreeSet<&str>,
-    look_up: &mut CompileContext<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<RecordType> {
-    let text = written.kind.as_ref()?;
-    let mut words = BTreeMap::new();
-    for (word, kind) in &written.types {
+    let text = raw.kind.as_ref()?;
+    let mut types_by_value = BTreeMap::new();
+    for (value, kind) in &raw.types {
         if events.contains(kind.value.as_str()) {
-            words.insert(Name::from(word.as_str()), Name::from(kind.value.as_str()));
+            types_by_value.insert(Name::from(value.as_str()), Name::from(kind.value.as_str()));
             continue;
         }
         let fix = suggest(&kind.value, events.iter().copied(), "declare it under events");
-        look_up.error(kind.at, format!("{about}: unknown event type {}", kind.value), fix);
+        cx.error(kind.at, format!("{label}: unknown event type {}", kind.value), fix);
     }
     if events.contains(text.value.as_str()) {
         return Some(RecordType::Fixed(text.value.as_str().into()));
     }
-    if let Some(near) = nearest(&text.value, events.iter().copied()) {
-        let what = format!("{about}: type {} is not a declared event, so it names a field", text.value);
-        look_up.warning(text.at, what, format!("did you mean {near}?"));
+    if let Some(suggestion) = nearest(&text.value, events.iter().copied()) {
+        let message = format!("{label}: type {} is not a declared event, so it names a field", text.value);
+        cx.warning(text.at, message, format!("did you mean {suggestion}?"));
     }
-    let path = field(&text.value, text.at, &format!("{about}: type of its mapping"), look_up)?;
-    Some(RecordType::Field { path, type_names: words })
+    let path = field_path(&text.value, text.at, &format!("{label}: type of its mapping"), cx)?;
+    Some(RecordType::Field { path, type_names: types_by_value })
 }
 
-/// The path of a field.
-fn field(path: &str, at: FilePosition, about: &str, look_up: &mut CompileContext<'_>) -> Option<Name> {
+/// Validates a dotted field path.
+fn field_path(path: &str, at: FilePosition, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     if path.split('.').any(str::is_empty) {
-        return look_up.fail(at, format!("{about} names no field"), "name one, such as usage.mb");
+        return cx.fail(at, format!("{label} names no field"), "name one, such as usage.mb");
     }
     Some(path.into())
 }
@@ -203,31 +197,34 @@ mod tests {
     use crate::compile::{compile, from_canonical};
     use playbook::{Dictionary, Playbook};
 
-    const REST: &str = "
+    const OTHER_SECTIONS: &str = "
 tags: [{id: age, type: int}]
 kpi: {active: clv}
 events: [{type: telco.usage}, {type: telco.call}]
 offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
 ";
 
-    fn read(sources: &str) -> Result<(Playbook, Vec<String>), Vec<String>> {
-        let files = [("all.yaml".to_owned(), format!("{REST}sources:\n{sources}"))];
-        let told = |found: Vec<playbook::Diagnostic>| {
-            found.into_iter().map(|one| format!("{}: {}; {}", one.line, one.message, one.fix)).collect()
+    fn compile_sources(sources: &str) -> Result<(Playbook, Vec<String>), Vec<String>> {
+        let files = [("all.yaml".to_owned(), format!("{OTHER_SECTIONS}sources:\n{sources}"))];
+        let render = |diagnostics: Vec<playbook::Diagnostic>| {
+            diagnostics
+                .into_iter()
+                .map(|diagnostic| format!("{}: {}; {}", diagnostic.line, diagnostic.message, diagnostic.fix))
+                .collect()
         };
-        let compiled = compile(&files, &Dictionary::default()).map_err(told)?;
-        let again = from_canonical(&compiled.canonical, &Dictionary::default()).expect("its own form");
-        assert_eq!(again.sources, compiled.playbook.sources);
-        Ok((compiled.playbook, told(compiled.warnings)))
+        let compiled = compile(&files, &Dictionary::default()).map_err(render)?;
+        let reloaded = from_canonical(&compiled.canonical, &Dictionary::default()).expect("its own form");
+        assert_eq!(reloaded.sources, compiled.playbook.sources);
+        Ok((compiled.playbook, render(compiled.warnings)))
     }
 
     const USAGE: &str = "id: usage, kind: kafka, brokers: \"k:9092\", topic: usage, group: rapport";
 
     #[test]
-    fn a_mapping_says_what_fields_mean() {
+    fn a_mapping_assigns_record_fields_to_event_fields() {
         let check = |mapping: &str, expected: &RecordMapping| {
             let (playbook, warnings) =
-                read(&format!("- {{{USAGE}, mapping: {{{mapping}}}}}")).expect(mapping);
+                compile_sources(&format!("- {{{USAGE}, mapping: {{{mapping}}}}}")).expect(mapping);
             assert_eq!(playbook.sources[0].mapping.as_ref(), Some(expected), "{mapping}");
             assert_eq!(warnings, Vec::<String>::new(), "{mapping}");
         };
@@ -260,33 +257,36 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
 
     #[test]
     fn invalid_sources_are_reported_with_a_fix() {
-        let check = |sources: &str, expected: &str| match read(sources) {
+        let check = |sources: &str, expected: &str| match compile_sources(sources) {
             Ok(_) => panic!("{sources}"),
-            Err(found) => assert!(found.iter().any(|one| one.contains(expected)), "{sources}: {found:?}"),
+            Err(messages) => {
+                assert!(messages.iter().any(|message| message.contains(expected)), "{sources}: {messages:?}")
+            }
         };
-        let with = |more: &str| format!("- {{{USAGE}, {more}}}");
+        let source_with = |extra_keys: &str| format!("- {{{USAGE}, {extra_keys}}}");
         check("- {id: a}", "source a lacks kind; add kind");
         check("- {id: a, kind: kafka, topic: t, group: g}", "7: source a lacks brokers; add brokers");
         check("- {id: a, kind: kafka, brokers: \"k:1\", group: g}", "source a lacks topic");
         check("- {id: a, kind: kafka, brokers: \"k:1\", topic: t}", "source a lacks group; add group");
         check("- {id: a, kind: kafak, brokers: \"k:1\", topic: t, group: g}", "did you mean kafka?");
-        check(&with("dead_leter: x"), "did you mean dead_letter?");
-        check(&with("dead_letter: usage"), "dead_letter is its own topic");
-        check(&with("dead_letter: \"a b\""), "is not a valid topic name");
-        check(&with("mechanism: PLAIN"), "a mechanism and no user");
-        check(&with("user: u, mechanism: SCRAM"), "SCRAM is not known");
-        check(&with("mapping: {customer: msisdn}"), "lacks type");
-        check(&with("mapping: {type: kind, types: {U: telco.usag}}"), "did you mean telco.usage?");
-        check(&with("mapping: {type: kind, time: a..b}"), "time of its mapping names no field");
-        check(&with("mapping: {type: kind, data: 7}"), "data of its mapping names no field");
+        check(&source_with("dead_leter: x"), "did you mean dead_letter?");
+        check(&source_with("dead_letter: usage"), "dead_letter is its own topic");
+        check(&source_with("dead_letter: \"a b\""), "is not a valid topic name");
+        check(&source_with("mechanism: PLAIN"), "a mechanism and no user");
+        check(&source_with("user: u, mechanism: SCRAM"), "SCRAM is not known");
+        check(&source_with("mapping: {customer: msisdn}"), "lacks type");
+        check(&source_with("mapping: {type: kind, types: {U: telco.usag}}"), "did you mean telco.usage?");
+        check(&source_with("mapping: {type: kind, time: a..b}"), "time of its mapping names no field");
+        check(&source_with("mapping: {type: kind, data: 7}"), "data of its mapping names no field");
         check(&format!("- {{{USAGE}}}\n- {{{USAGE}}}"), "usage");
         let other = USAGE.replace("id: usage", "id: other");
         check(&format!("- {{{USAGE}}}\n- {{{other}}}"), "shares topic and group");
     }
 
     #[test]
-    fn a_type_that_is_nearly_declared_is_pointed_out() {
-        let (_, warnings) = read(&format!("- {{{USAGE}, mapping: {{type: telco.usag}}}}")).expect("a field");
+    fn a_likely_typo_in_a_type_gets_a_warning() {
+        let (_, warnings) =
+            compile_sources(&format!("- {{{USAGE}, mapping: {{type: telco.usag}}}}")).expect("a field");
         assert!(warnings[0].contains("did you mean telco.usage?"), "{warnings:?}");
     }
 }

@@ -1,8 +1,8 @@
-//! The life cycle and the pauses.
+//! Compiles `lifecycle` and `pauses`.
 
 use super::accepted_by::event_type;
 use super::context::{CompileContext, optional};
-use crate::source::{LifeCycle as WrittenLifeCycle, Move as WrittenMove, Source, Text};
+use crate::source::{LifeCycle as RawLifeCycle, Move as RawMove, Source, Text};
 use playbook::base::case_folding::fold_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
@@ -13,130 +13,132 @@ use std::collections::{BTreeMap, HashMap};
 
 /// Maximum life-cycle stages and transitions.
 const STAGES_MAX: usize = 64;
-const ABOUT: &str = "lifecycle";
+const LABEL: &str = "lifecycle";
 
 pub fn life_cycle(
     source: &Source,
     events: &HashMap<Name, EventType>,
-    look_up: &mut CompileContext<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<LifeCycle> {
-    let written = source.lifecycle.as_ref()?;
-    if written.stages.is_empty() || written.stages.len().max(written.moves.len()) > STAGES_MAX {
-        let (stages, moves) = (written.stages.len(), written.moves.len());
-        let what = format!("{ABOUT} has {stages} stages and {moves} moves");
-        return look_up.fail(
-            written.tag.at,
-            what,
+    let raw = source.lifecycle.as_ref()?;
+    if raw.stages.is_empty() || raw.stages.len().max(raw.moves.len()) > STAGES_MAX {
+        let (stages, moves) = (raw.stages.len(), raw.moves.len());
+        let message = format!("{LABEL} has {stages} stages and {moves} moves");
+        return cx.fail(
+            raw.tag.at,
+            message,
             format!("give 1 to {STAGES_MAX} stages, and as many moves at most"),
         );
     }
-    let tag = look_up.tag(&written.tag, ABOUT)?;
-    let stages = stages(written, tag, look_up)?;
+    let tag = cx.tag(&raw.tag, LABEL)?;
+    let stages = stages(raw, tag, cx)?;
     for (event, update) in
-        source.events.iter().flat_map(|event| event.updates.iter().map(move |it| (event, it)))
+        source.events.iter().flat_map(|event| event.updates.iter().map(move |update| (event, update)))
     {
         if let Some(id) = update.tag.as_ref().filter(|id| *id.value == *tag.id) {
-            let what = format!("event {}: tag {} is the stage of the life cycle", event.id.value, tag.id);
-            look_up.error(id.at, what, format!("write a move: {{on: {}, to: ..}}", event.id.value));
+            let message = format!("event {}: tag {} is the stage of the life cycle", event.id.value, tag.id);
+            cx.error(id.at, message, format!("write a move: {{on: {}, to: ..}}", event.id.value));
         }
     }
-    let compiled = |one: &WrittenMove| one_move(one, &stages, events, look_up);
-    let moves: Vec<Option<StageTransition>> = written.moves.iter().map(compiled).collect();
+    let compile = |transition: &RawMove| compile_move(transition, &stages, events, cx);
+    let moves: Vec<Option<StageTransition>> = raw.moves.iter().map(compile).collect();
     let moves: Vec<StageTransition> = moves.into_iter().collect::<Option<_>>()?;
     for (ix, stage) in stages.iter().enumerate().skip(1) {
-        if !moves.iter().any(|one| one.to == ix) {
-            let what = format!("{ABOUT}: no move leads to {}", stage.name);
-            look_up.warning(written.stages[ix].at, what, "add one, or have tag loads set it");
+        if !moves.iter().any(|transition| transition.to == ix) {
+            let message = format!("{LABEL}: no move leads to {}", stage.name);
+            cx.warning(raw.stages[ix].at, message, "add one, or have tag loads set it");
         }
     }
     Some(LifeCycle { tag: tag.number, stages, transitions: moves })
 }
 
-fn stages(written: &WrittenLifeCycle, tag: &Tag, look_up: &mut CompileContext<'_>) -> Option<Vec<LifeStage>> {
+fn stages(raw: &RawLifeCycle, tag: &Tag, cx: &mut CompileContext<'_>) -> Option<Vec<LifeStage>> {
     if tag.kind != TagKind::Enum {
-        let what = format!("{ABOUT}: tag {} is {}", tag.id, tag.kind.as_str());
-        return look_up.fail(written.tag.at, what, "declare it as an enum whose values are the stages");
+        let message = format!("{LABEL}: tag {} is {}", tag.id, tag.kind.as_str());
+        return cx.fail(raw.tag.at, message, "declare it as an enum whose values are the stages");
     }
     let mut stages: Vec<LifeStage> = Vec::new();
-    for text in &written.stages {
-        let known = look_up.dictionary().enum_value(tag.number, &text.value);
-        match known {
+    for text in &raw.stages {
+        let enum_value = cx.dictionary().enum_value(tag.number, &text.value);
+        match enum_value {
             _ if stages.iter().any(|stage| *stage.name == *text.value) => {
-                look_up.error(
+                cx.error(
                     text.at,
-                    format!("{ABOUT}: stage {} is listed twice", text.value),
+                    format!("{LABEL}: stage {} is listed twice", text.value),
                     "keep one of them",
                 );
             }
             Some(value) => stages.push(LifeStage { name: text.value.as_str().into(), value }),
             None => {
-                let what = format!("{ABOUT}: stage {} is not a value of tag {}", text.value, tag.id);
-                look_up.error(text.at, what, "add it to the values of the tag");
+                let message = format!("{LABEL}: stage {} is not a value of tag {}", text.value, tag.id);
+                cx.error(text.at, message, "add it to the values of the tag");
             }
         }
     }
-    (stages.len() == written.stages.len()).then_some(stages)
+    (stages.len() == raw.stages.len()).then_some(stages)
 }
 
-fn one_move(
-    written: &WrittenMove,
+fn compile_move(
+    raw: &RawMove,
     stages: &[LifeStage],
     events: &HashMap<Name, EventType>,
-    look_up: &mut CompileContext<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<StageTransition> {
-    let from: Vec<Option<usize>> = written
+    let from: Vec<Option<usize>> = raw
         .from
         .iter()
         .filter(|text| text.value != "any")
-        .map(|text| stage(text, stages, look_up))
+        .map(|text| stage_index(text, stages, cx))
         .collect();
-    let to = stage(&written.to, stages, look_up);
+    let to = stage_index(&raw.to, stages, cx);
     let no_data = BTreeMap::new();
-    let data = match &written.on {
-        Some(on) => Some(&event_type(on, events, ABOUT, look_up)?.1.data),
+    let data = match &raw.on {
+        Some(on) => Some(&event_type(on, events, LABEL, cx)?.1.data),
         None => None,
     };
-    if written.on.is_none() && written.when.is_none() {
-        let what = format!("{ABOUT}: nothing moves a customer to {}", written.to.value);
-        return look_up.fail(written.to.at, what, "add on: EVENT, when: RULE or both");
+    if raw.on.is_none() && raw.when.is_none() {
+        let message = format!("{LABEL}: nothing moves a customer to {}", raw.to.value);
+        return cx.fail(raw.to.at, message, "add on: EVENT, when: RULE or both");
     }
-    let when = optional(&written.when, |text| look_up.rule_with_data(text, data.unwrap_or(&no_data), ABOUT))?;
-    let on = written.on.as_ref().map(|on| Name::from(on.value.as_str()));
+    let when = optional(&raw.when, |text| cx.rule_with_data(text, data.unwrap_or(&no_data), LABEL))?;
+    let on = raw.on.as_ref().map(|on| Name::from(on.value.as_str()));
     Some(StageTransition { from: from.into_iter().collect::<Option<_>>()?, to: to?, on, when })
 }
 
-fn stage(text: &Text, stages: &[LifeStage], look_up: &mut CompileContext<'_>) -> Option<usize> {
-    let place = stages.iter().position(|stage| *stage.name == *text.value);
-    if place.is_none() {
+fn stage_index(text: &Text, stages: &[LifeStage], cx: &mut CompileContext<'_>) -> Option<usize> {
+    let index = stages.iter().position(|stage| *stage.name == *text.value);
+    if index.is_none() {
         let fix = suggest(&text.value, stages.iter().map(|stage| &*stage.name), "name one of its stages");
-        look_up.error(text.at, format!("{ABOUT}: unknown stage {}", text.value), fix);
+        cx.error(text.at, format!("{LABEL}: unknown stage {}", text.value), fix);
     }
-    place
+    index
 }
 
-pub fn pauses(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Pause> {
-    look_up.check_unique(source.pauses.iter().map(|pause| &pause.id), "pause");
+pub fn pauses(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Pause> {
+    cx.check_unique(source.pauses.iter().map(|pause| &pause.id), "pause");
     let mut pauses = Vec::new();
-    for written in &source.pauses {
-        let when = look_up.rule(&written.when, format_args!("pause {}", written.id.value));
-        if let Some(service) = written.purposes.iter().find(|one| !needs_consent(&fold_name(&one.value))) {
-            let what = format!("pause {} holds back {}", written.id.value, service.value);
-            look_up.warning(service.at, what, "customers usually need these most while something is wrong");
+    for raw in &source.pauses {
+        let when = cx.rule(&raw.when, format_args!("pause {}", raw.id.value));
+        if let Some(service) = raw.purposes.iter().find(|purpose| !needs_consent(&fold_name(&purpose.value)))
+        {
+            let message = format!("pause {} holds back {}", raw.id.value, service.value);
+            cx.warning(service.at, message, "customers usually need these most while something is wrong");
         }
-        let purposes = written.purposes.iter().map(|one| rested(one, &written.id.value, look_up)).collect();
+        let purposes =
+            raw.purposes.iter().map(|purpose| paused_purpose(purpose, &raw.id.value, cx)).collect();
         if let Some(when) = when {
-            pauses.push(Pause { id: written.id.value.as_str().into(), when, purposes });
+            pauses.push(Pause { id: raw.id.value.as_str().into(), when, purposes });
         }
     }
     pauses
 }
 
 /// Resolves a paused purpose. An unknown one would pause nothing.
-fn rested(text: &Text, pause: &str, look_up: &mut CompileContext<'_>) -> Name {
-    let vocabulary = look_up.vocabulary;
+fn paused_purpose(text: &Text, pause: &str, cx: &mut CompileContext<'_>) -> Name {
+    let vocabulary = cx.vocabulary;
     if vocabulary.purposes.is_unknown(&text.value) {
-        let what = format!("pause {pause}: nothing has the purpose {}", text.value);
-        look_up.report_unknown_name(text.at, what, vocabulary.purposes.suggestion(&text.value));
+        let message = format!("pause {pause}: nothing has the purpose {}", text.value);
+        cx.report_unknown_name(text.at, message, vocabulary.purposes.suggestion(&text.value));
     }
-    look_up.canonical_purpose(text)
+    cx.canonical_purpose(text)
 }

@@ -8,34 +8,38 @@ use playbook::base::value::Name;
 use playbook::{Affinity, Playbook, TagNumber};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-/// Warns of tags that use cases should name. `affinities` stand in the order of the offers.
+/// Warns of tags that use cases should list. `affinities` is parallel to the playbook's offers.
 pub fn advise_use_cases(
     source: &Source,
     playbook: &Playbook,
     affinities: &[Vec<Affinity>],
-    findings: &mut Findings,
+    diagnostics: &mut Findings,
 ) {
-    if findings.has_advised_enough() || playbook.use_cases.iter().all(|one| one.tags.is_empty()) {
+    if diagnostics.has_advised_enough() || playbook.use_cases.iter().all(|use_case| use_case.tags.is_empty())
+    {
         return;
     }
-    let mut read: HashMap<&Name, HashSet<TagNumber>> = HashMap::new();
+    let mut tags_read: HashMap<&Name, HashSet<TagNumber>> = HashMap::new();
     for (offer, affinity) in playbook.offers.iter().zip(affinities) {
         let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
-        let Some(use_case) = use_case.filter(|one| !one.tags.is_empty()) else { continue };
-        let tags = read.entry(&use_case.id).or_default();
+        let Some(use_case) = use_case.filter(|use_case| !use_case.tags.is_empty()) else { continue };
+        let tags = tags_read.entry(&use_case.id).or_default();
         collect_offer_tags(offer, playbook, tags);
         tags.extend(affinity.iter().map(|term| match term {
             Affinity::Number { tag, .. } | Affinity::Odds { tag, .. } | Affinity::Equals { tag, .. } => *tag,
         }));
     }
     for use_case in &playbook.use_cases {
-        let unnamed = read.get(&use_case.id).into_iter().flatten().filter(|tag| !use_case.tags.contains(tag));
-        let unnamed: BTreeSet<&str> = unnamed.filter_map(|tag| Some(&*playbook.tags.get(tag)?.id)).collect();
-        let written = source.use_cases.iter().find(|one| *one.id.value == *use_case.id);
-        if let Some(written) = written.filter(|_| !unnamed.is_empty()) {
-            let unnamed = unnamed.into_iter().collect::<Vec<_>>().join(", ");
-            let what = format!("use case {} does not name tags that its offers read: {unnamed}", use_case.id);
-            findings.advise(written.id.at, what, "add them to its tags");
+        let unlisted =
+            tags_read.get(&use_case.id).into_iter().flatten().filter(|tag| !use_case.tags.contains(tag));
+        let unlisted: BTreeSet<&str> =
+            unlisted.filter_map(|tag| Some(&*playbook.tags.get(tag)?.id)).collect();
+        let raw = source.use_cases.iter().find(|candidate| *candidate.id.value == *use_case.id);
+        if let Some(raw) = raw.filter(|_| !unlisted.is_empty()) {
+            let unlisted = unlisted.into_iter().collect::<Vec<_>>().join(", ");
+            let message =
+                format!("use case {} does not name tags that its offers read: {unlisted}", use_case.id);
+            diagnostics.advise(raw.id.at, message, "add them to its tags");
         }
     }
 }

@@ -128,7 +128,7 @@ fn check_text(
                 look_up.check_functions(rule, at, &about);
                 match compile_condition(rule, names, look_up) {
                     Ok(compiled) => {
-                        look_up.check_names(&compiled, ContactOrigin::Ours, at, about);
+                        look_up.check_names(&compiled, ContactOrigin::Internal, at, about);
                         look_up.conditions.insert(rule.into(), compiled);
                     }
                     Err((what, fix)) => {
