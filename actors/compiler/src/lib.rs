@@ -1,7 +1,7 @@
 //! Compiles the files of a playbook into a [`playbook::Playbook`].
 //!
 //! [`text`] parses YAML and JSON into nodes, [`source`] reads the nodes into sections, and [`compile`] validates and lowers them.
-//! No turn runs through this crate, so release builds optimise it little.
+//! This crate is not on the hot path, so release builds compile it with little optimisation.
 
 // Doc comments of this crate become user documentation.
 #![warn(missing_docs)]

@@ -39,11 +39,11 @@ pub fn declarations() -> Vec<(String, ClusterVersion)> {
 pub struct Located<T> {
     /// The value.
     pub value: T,
-    /// Where it stands.
+    /// The position in the source file.
     pub at: FilePosition,
 }
 
-/// Text and its place.
+/// A string with its source position.
 pub type Text = Located<String>;
 
 impl<T: Serialize> Serialize for Located<T> {
@@ -81,7 +81,7 @@ pub struct Source {
     /// The model tier that scores offers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learning_model: Option<Text>,
-    /// What offers are ranked by.
+    /// The objective by which offers are ranked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learning_objective: Option<Text>,
     pub fences: Vec<Fence>,
@@ -151,16 +151,15 @@ pub struct Source {
 }
 
 impl Source {
-    /// What its author wrote, from a playbook's canonical form.
+    /// Decodes a playbook's canonical form.
     ///
     /// # Errors
-    /// [`Unreadable`] when the bytes are no playbook of this version.
+    /// [`Unreadable`] if the bytes are not a playbook that this version can decode.
     pub fn from_canonical(canonical: &[u8]) -> Result<Source, Unreadable> {
         msgpack::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
     }
 
-    /// Sorts what has no order. Updates, weights, suppressions, quiet hours, fit rules,
-    /// holdouts and experiments keep theirs.
+    /// Sorts the unordered sections. Updates, weights, suppressions, quiet hours, fit rules, holdouts and experiments keep their order.
     pub fn sort(&mut self) {
         self.tags.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.events.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
@@ -228,11 +227,11 @@ sections! {
         id: Text, offer: Option<Text>, since: Option<Text>, inputs: Vec<Text>, base: Option<Located<f64>>,
         sigmoid: Option<Located<f64>>, bits: Option<Located<i64>>, trees: Vec<Text>,
     }
-    /// A tag's words in another language
+    /// A tag's display name and reason in another language
     TagWords { text: Option<Text>, reason: Option<Text>, }
     /// One of `events`
     Event { id: Text, data: BTreeMap<String, Text>, updates: Vec<Update>, }
-    /// One of an event's `updates`; `changes` holds `set`, `sum` and their like as written, `terms` what goes with them
+    /// One of an event's `updates`; `changes` holds operations such as `set` and `sum`, and `terms` their parameters
     Update {
         tag: Option<Text>, changes: BTreeMap<String, Text>, terms: BTreeMap<String, Text>, at: Vec<Text>,
         when: Option<Text>, place: Located<()>,
@@ -273,13 +272,13 @@ sections! {
     CalendarEntry { id: Text, segment: Option<Text>, from: Text, to: Text, exclusive: bool, }
     /// One of `holdouts`
     Holdout { id: Text, share: Located<f64>, salt: Text,
-        /// Left out of the canonical form when there is none, so that ids of older playbooks stay.
+        /// Omitted from the canonical form when unset, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         matches: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         use_case: Option<Text>,
     }
-    /// One of `texts`; its content stands by channel, as that of an offer
+    /// One of `texts`; its content is keyed by channel, like an offer's
     SharedText { id: Text, content: BTreeMap<String, Located<Value>>, }
     /// One of `layouts`
     Layout { id: Text, html: Option<Text>, logo: Option<Text>, footer: Option<Text>, }
@@ -293,10 +292,10 @@ sections! {
     Alias { kind: Text, country: Option<Text>, }
     /// One of `orders`
     Order { id: Text,
-        /// Left out of the canonical form when there is none: codes have a pool instead.
+        /// Omitted from the canonical form when unset, as in voucher orders.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         to: Option<Text>,
-        /// The same.
+        /// Omitted from the canonical form when unset.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         voucher: Option<Text>,
         data: BTreeMap<String, Text>, done_when: Option<Text>, report_within: Option<Text>,
@@ -381,7 +380,7 @@ sections! {
     Fence { id: Text, lat: Located<f64>, lon: Located<f64>, radius_m: Located<f64>, group: Option<Text>, }
     /// One of `channels`
     Channel { kind: Text, url: Option<Text>,
-        /// Left out of the canonical form when there is none, as what follows, so that ids of older playbooks stay.
+        /// This and the following fields are omitted from the canonical form when unset, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         provider: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -449,7 +448,7 @@ sections! {
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         table: BTreeMap<String, Located<Value>>,
     }
-    /// One of `feeds`; `way` has the keys that it shares with a channel
+    /// One of `feeds`; `way` holds the transport settings, which it shares with channels
     Feed { id: Text, types: Vec<Text>, way: Channel,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         parallel: Option<Located<bool>>,
@@ -462,7 +461,7 @@ sections! {
     OffLimits { matches: Option<Text>, lasts: Text, engaged_for: Option<Text>, }
     /// `best_hour`
     BestHour { matches: Text, looks_min: Option<Located<i64>>, within: Option<Text>, otherwise: Option<Located<i64>>, }
-    /// The words of one language in `replies`
+    /// The keywords of one language in `replies`
     Replies { stop: Vec<Text>, yes: Vec<Text>, no: Vec<Text>,
         /// Omitted from the canonical form when empty, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -7,7 +7,7 @@ mod yaml;
 pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_of};
 pub use yaml::plain as plain_scalar;
 
-use crate::parallel::cut_at;
+use crate::parallel::map_split_at;
 use playbook::base::typed_text::{BOM, Damage, find_damage, is_invisible};
 use playbook::base::version::ClusterVersion;
 use playbook::diagnostic::{Diagnostic, Severity};
@@ -278,7 +278,7 @@ pub fn read_all(files: &[(String, String)], findings: &mut Findings) -> Vec<Node
     let files: Vec<(u32, &str)> =
         files.iter().map(|(name, text)| (findings.file(name), text.as_str())).collect();
     let apart = findings.apart();
-    let read = cut_at(halfway(&files), &files, |files| {
+    let read = map_split_at(halfway(&files), &files, |files| {
         let mut found = apart.clone();
         let nodes: Vec<Node> =
             files.iter().filter_map(|(number, text)| read(*number, text, &mut found)).collect();

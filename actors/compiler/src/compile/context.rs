@@ -3,7 +3,7 @@
 use super::rule_names::{ContactOrigin, RuleVocabulary};
 use super::times::duration;
 use crate::edition::Edition;
-use crate::parallel::in_halves;
+use crate::parallel::map_halves;
 use crate::source::{Located, Offer, Source, Text};
 use crate::text::{FilePosition, Findings, nearest, typo_of};
 use playbook::base::case_folding::is_same_name;
@@ -469,5 +469,5 @@ fn compile_all<T: Send>(
 ) -> impl Iterator<Item = (String, T)> {
     let compile_chunk =
         |texts: &[&str]| texts.iter().map(|text| ((*text).to_owned(), compile(text))).collect::<Vec<_>>();
-    in_halves(texts, compile_chunk).into_iter().flatten()
+    map_halves(texts, compile_chunk).into_iter().flatten()
 }

@@ -5,7 +5,7 @@ use super::mails::{MailContext, apply_layout};
 use super::offers::{check_templates, contents, placeholder_scope};
 use super::policy::ScopeResolver;
 use super::shared_texts::SharedTexts;
-use super::times::{Edge, moment};
+use super::times::{DayBound, parse_time};
 use crate::source::{
     ArmLever as RawLever, Experiment as Raw, ExperimentArm as RawArm, Located, Source, Text,
 };
@@ -92,7 +92,7 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) 
         (None, Some(ramp)) => cx.check_range(ramp, 0.0, 100.0, format_args!("{label}: ramp"))? / 100.0,
         (None, None) => 1.0,
     };
-    let until = optional(&raw.until, |text| moment(text, Edge::Last, arm_scope.zone, &label, cx))?;
+    let until = optional(&raw.until, |text| parse_time(text, DayBound::End, arm_scope.zone, &label, cx))?;
     let segment = optional(&raw.segment, |text| cx.rule_for_all_purposes(text, &label))?;
     let referenced = raw.kpi.iter().chain(&raw.guardrails);
     for kpi in referenced.filter(|kpi| !arm_scope.metrics.contains(kpi.value.as_str())) {

@@ -5,7 +5,7 @@
 use super::accepted_by::accepted_by;
 use super::context::CompileContext;
 use super::offers::{OfferDependencies, contents, placeholder_scope};
-use super::texts::{Names, check_texts, check_title, content_key};
+use super::texts::{PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
 use crate::source::{Located, Offer as RawOffer, Source, Text, extras as raw};
@@ -275,7 +275,12 @@ pub fn audience_min(raw: Option<&Located<i64>>, label: &str, cx: &mut CompileCon
     })
 }
 
-fn variant(raw: &raw::Variant, names: Names<'_>, label: &str, cx: &mut CompileContext<'_>) -> Variant {
+fn variant(
+    raw: &raw::Variant,
+    names: PlaceholderScope<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Variant {
     if raw.language.is_none() && raw.tone.is_none() {
         let message = format!("{label}: a variant names neither language nor tone");
         cx.error(raw.place.at, message, "add language: de or tone: casual");

@@ -8,8 +8,8 @@ use super::mails::{MailContext, apply_layout};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, advise_journey};
-use super::texts::{JourneyWords, Names, check_texts};
-use super::times::{Edge, moment};
+use super::texts::{JourneyPlaceholders, PlaceholderScope, check_texts};
+use super::times::{DayBound, parse_time};
 use crate::source::journeys::After;
 use crate::source::{Located, Source, Text, journeys as raw};
 use crate::text::FilePosition;
@@ -401,9 +401,9 @@ impl JourneyCompiler<'_, '_> {
         let looks_like_a_time =
             until.value.starts_with(|first: char| first.is_ascii_digit()) && until.value.contains('-');
         if looks_like_a_time || Timestamp::parse(&until.value).is_some() {
-            return Some(WaitCondition::Time(moment(
+            return Some(WaitCondition::Time(parse_time(
                 until,
-                Edge::First,
+                DayBound::Start,
                 self.scope.dependencies.zone,
                 label,
                 cx,
@@ -518,8 +518,9 @@ impl JourneyCompiler<'_, '_> {
             name => Some(cx.channel(name, message.channel.at, label)?),
         };
         let purpose = cx.purpose(&message.purpose, label);
-        let available = JourneyWords { purpose: &purpose, events: &self.events, has_orders: self.has_orders };
-        let placeholders = Names::Journey(available);
+        let available =
+            JourneyPlaceholders { purpose: &purpose, events: &self.events, has_orders: self.has_orders };
+        let placeholders = PlaceholderScope::Journey(available);
         let dependencies = self.scope.dependencies;
         let mut compile = |raw: &Located<Value>, language: Option<&Text>| {
             let mut content =

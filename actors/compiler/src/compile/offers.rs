@@ -7,8 +7,8 @@ use super::orders::OrderCatalogue;
 use super::price_plans::PlanCatalogue;
 use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, advise_offer};
-use super::texts::{Names, OfferWords, check_texts, check_title, content_key};
-use super::times::{Edge, moment};
+use super::texts::{OfferPlaceholders, PlaceholderScope, check_texts, check_title, content_key};
+use super::times::{DayBound, parse_time};
 use super::{partners, relations};
 use crate::source::{Affinity as RawAffinity, Located, Offer as RawOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
@@ -182,8 +182,8 @@ fn channels(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> Arc<[Na
 }
 
 fn validity(raw: &RawOffer, zone: &TimeZone, label: &str, cx: &mut CompileContext<'_>) -> Validity {
-    let from = raw.valid_from.as_ref().and_then(|text| moment(text, Edge::First, zone, label, cx));
-    let to = raw.valid_to.as_ref().and_then(|text| moment(text, Edge::Last, zone, label, cx));
+    let from = raw.valid_from.as_ref().and_then(|text| parse_time(text, DayBound::Start, zone, label, cx));
+    let to = raw.valid_to.as_ref().and_then(|text| parse_time(text, DayBound::End, zone, label, cx));
     if let (Some(from), Some(to), Some(text)) = (from, to, &raw.valid_to)
         && from >= to
     {
@@ -382,7 +382,7 @@ pub fn contents(raw: &BTreeMap<String, Located<Value>>, cx: &mut CompileContext<
 /// Checks the channels and the placeholders of contents.
 pub fn check_templates(
     raw: &BTreeMap<String, Located<Value>>,
-    scope: Names<'_>,
+    scope: PlaceholderScope<'_>,
     label: &str,
     cx: &mut CompileContext<'_>,
 ) {
@@ -400,9 +400,9 @@ pub fn check_templates(
 }
 
 /// The placeholders available to an offer's texts.
-pub fn placeholder_scope(offer: &RawOffer) -> Names<'static> {
+pub fn placeholder_scope(offer: &RawOffer) -> PlaceholderScope<'static> {
     let extras = offer.extras.as_deref();
-    Names::Offer(OfferWords {
+    PlaceholderScope::Offer(OfferPlaceholders {
         has_plan: extras.is_some_and(|extras| extras.price_plan.is_some()),
         has_target: extras
             .and_then(|extras| extras.accepted_by.as_ref())

@@ -88,7 +88,7 @@ fn receiver(
             let message = format!("{label}: a voucher order does not use data");
             cx.error(order.id.at, message, "leave out data, or leave out voucher");
         }
-        let pool = vouchers::named(voucher, pools, label, cx)?;
+        let pool = vouchers::resolve(voucher, pools, label, cx)?;
         return Some(channel_of(&pool).into());
     }
     let channel_name = order.to.as_ref()?;

@@ -3,7 +3,7 @@
 use super::campaigns::check_exclusive;
 use super::context::{CompileContext, optional};
 use super::tenant_default;
-use super::times::{Edge, moment};
+use super::times::{DayBound, parse_time};
 use crate::edition::Edition;
 use crate::source::{
     Cap as RawCap, Holdout as RawHoldout, Located, Offer, SHARED, Source, Suppress as RawSuppress, Text,
@@ -309,8 +309,8 @@ pub fn calendar(source: &Source, zone: &TimeZone, cx: &mut CompileContext<'_>) -
     let (mut entries, mut positions) = (Vec::new(), Vec::new());
     for raw in &source.calendar {
         let label = format!("calendar entry {}", raw.id.value);
-        let from = moment(&raw.from, Edge::First, zone, &label, cx);
-        let to = moment(&raw.to, Edge::Last, zone, &label, cx);
+        let from = parse_time(&raw.from, DayBound::Start, zone, &label, cx);
+        let to = parse_time(&raw.to, DayBound::End, zone, &label, cx);
         let segment = cx.optional_rule(raw.segment.as_ref(), &label);
         let (Some(from), Some(to)) = (from, to) else { continue };
         if from >= to {

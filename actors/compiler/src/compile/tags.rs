@@ -1,7 +1,7 @@
-//! The tag section: the dictionary grows by what is new, and every declared tag gets its number.
+//! Compiles `tags`: extends the dictionary with new tags and assigns each declared tag its number.
 
 use super::times::duration;
-use crate::source::{Source, Tag as WrittenTag, Text};
+use crate::source::{Source, Tag as RawTag, Text};
 use crate::text::{FilePosition, Findings};
 use playbook::audiences::TAG_PREFIX;
 use playbook::base::case_folding::is_same_name;
@@ -17,23 +17,23 @@ use playbook::{
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// The dictionary with the declared tags; `None` when it can't take them.
-pub fn dictionary(source: &Source, old: &Dictionary, findings: &mut Findings) -> Option<Arc<Dictionary>> {
+/// Extends the dictionary with the declared tags. Returns `None` if that exceeds its limits.
+pub fn dictionary(source: &Source, old: &Dictionary, diagnostics: &mut Findings) -> Option<Arc<Dictionary>> {
     let mut seen: HashMap<&str, FilePosition> = HashMap::new();
-    let mut declared: Vec<(&WrittenTag, TagKind, Vec<Name>)> = Vec::new();
+    let mut declared: Vec<(&RawTag, TagKind, Vec<Name>)> = Vec::new();
     for tag in &source.tags {
         let id = &tag.id;
         if !is_tag_id(&id.value) {
-            findings.error(
+            diagnostics.error(
                 id.at,
                 format!("`{}` is not a valid tag id", id.value),
                 "use letters, digits and _, a letter first",
             );
         } else if let Some(other) = seen.insert(&id.value, id.at) {
-            findings.twice(&format!("tag {}", id.value), id.at, other);
+            diagnostics.twice(&format!("tag {}", id.value), id.at, other);
         }
-        if let Some(kind) = kind(&tag.kind, &format!("tag {}", id.value), findings) {
-            declared.push((tag, kind, values(tag, kind, findings)));
+        if let Some(kind) = kind(&tag.kind, &format!("tag {}", id.value), diagnostics) {
+            declared.push((tag, kind, values(tag, kind, diagnostics)));
         }
     }
     let declarations =
@@ -48,7 +48,7 @@ pub fn dictionary(source: &Source, old: &Dictionary, findings: &mut Findings) ->
                 DictionaryError::TooManyValues { .. } => "use a new tag id, or a string",
                 _ => "declare fewer tags",
             };
-            findings.error(FilePosition { file: 0, line: 1 }, error.to_string(), fix);
+            diagnostics.error(FilePosition { file: 0, line: 1 }, error.to_string(), fix);
             None
         }
     }
@@ -58,33 +58,36 @@ pub fn dictionary(source: &Source, old: &Dictionary, findings: &mut Findings) ->
 pub fn declared(
     source: &Source,
     dictionary: &Dictionary,
-    findings: &mut Findings,
+    diagnostics: &mut Findings,
 ) -> HashMap<TagNumber, Tag> {
     let mut tags = HashMap::with_capacity(source.tags.len());
-    for written in &source.tags {
-        let Some(kind) = TagKind::from_name(&written.kind.value) else { continue };
-        let Some(number) = dictionary.number(&written.id.value, kind) else { continue };
-        let about = format!("tag {}", written.id.value);
-        let age_max_ms = written.max_age.as_ref().and_then(|text| duration(text, &about, findings));
-        let id: Name = written.id.value.as_str().into();
-        let text = match &written.text {
+    for raw in &source.tags {
+        let Some(kind) = TagKind::from_name(&raw.kind.value) else { continue };
+        let Some(number) = dictionary.number(&raw.id.value, kind) else { continue };
+        let label = format!("tag {}", raw.id.value);
+        let age_max_ms = raw.max_age.as_ref().and_then(|text| duration(text, &label, diagnostics));
+        let id: Name = raw.id.value.as_str().into();
+        let text = match &raw.text {
             Some(text) => text.value.as_str().into(),
             None => id.replace('_', " ").into(),
         };
-        let private = written.private;
-        let money = written.money.as_ref().filter(|money| money.value);
+        let private = raw.private;
+        let money = raw.money.as_ref().filter(|money| money.value);
         if let Some(money) = money.filter(|_| !matches!(kind, TagKind::Int | TagKind::Number)) {
-            let what = format!("{about} is money, and of type {}", kind.as_str());
-            findings.error(money.at, what, "write type: number, or leave money out");
+            let message = format!("{label} is money, and of type {}", kind.as_str());
+            diagnostics.error(money.at, message, "write type: number, or leave money out");
         }
-        let basis = lawful_basis(written, findings).map(Box::new);
-        let governance = governance(written, kind, findings).map(Box::new);
-        let reason = reason_template(written.reason.as_ref(), &id, findings);
-        let translated = written.translations.iter().flatten().map(|(language, words)| {
-            let text = words.text.as_ref().map(|text| text.value.as_str().into());
+        let basis = lawful_basis(raw, diagnostics).map(Box::new);
+        let governance = governance(raw, kind, diagnostics).map(Box::new);
+        let reason = reason_template(raw.reason.as_ref(), &id, diagnostics);
+        let translated = raw.translations.iter().flatten().map(|(language, translation)| {
+            let text = translation.text.as_ref().map(|text| text.value.as_str().into());
             (
                 Name::from(language.as_str()),
-                TagTranslation { text, reason: reason_template(words.reason.as_ref(), &id, findings) },
+                TagTranslation {
+                    text,
+                    reason: reason_template(translation.reason.as_ref(), &id, diagnostics),
+                },
             )
         });
         let translations = translated.collect();
@@ -94,7 +97,7 @@ pub fn declared(
             kind,
             private,
             money: money.is_some(),
-            learn: written.learn.as_ref().is_none_or(|learn| learn.value),
+            learn: raw.learn.as_ref().is_none_or(|learn| learn.value),
             age_max_ms,
             basis,
             governance,
@@ -108,120 +111,124 @@ pub fn declared(
     tags
 }
 
-/// What is known of a tag besides its values; `None`: the playbook says nothing.
-fn governance(written: &WrittenTag, kind: TagKind, findings: &mut Findings) -> Option<TagGovernance> {
-    if let Some(range) = &written.range
+/// The tag's range, group and owning team, or `None` if the playbook sets none of them.
+fn governance(raw: &RawTag, kind: TagKind, diagnostics: &mut Findings) -> Option<TagGovernance> {
+    if let Some(range) = &raw.range
         && !matches!(kind, TagKind::Int | TagKind::Number)
     {
-        let what = format!("tag {} has a range, and is of type {}", written.id.value, kind.as_str());
-        findings.error(range.at, what, "write type: int or number, or leave the range out");
+        let message = format!("tag {} has a range, and is of type {}", raw.id.value, kind.as_str());
+        diagnostics.error(range.at, message, "write type: int or number, or leave the range out");
     }
     let name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
     let governance = TagGovernance {
-        range: written.range.as_ref().map(|range| ValueRange { from: range.value[0], to: range.value[1] }),
-        group: name(&written.group),
-        owner_team: name(&written.owner_team),
+        range: raw.range.as_ref().map(|range| ValueRange { from: range.value[0], to: range.value[1] }),
+        group: name(&raw.group),
+        owner_team: name(&raw.owner_team),
     };
     (governance != TagGovernance::default()).then_some(governance)
 }
 
-/// A tag's lawful basis. Only the ground `consent` names a consent, and it must.
-fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulBasis> {
-    let about = format!("tag {}", written.id.value);
-    let Some(word) = &written.basis else {
-        if let Some(stray) = written.consent.iter().chain(&written.purposes).next() {
-            let what = format!("{about} names a consent or purposes, and no basis");
-            findings.error(stray.at, what, "add its lawful basis, such as basis: consent");
+/// Compiles a tag's lawful basis. The key `consent` is required with `basis: consent`, and forbidden otherwise.
+fn lawful_basis(raw: &RawTag, diagnostics: &mut Findings) -> Option<LawfulBasis> {
+    let label = format!("tag {}", raw.id.value);
+    let Some(basis_name) = &raw.basis else {
+        if let Some(stray) = raw.consent.iter().chain(&raw.purposes).next() {
+            let message = format!("{label} names a consent or purposes, and no basis");
+            diagnostics.error(stray.at, message, "add its lawful basis, such as basis: consent");
         }
         return None;
     };
-    let words = LawfulBasisKind::NAMES.map(|(word, _)| word);
-    let Some(ground) = LawfulBasisKind::from_name(&word.value) else {
-        let fix = suggest(&word.value, words, &format!("use {}", words.join(", ")));
-        findings.error(word.at, format!("{about}: {} is not a lawful basis", word.value), fix);
+    let names = LawfulBasisKind::NAMES.map(|(name, _)| name);
+    let Some(basis) = LawfulBasisKind::from_name(&basis_name.value) else {
+        let fix = suggest(&basis_name.value, names, &format!("use {}", names.join(", ")));
+        diagnostics.error(basis_name.at, format!("{label}: {} is not a lawful basis", basis_name.value), fix);
         return None;
     };
-    match (ground, &written.consent) {
-        (LawfulBasisKind::Consent, None) => findings.error(
-            word.at,
-            format!("{about} is based on consent, but names no purpose"),
+    match (basis, &raw.consent) {
+        (LawfulBasisKind::Consent, None) => diagnostics.error(
+            basis_name.at,
+            format!("{label} is based on consent, but names no purpose"),
             "add consent: PURPOSE, which customers grant for channel any",
         ),
         (LawfulBasisKind::Consent, Some(purpose)) if !needs_consent(&purpose.value) => {
-            let what =
-                format!("{about} is based on consent to {}, a purpose that needs no consent", purpose.value);
-            findings.error(purpose.at, what, "name another purpose");
+            let message =
+                format!("{label} is based on consent to {}, a purpose that needs no consent", purpose.value);
+            diagnostics.error(purpose.at, message, "name another purpose");
         }
         (LawfulBasisKind::Consent, Some(_)) | (_, None) => {}
-        (_, Some(purpose)) => findings.error(
+        (_, Some(purpose)) => diagnostics.error(
             purpose.at,
-            format!("{about} names a consent, but its basis is {}", word.value),
+            format!("{label} names a consent, but its basis is {}", basis_name.value),
             "leave the consent out, or write basis: consent",
         ),
     }
-    let known = |text: &Text| PURPOSES.into_iter().find(|known| is_same_name(known, &text.value));
-    for purpose in &written.purposes {
-        if known(purpose).is_none() {
+    let find_purpose = |text: &Text| PURPOSES.into_iter().find(|purpose| is_same_name(purpose, &text.value));
+    for purpose in &raw.purposes {
+        if find_purpose(purpose).is_none() {
             let fix = suggest(&purpose.value, PURPOSES, &format!("use {}", PURPOSES.join(", ")));
-            findings.error(purpose.at, format!("{about}: unknown purpose {}", purpose.value), fix);
+            diagnostics.error(purpose.at, format!("{label}: unknown purpose {}", purpose.value), fix);
         }
     }
     Some(LawfulBasis {
-        kind: ground,
-        consent: written.consent.as_ref().map(|purpose| purpose.value.as_str().into()),
-        purposes: written.purposes.iter().filter_map(known).map(Name::from).collect(),
+        kind: basis,
+        consent: raw.consent.as_ref().map(|purpose| purpose.value.as_str().into()),
+        purposes: raw.purposes.iter().filter_map(find_purpose).map(Name::from).collect(),
     })
 }
 
 /// Validates a tag's reason template: it must contain `{{ value }}` and no other placeholder.
-fn reason_template(text: Option<&Text>, id: &str, findings: &mut Findings) -> Option<Name> {
+fn reason_template(text: Option<&Text>, id: &str, diagnostics: &mut Findings) -> Option<Name> {
     let text = text?;
     let rest = text.value.replace("{{ value }}", "");
     if rest.contains("{{") || rest.len() == text.value.len() {
-        let what = format!("the reason of tag {id} must contain {{{{ value }}}} and no other placeholder");
-        findings.error(text.at, what, "write a sentence such as \"you use {{ value }} MB\"");
+        let message = format!("the reason of tag {id} must contain {{{{ value }}}} and no other placeholder");
+        diagnostics.error(text.at, message, "write a sentence such as \"you use {{ value }} MB\"");
     }
     Some(text.value.as_str().into())
 }
 
-/// The type named by a word, or a finding.
-pub fn kind(word: &Text, about: &str, findings: &mut Findings) -> Option<TagKind> {
-    let kind = TagKind::from_name(&word.value);
+/// Parses a tag type, reporting an error if it is unknown.
+pub fn kind(type_name: &Text, label: &str, diagnostics: &mut Findings) -> Option<TagKind> {
+    let kind = TagKind::from_name(&type_name.value);
     if kind.is_none() {
         let fix = suggest(
-            &word.value,
+            &type_name.value,
             TagKind::ALL.map(TagKind::as_str),
             &format!("use {}", TagKind::ALL.map(TagKind::as_str).join(", ")),
         );
-        findings.error(word.at, format!("{about}: unknown type {}", word.value), fix);
+        diagnostics.error(type_name.at, format!("{label}: unknown type {}", type_name.value), fix);
     }
     kind
 }
 
-fn values(tag: &WrittenTag, kind: TagKind, findings: &mut Findings) -> Vec<Name> {
+fn values(tag: &RawTag, kind: TagKind, diagnostics: &mut Findings) -> Vec<Name> {
     let id = &tag.id;
     match (kind, tag.values.len()) {
         (TagKind::Enum, 0) => {
-            findings.error(id.at, format!("tag {} is an enum without values", id.value), "add values: [..]");
+            diagnostics.error(
+                id.at,
+                format!("tag {} is an enum without values", id.value),
+                "add values: [..]",
+            );
         }
         (TagKind::Enum, count) if count > ENUM_VALUE_COUNT_MAX => {
-            findings.error(id.at, format!("tag {} has {count} values", id.value), "use a string");
+            diagnostics.error(id.at, format!("tag {} has {count} values", id.value), "use a string");
             return Vec::new();
         }
         (TagKind::Enum, _) | (_, 0) => {}
         (_, _) => {
-            let what = format!("tag {} has values but is not an enum", id.value);
-            findings.error(id.at, what, "write type: enum, or leave the values out");
+            let message = format!("tag {} has values but is not an enum", id.value);
+            diagnostics.error(id.at, message, "write type: enum, or leave the values out");
         }
     }
     let mut seen: HashSet<&str> = HashSet::new();
     for value in &tag.values {
         if !seen.insert(&value.value) {
-            let what = format!("tag {} lists {} twice", id.value, value.value);
-            findings.error(value.at, what, "keep one of them");
+            let message = format!("tag {} lists {} twice", id.value, value.value);
+            diagnostics.error(value.at, message, "keep one of them");
         }
         if value.value.is_empty() || value.value.len() > 256 {
-            findings.error(
+            diagnostics.error(
                 value.at,
                 format!("tag {} lists an unusable value", id.value),
                 "use 1 to 256 bytes",
@@ -232,6 +239,6 @@ fn values(tag: &WrittenTag, kind: TagKind, findings: &mut Findings) -> Vec<Name>
 }
 
 fn is_tag_id(id: &str) -> bool {
-    let begins = id.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_');
-    begins && id.len() <= 128 && id.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_')
+    let has_valid_start = id.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_');
+    has_valid_start && id.len() <= 128 && id.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '_')
 }

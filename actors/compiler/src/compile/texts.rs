@@ -14,81 +14,81 @@ use playbook::{EventType, Rule, TagKind, TagNumber};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// What a text may name.
+/// The placeholders available to a text.
 #[derive(Clone, Copy)]
-pub enum Names<'a> {
-    /// `t.tag`, and what the offer has.
-    Offer(OfferWords),
-    /// `t.tag`, and what a journey knows.
-    Journey(JourneyWords<'a>),
+pub enum PlaceholderScope<'a> {
+    /// `t.tag` and the offer's own placeholders.
+    Offer(OfferPlaceholders),
+    /// `t.tag` and the journey's own placeholders.
+    Journey(JourneyPlaceholders<'a>),
 }
 
-/// What an offer's text may name beside tags.
+/// The placeholders, other than tags, available to an offer's texts.
 #[derive(Clone, Copy)]
-pub struct OfferWords {
-    /// `plan.field`.
+pub struct OfferPlaceholders {
+    /// Whether `plan.field` is available.
     pub has_plan: bool,
-    /// `target`.
+    /// Whether `target` is available.
     pub has_target: bool,
-    /// `price`.
+    /// Whether `price` is available.
     pub has_price: bool,
 }
 
-/// What a journey's message may name beside tags.
+/// The placeholders, other than tags, available to a journey's messages.
 #[derive(Clone, Copy)]
-pub struct JourneyWords<'a> {
-    /// What the message is for.
+pub struct JourneyPlaceholders<'a> {
+    /// The message's purpose.
     pub purpose: &'a str,
-    /// The events that lead through the journey: `event.field`.
+    /// The journey's entry and awaited events, which provide `event.field`.
     pub events: &'a [&'a EventType],
-    /// Whether it orders anything: `order.code`.
+    /// Whether the journey has an order step, which provides `order.code`.
     pub has_orders: bool,
 }
 
-/// The key of a content in the playbook's words: `default`, a channel, or a placement in one (`web:home_banner`). `None`: there is
-/// no such channel.
-pub fn content_key(written: &str, look_up: &mut CompileContext<'_>) -> Option<Name> {
-    match written.split_once(':') {
-        _ if written == ANY_CHANNEL => Some(look_up.intern(written)),
-        Some((channel, placement)) if look_up.vocabulary.channels.find(written).is_none() => {
-            let channel = look_up.canonical_channel(channel)?;
-            Some(look_up.intern(&format!("{channel}:{}", placement.trim())))
+/// The canonical form of a content key: `default`, a channel, or a placement in one (`web:home_banner`). Returns `None` for an unknown
+/// channel.
+pub fn content_key(raw: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
+    match raw.split_once(':') {
+        _ if raw == ANY_CHANNEL => Some(cx.intern(raw)),
+        Some((channel, placement)) if cx.vocabulary.channels.find(raw).is_none() => {
+            let channel = cx.canonical_channel(channel)?;
+            Some(cx.intern(&format!("{channel}:{}", placement.trim())))
         }
-        _ => look_up.canonical_channel(written),
+        _ => cx.canonical_channel(raw),
     }
 }
 
 /// Warns of placeholders in a title. They are filled in only for customers.
-pub fn check_title(title: &Text, about: &str, look_up: &mut CompileContext<'_>) {
-    look_up.check_filters(&title.value, title.at, &about);
+pub fn check_title(title: &Text, label: &str, cx: &mut CompileContext<'_>) {
+    cx.check_filters(&title.value, title.at, &label);
     if rules_in(&title.value).next().is_some() {
-        look_up.report_unknown_name(
+        cx.report_unknown_name(
             title.at,
-            format!("{about}: its title has a condition"),
+            format!("{label}: its title has a condition"),
             "write it into the content",
         );
     } else if title.value.contains("{{") {
-        let what =
-            format!("{about}: its title has a placeholder, which is shown unexpanded in lists of offers");
-        look_up.warning(title.at, what, "write it into the content");
+        let message =
+            format!("{label}: its title has a placeholder, which is shown unexpanded in lists of offers");
+        cx.warning(title.at, message, "write it into the content");
     }
 }
 
-/// Checks every text of a content: each placeholder names a declared tag that is not private, or a field that there is.
+/// Checks every text of a content: each placeholder must name a declared, non-private tag or an existing field.
 pub fn check_texts(
     value: &Value,
     at: FilePosition,
-    about: impl Display + Copy,
-    names: Names<'_>,
-    look_up: &mut CompileContext<'_>,
+    label: impl Display + Copy,
+    scope: PlaceholderScope<'_>,
+    cx: &mut CompileContext<'_>,
 ) {
     match value {
-        Value::Text(text) => check_text(text, at, about, names, look_up),
-        Value::List(items) => items.iter().for_each(|item| check_texts(item, at, about, names, look_up)),
+        Value::Text(text) => check_text(text, at, label, scope, cx),
+        Value::List(items) => items.iter().for_each(|item| check_texts(item, at, label, scope, cx)),
         Value::Map(entries) if entries.get(REFERENCE).is_some() => {
-            look_up.error(at, format!("{about}: the field {REFERENCE} is reserved"), "rename it");
+            cx.error(at, format!("{label}: the field {REFERENCE} is reserved"), "rename it");
         }
-        Value::Map(entries) => entries.values().for_each(|item| check_texts(item, at, about, names, look_up)),
+        Value::Map(entries) => entries.values().for_each(|item| check_texts(item, at, label, scope, cx)),
         _ => {}
     }
 }
@@ -99,7 +99,8 @@ pub fn tags_read(
     conditions: &Conditions,
     number_of: &dyn Fn(&str) -> Option<TagNumber>,
 ) -> Vec<TagNumber> {
-    let printed = placeholders(text).filter_map(|one| number_of(one.name.strip_prefix("t.")?));
+    let printed =
+        placeholders(text).filter_map(|placeholder| number_of(placeholder.name.strip_prefix("t.")?));
     let tested = rules_in(text).filter_map(|rule| conditions.get(rule)).flat_map(Rule::reads_tags);
     printed.chain(tested).collect()
 }
@@ -107,94 +108,105 @@ pub fn tags_read(
 fn check_text(
     text: &str,
     at: FilePosition,
-    about: impl Display + Copy,
-    names: Names<'_>,
-    look_up: &mut CompileContext<'_>,
+    label: impl Display + Copy,
+    scope: PlaceholderScope<'_>,
+    cx: &mut CompileContext<'_>,
 ) {
     if !text.contains('{') {
         return;
     }
-    look_up.check_filters(text, at, &about);
+    cx.check_filters(text, at, &label);
     // Errors in conditions are tolerated in stored playbooks, for which `{%` was literal text.
     if select_branches(text, &mut |_| Some(true)).is_none() {
         let fix = "write {% if RULE %}, any {% elsif RULE %}, at most one {% else %}, and {% endif %}";
-        look_up.report_unknown_name(at, format!("{about}: its conditions are not balanced"), fix);
+        cx.report_unknown_name(at, format!("{label}: its conditions are not balanced"), fix);
     }
     for token in tokens(text) {
         let piece = match token {
             Token::Piece(piece) => piece,
             Token::Tag { rule: "", .. } => continue,
             Token::Tag { rule, source, .. } => {
-                look_up.check_functions(rule, at, &about);
-                match compile_condition(rule, names, look_up) {
+                cx.check_functions(rule, at, &label);
+                match compile_condition(rule, scope, cx) {
                     Ok(compiled) => {
-                        look_up.check_names(&compiled, ContactOrigin::Internal, at, about);
-                        look_up.conditions.insert(rule.into(), compiled);
+                        cx.check_names(&compiled, ContactOrigin::Internal, at, label);
+                        cx.conditions.insert(rule.into(), compiled);
                     }
-                    Err((what, fix)) => {
-                        look_up.report_unknown_name(at, format!("{about}, {source}: {what}"), fix)
+                    Err((message, fix)) => {
+                        cx.report_unknown_name(at, format!("{label}, {source}: {message}"), fix)
                     }
                 }
                 continue;
             }
         };
-        let found = match piece {
-            Piece::Literal(words) => {
-                if words.contains("{%") && words.contains("%}") {
-                    let what = format!("{about}: it has an unknown {{% %}} tag, which is sent as it is");
-                    look_up.advise(at, what, "use if, elsif, else and endif");
+        let error = match piece {
+            Piece::Literal(literal) => {
+                if literal.contains("{%") && literal.contains("%}") {
+                    let message = format!("{label}: it has an unknown {{% %}} tag, which is sent as it is");
+                    cx.advise(at, message, "use if, elsif, else and endif");
                 }
                 continue;
             }
-            Piece::Placeholder(placeholder) if !has_fitting_filters(placeholder, look_up) => {
+            Piece::Placeholder(placeholder) if !has_compatible_filters(placeholder, cx) => {
                 let fix = "use date for times, money and round for numbers, and phone in HTTP channels";
                 Some((format!("a filter of {} does not fit its value", placeholder.source), fix.to_owned()))
             }
             Piece::Placeholder(placeholder) if LINK_PLACEHOLDERS.contains(&placeholder.name) => {
-                look_up.has_unsubscribe_links = true;
+                cx.has_unsubscribe_links = true;
                 continue;
             }
             Piece::Unclosed => Some(("{{ is not closed".to_owned(), "close it with }}".to_owned())),
-            Piece::Placeholder(placeholder) => match names {
-                Names::Journey(words) => journey_fault(placeholder.name, words, at, about, look_up),
-                Names::Offer(words) if words.has_target && placeholder.name == TARGET => None,
-                Names::Offer(words) if placeholder.name == PRICE => (!words.has_price).then(|| {
-                    let fix = "give it one, or remove the placeholder";
-                    ("the text names the price, but the offer has none".to_owned(), fix.to_owned())
-                }),
-                Names::Offer(words) => offer_fault(placeholder.name, words.has_plan, at, about, look_up),
+            Piece::Placeholder(placeholder) => match scope {
+                PlaceholderScope::Journey(available) => {
+                    check_journey_placeholder(placeholder.name, available, at, label, cx)
+                }
+                PlaceholderScope::Offer(available) if available.has_target && placeholder.name == TARGET => {
+                    None
+                }
+                PlaceholderScope::Offer(available) if placeholder.name == PRICE => (!available.has_price)
+                    .then(|| {
+                        let fix = "give it one, or remove the placeholder";
+                        ("the text names the price, but the offer has none".to_owned(), fix.to_owned())
+                    }),
+                PlaceholderScope::Offer(available) => {
+                    check_offer_placeholder(placeholder.name, available.has_plan, at, label, cx)
+                }
             },
         };
-        let Some((what, fix)) = found else { continue };
-        match names {
+        let Some((message, fix)) = error else { continue };
+        match scope {
             // Tolerated in stored playbooks: earlier releases did not validate journey texts.
-            Names::Journey(..) => look_up.report_unknown_name(at, format!("{about}: {what}"), fix),
-            Names::Offer(_) => look_up.error(at, format!("{about}: {what}"), fix),
+            PlaceholderScope::Journey(..) => cx.report_unknown_name(at, format!("{label}: {message}"), fix),
+            PlaceholderScope::Offer(_) => cx.error(at, format!("{label}: {message}"), fix),
         }
     }
 }
 
-/// What is wrong, and what to do about it.
-type TextFault = (String, String);
+/// An error message and a suggested fix.
+type TextError = (String, String);
 
 /// The branch that a customer gets reveals the tags that its rule reads, so they are restricted like printed ones.
-fn compile_condition(text: &str, names: Names<'_>, look_up: &CompileContext<'_>) -> Result<Rule, TextFault> {
-    let compiled = match names {
-        Names::Offer(_) => Rule::compile(text, look_up.scope()),
-        Names::Journey(words) => {
-            let data: BTreeMap<_, _> = words.events.iter().flat_map(|event| event.data.clone()).collect();
-            Rule::compile(text, &look_up.scope().with_data(&data))
+fn compile_condition(
+    text: &str,
+    scope: PlaceholderScope<'_>,
+    cx: &CompileContext<'_>,
+) -> Result<Rule, TextError> {
+    let compiled = match scope {
+        PlaceholderScope::Offer(_) => Rule::compile(text, cx.scope()),
+        PlaceholderScope::Journey(journey) => {
+            let data: BTreeMap<_, _> = journey.events.iter().flat_map(|event| event.data.clone()).collect();
+            Rule::compile(text, &cx.scope().with_data(&data))
         }
     };
-    let rule = compiled.map_err(|faults| {
-        faults.into_iter().next().map(|fault| (fault.message, fault.fix)).unwrap_or_default()
+    let rule = compiled.map_err(|errors| {
+        errors.into_iter().next().map(|error| (error.message, error.fix)).unwrap_or_default()
     })?;
-    for tag in rule.reads_tags().filter_map(|number| look_up.find_tag(look_up.dictionary().id(number)?)) {
+    for tag in rule.reads_tags().filter_map(|number| cx.find_tag(cx.dictionary().id(number)?)) {
         if tag.private {
-            return Err(private(&tag.id));
+            return Err(private_tag_error(&tag.id));
         }
-        if let Names::Journey(JourneyWords { purpose, .. }) = names
-            && look_up.forbidding_basis(tag.number, purpose).is_some()
+        if let PlaceholderScope::Journey(JourneyPlaceholders { purpose, .. }) = scope
+            && cx.forbidding_basis(tag.number, purpose).is_some()
         {
             return Err((format!("tag {} may not be read for {purpose}", tag.id), "remove it".to_owned()));
         }
@@ -202,8 +214,8 @@ fn compile_condition(text: &str, names: Names<'_>, look_up: &CompileContext<'_>)
     Ok(rule)
 }
 
-fn has_fitting_filters(placeholder: Placeholder<'_>, look_up: &CompileContext<'_>) -> bool {
-    let kind = tag_id(placeholder.name).and_then(|id| look_up.find_tag(id)).map(|tag| tag.kind);
+fn has_compatible_filters(placeholder: Placeholder<'_>, cx: &CompileContext<'_>) -> bool {
+    let kind = tag_id(placeholder.name).and_then(|id| cx.find_tag(id)).map(|tag| tag.kind);
     placeholder.filters().all(|filter| match filter {
         Filter::Default(_) => true,
         _ if LINK_PLACEHOLDERS.contains(&placeholder.name) => false,
@@ -214,30 +226,30 @@ fn has_fitting_filters(placeholder: Placeholder<'_>, look_up: &CompileContext<'_
     })
 }
 
-fn offer_fault(
+fn check_offer_placeholder(
     name: &str,
     has_plan: bool,
     at: FilePosition,
-    about: impl Display,
-    look_up: &mut CompileContext<'_>,
-) -> Option<TextFault> {
+    label: impl Display,
+    cx: &mut CompileContext<'_>,
+) -> Option<TextError> {
     if let Some(field) = name.strip_prefix("plan.").filter(|field| has_plan && !field.contains('|')) {
         let fix = || format!("write plan. and one of {}", PLAN_PLACEHOLDERS.join(", "));
         return (!PLAN_PLACEHOLDERS.contains(&field)).then(|| (format!("a plan has no {field}"), fix()));
     }
-    let Some(id) = tag_id(name) else { return Some(not_a_name(name, "{{ t.<tag> }}")) };
-    let tag = look_up.tag(&Text { value: id.to_owned(), at }, about)?;
-    tag.private.then(|| private(id))
+    let Some(id) = tag_id(name) else { return Some(invalid_placeholder_error(name, "{{ t.<tag> }}")) };
+    let tag = cx.tag(&Text { value: id.to_owned(), at }, label)?;
+    tag.private.then(|| private_tag_error(id))
 }
 
-fn journey_fault(
+fn check_journey_placeholder(
     name: &str,
-    words: JourneyWords<'_>,
+    journey: JourneyPlaceholders<'_>,
     at: FilePosition,
-    about: impl Display,
-    look_up: &mut CompileContext<'_>,
-) -> Option<TextFault> {
-    let JourneyWords { purpose, events, has_orders } = words;
+    label: impl Display,
+    cx: &mut CompileContext<'_>,
+) -> Option<TextError> {
+    let JourneyPlaceholders { purpose, events, has_orders } = journey;
     if name == ORDER_CODE {
         let fix = "add a step order: ID before it";
         return (!has_orders)
@@ -245,45 +257,48 @@ fn journey_fault(
     }
     if let Some(field) = name.strip_prefix("event.").filter(|field| !field.contains('|')) {
         let mut fields = events.iter().flat_map(|event| event.data.keys().map(|name| &**name));
-        if fields.clone().any(|known| known == field) {
+        if fields.clone().any(|declared| declared == field) {
             return None;
         }
         let fix = match (nearest(field, fields.clone()), fields.next()) {
-            (Some(near), _) => format!("did you mean {near}?"),
+            (Some(suggestion), _) => format!("did you mean {suggestion}?"),
             (None, Some(_)) => "name a field of an event that the journey is entered by or waits for".into(),
             (None, None) => "enter the journey by an event (entry: {on: ..}), or let it wait for one".into(),
         };
         return Some((format!("no event that leads here has a field {field}"), fix));
     }
     let Some(id) = tag_id(name) else {
-        return Some(not_a_name(name, "{{ t.<tag> }} or {{ event.<field> }}"));
+        return Some(invalid_placeholder_error(name, "{{ t.<tag> }} or {{ event.<field> }}"));
     };
-    let Some(number) = look_up.tag_number(id) else {
-        let near = look_up.nearest_tag(id).map(|near| format!("did you mean {near}?"));
-        return Some((format!("unknown tag {id}"), near.unwrap_or_else(|| "declare it under tags".into())));
+    let Some(number) = cx.tag_number(id) else {
+        let suggestion = cx.nearest_tag(id).map(|suggestion| format!("did you mean {suggestion}?"));
+        return Some((
+            format!("unknown tag {id}"),
+            suggestion.unwrap_or_else(|| "declare it under tags".into()),
+        ));
     };
-    if let Some(basis) = look_up.forbidding_basis(number, purpose) {
+    if let Some(basis) = cx.forbidding_basis(number, purpose) {
         let fix = format!("remove it: it is restricted to {}", basis.purposes.join(", "));
         return Some((format!("tag {id} may not be read for {purpose}"), fix));
     }
-    let tag = look_up.tag(&Text { value: id.to_owned(), at }, about)?;
-    tag.private.then(|| private(id))
+    let tag = cx.tag(&Text { value: id.to_owned(), at }, label)?;
+    tag.private.then(|| private_tag_error(id))
 }
 
 fn tag_id(name: &str) -> Option<&str> {
     name.strip_prefix("t.").filter(|id| !id.contains('|'))
 }
 
-fn not_a_name(name: &str, names: &str) -> TextFault {
+fn invalid_placeholder_error(name: &str, expected: &str) -> TextError {
     match name.split_once('|') {
         Some((name, filters)) => {
             let fix = "use default: 'words', date, date: '%d.%m.%Y', money, round: 1, upcase, downcase or capitalize";
             (format!("{} is not a valid filter for {}", filters.trim(), name.trim()), fix.to_owned())
         }
-        None => (format!("{{{{ {name} }}}} is not a tag"), format!("write {names}")),
+        None => (format!("{{{{ {name} }}}} is not a tag"), format!("write {expected}")),
     }
 }
 
-fn private(id: &str) -> TextFault {
+fn private_tag_error(id: &str) -> TextError {
     (format!("tag {id} is private"), "leave it out of texts".into())
 }

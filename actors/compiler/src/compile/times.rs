@@ -9,60 +9,60 @@ use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::contact_rules::{OnQuiet, QuietHours};
 use playbook::offer::BestHour;
 
-/// Which end of a time a date stands for.
+/// Whether a date stands for the start or the end of its day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Edge {
-    /// The day's first moment.
-    First,
-    /// The first moment after the day: a last day counts in full.
-    Last,
+pub enum DayBound {
+    /// The start of the day.
+    Start,
+    /// The start of the next day, so that an end date is inclusive.
+    End,
 }
 
-/// A moment given as a time with its offset or as a date in the tenant's zone.
-pub fn moment(
+/// Parses a time with an offset, or a date in the tenant's zone.
+pub fn parse_time(
     text: &Text,
-    edge: Edge,
+    bound: DayBound,
     zone: &TimeZone,
-    about: &str,
-    look_up: &mut CompileContext<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
 ) -> Option<Timestamp> {
-    let found = Timestamp::parse(&text.value).or_else(|| day_edge(&text.value, edge, zone));
-    if found.is_none() {
-        let what = format!("{about}: {} is not a date", text.value);
-        look_up.error(text.at, what, "write 2026-01-31 or 2026-01-31T12:00:00Z");
+    let timestamp = Timestamp::parse(&text.value).or_else(|| day_bound(&text.value, bound, zone));
+    if timestamp.is_none() {
+        let message = format!("{label}: {} is not a date", text.value);
+        cx.error(text.at, message, "write 2026-01-31 or 2026-01-31T12:00:00Z");
     }
-    found
+    timestamp
 }
 
-fn day_edge(text: &str, edge: Edge, zone: &TimeZone) -> Option<Timestamp> {
+fn day_bound(text: &str, bound: DayBound, zone: &TimeZone) -> Option<Timestamp> {
     let date = plain_date(text)?;
-    let date = match edge {
-        Edge::First => date,
-        Edge::Last => date.tomorrow().ok()?,
+    let date = match bound {
+        DayBound::Start => date,
+        DayBound::End => date.tomorrow().ok()?,
     };
     Some(Timestamp::from(date.to_zoned(zone.clone()).ok()?.timestamp()))
 }
 
-/// `2026-01-31` and nothing else.
+/// Parses exactly the format `2026-01-31`.
 fn plain_date(text: &str) -> Option<Date> {
-    let shape = text.len() == 10 && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-');
-    if shape { text.parse().ok() } else { None }
+    let is_well_formed = text.len() == 10 && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-');
+    if is_well_formed { text.parse().ok() } else { None }
 }
 
-/// No rule of a telco looks farther back or ahead.
+/// The longest duration: 100 years.
 const DURATION_MS_MAX: i64 = 36_525 * DAY_MS;
 
-/// A length of time in milliseconds: `30d`, `12h`, `15m`, `60s`, `2w`.
-pub fn duration(text: &Text, about: &str, findings: &mut Findings) -> Option<i64> {
+/// Parses a duration into milliseconds: `30d`, `12h`, `15m`, `60s`, `2w`.
+pub fn duration(text: &Text, label: &str, diagnostics: &mut Findings) -> Option<i64> {
     let ms = duration_ms(&text.value);
     if ms.is_none() {
-        let what = format!("{about}: {} is not a duration", text.value);
-        findings.error(text.at, what, "write a number and s, m, h, d or w, such as 30d");
+        let message = format!("{label}: {} is not a duration", text.value);
+        diagnostics.error(text.at, message, "write a number and s, m, h, d or w, such as 30d");
     }
     ms
 }
 
-/// `7d` in milliseconds; `None`: it is no duration.
+/// Like [`duration`], but without reporting an error.
 pub fn duration_ms(text: &str) -> Option<i64> {
     let text = text.trim();
     let unit_at = text.len() - text.chars().next_back()?.len_utf8();
@@ -82,29 +82,25 @@ pub fn duration_ms(text: &str) -> Option<i64> {
     (1..=DURATION_MS_MAX).contains(&ms).then_some(ms)
 }
 
-/// A deferred contact waits this long unless its quiet hours say otherwise: 24 hours, as long as a contact lives.
+/// Default maximum wait of a deferred contact: 24 hours, the lifetime of a contact.
 const QUIET_EXPIRE_MS: i64 = DAY_MS;
 
-/// When contacts of a kind wait.
-pub fn quiet_hours(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<QuietHours> {
-    let about = "quiet hours";
+/// Compiles `quiet_hours`.
+pub fn quiet_hours(source: &Source, cx: &mut CompileContext<'_>) -> Vec<QuietHours> {
+    let label = "quiet hours";
     let mut compiled = Vec::new();
-    for written in &source.quiet_hours {
-        let matches = look_up.rule(&written.matches, about);
-        let local: Vec<(u16, u16)> =
-            written.local.iter().filter_map(|text| span(text, about, look_up)).collect();
-        let days = written.days.iter().filter_map(|text| look_up.keyword(text, about, &DAYS)).collect();
-        let holidays: Vec<Date> =
-            written.holidays.iter().filter_map(|text| date(text, about, look_up)).collect();
-        let on_hit = written
-            .on_hit
-            .as_ref()
-            .map_or(Some(OnQuiet::Defer), |text| look_up.keyword(text, about, &ON_HIT));
-        let expire = written.expire.as_ref().and_then(|expire| look_up.duration(expire, about));
+    for raw in &source.quiet_hours {
+        let matches = cx.rule(&raw.matches, label);
+        let local: Vec<(u16, u16)> = raw.local.iter().filter_map(|text| span(text, label, cx)).collect();
+        let days = raw.days.iter().filter_map(|text| cx.keyword(text, label, &DAYS)).collect();
+        let holidays: Vec<Date> = raw.holidays.iter().filter_map(|text| date(text, label, cx)).collect();
+        let on_hit =
+            raw.on_hit.as_ref().map_or(Some(OnQuiet::Defer), |text| cx.keyword(text, label, &ON_HIT));
+        let expire = raw.expire.as_ref().and_then(|expire| cx.duration(expire, label));
         let expire_ms = expire.unwrap_or(QUIET_EXPIRE_MS);
-        if written.local.is_empty() && written.holidays.is_empty() {
+        if raw.local.is_empty() && raw.holidays.is_empty() {
             let fix = "add local: [\"21:00-08:00\"] or holidays";
-            look_up.error(written.matches.at, "quiet hours specify no time", fix);
+            cx.error(raw.matches.at, "quiet hours specify no time", fix);
         }
         if let (Some(matches), Some(on_hit)) = (matches, on_hit) {
             compiled.push(QuietHours { matches, local, days, holidays, on_hit, expire_ms });
@@ -114,32 +110,33 @@ pub fn quiet_hours(source: &Source, look_up: &mut CompileContext<'_>) -> Vec<Qui
 }
 
 /// Default number of observations needed to choose a customer's best hour.
-const LOOKS_MIN: i64 = 5;
+const OBSERVATIONS_DEFAULT: i64 = 5;
 /// Limited by the capacity of a customer's counters.
-const LOOKS_MIN_MAX: i64 = 200;
+const OBSERVATIONS_MAX: i64 = 200;
 
-/// Which messages wait for a better hour.
-pub fn best_hour(source: &Source, look_up: &mut CompileContext<'_>) -> Option<BestHour> {
-    let written = source.best_hour.as_ref()?;
-    let about = "best_hour";
-    let matches = look_up.rule(&written.matches, about);
-    let within_ms = optional(&written.within, |text| look_up.duration(text, about))?.unwrap_or(DAY_MS);
-    if let Some(text) = written.within.as_ref().filter(|_| within_ms > DAY_MS) {
-        look_up.error(text.at, format!("{about}: within is too long"), "give at most 24h");
+/// Compiles `best_hour`, the send-time optimisation.
+pub fn best_hour(source: &Source, cx: &mut CompileContext<'_>) -> Option<BestHour> {
+    let raw = source.best_hour.as_ref()?;
+    let label = "best_hour";
+    let matches = cx.rule(&raw.matches, label);
+    let within_ms = optional(&raw.within, |text| cx.duration(text, label))?.unwrap_or(DAY_MS);
+    if let Some(text) = raw.within.as_ref().filter(|_| within_ms > DAY_MS) {
+        cx.error(text.at, format!("{label}: within is too long"), "give at most 24h");
     }
-    let mut number = |given: &Option<Located<i64>>, name: &str, most: i64| {
-        let given = given.as_ref()?;
-        if !(0..=most).contains(&given.value) {
-            let what = format!("{about}: {name} is {}", given.value);
-            look_up.error(given.at, what, format!("give a number from 0 to {most}"));
+    let mut bounded = |setting: &Option<Located<i64>>, name: &str, max: i64| {
+        let setting = setting.as_ref()?;
+        if !(0..=max).contains(&setting.value) {
+            let message = format!("{label}: {name} is {}", setting.value);
+            cx.error(setting.at, message, format!("give a number from 0 to {max}"));
         }
-        Some(given.value.clamp(0, most))
+        Some(setting.value.clamp(0, max))
     };
-    let looks_min = number(&written.looks_min, "looks_min", LOOKS_MIN_MAX).unwrap_or(LOOKS_MIN);
-    let otherwise = number(&written.otherwise, "otherwise", 23);
+    let observations_min =
+        bounded(&raw.looks_min, "looks_min", OBSERVATIONS_MAX).unwrap_or(OBSERVATIONS_DEFAULT);
+    let otherwise = bounded(&raw.otherwise, "otherwise", 23);
     Some(BestHour {
         matches: matches?,
-        observations_min: looks_min.unsigned_abs() as u32,
+        observations_min: observations_min.unsigned_abs() as u32,
         within_ms,
         otherwise: otherwise.map(|hour| hour.unsigned_abs() as u8),
     })
@@ -152,17 +149,17 @@ const ON_HIT: [(&str, OnQuiet); 3] =
 pub const DAYS: [(&str, u8); 7] =
     [("mon", 0), ("tue", 1), ("wed", 2), ("thu", 3), ("fri", 4), ("sat", 5), ("sun", 6)];
 
-/// A stretch of the day, in minutes after midnight: `21:00-08:00`.
-pub fn span(text: &Text, about: &str, look_up: &mut CompileContext<'_>) -> Option<(u16, u16)> {
-    let found = span_minutes(&text.value);
-    if found.is_none() {
-        let what = format!("{about}: `{}` is not a time of day", text.value);
-        look_up.error(text.at, what, "write \"21:00-08:00\", with two different times");
+/// Parses a time range such as `21:00-08:00` into minutes after midnight.
+pub fn span(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<(u16, u16)> {
+    let minutes = span_minutes(&text.value);
+    if minutes.is_none() {
+        let message = format!("{label}: `{}` is not a time of day", text.value);
+        cx.error(text.at, message, "write \"21:00-08:00\", with two different times");
     }
-    found
+    minutes
 }
 
-/// `09:00-18:00` in minutes after midnight; `None`: it is no stretch of a day.
+/// Like [`span`], but without reporting an error.
 pub fn span_minutes(text: &str) -> Option<(u16, u16)> {
     let (from, to) = text.split_once('-')?;
     let (from, to) = (minute_of_day(from)?, minute_of_day(to)?);
@@ -184,10 +181,10 @@ fn minute_of_day(text: &str) -> Option<u16> {
 }
 
 /// A local date: `2026-12-25`.
-pub fn date(text: &Text, about: &str, look_up: &mut CompileContext<'_>) -> Option<Date> {
+pub fn date(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Date> {
     let date = plain_date(&text.value);
     if date.is_none() {
-        look_up.error(text.at, format!("{about}: {} is not a date", text.value), "write 2026-12-25");
+        cx.error(text.at, format!("{label}: {} is not a date", text.value), "write 2026-12-25");
     }
     date
 }
@@ -224,17 +221,17 @@ mod tests {
     }
 
     #[test]
-    fn a_last_day_counts_in_full_in_the_tenants_zone() {
+    fn an_end_date_is_inclusive_in_the_tenants_zone() {
         let berlin = TimeZone::get("Europe/Berlin").unwrap();
-        let check = |text: &str, edge: Edge, expected: Option<&str>| {
-            let found = day_edge(text, edge, &berlin).map(|at| at.to_string());
+        let check = |text: &str, bound: DayBound, expected: Option<&str>| {
+            let found = day_bound(text, bound, &berlin).map(|at| at.to_string());
             assert_eq!(found.as_deref(), expected, "{text}");
         };
-        check("2026-01-01", Edge::First, Some("2025-12-31T23:00:00Z"));
-        check("2026-12-27", Edge::Last, Some("2026-12-27T23:00:00Z"));
-        check("2026-03-28", Edge::Last, Some("2026-03-28T23:00:00Z"));
-        check("2026-03-29", Edge::Last, Some("2026-03-29T22:00:00Z"));
-        check("2026-02-30", Edge::First, None);
-        check("soon", Edge::First, None);
+        check("2026-01-01", DayBound::Start, Some("2025-12-31T23:00:00Z"));
+        check("2026-12-27", DayBound::End, Some("2026-12-27T23:00:00Z"));
+        check("2026-03-28", DayBound::End, Some("2026-03-28T23:00:00Z"));
+        check("2026-03-29", DayBound::End, Some("2026-03-29T22:00:00Z"));
+        check("2026-02-30", DayBound::Start, None);
+        check("soon", DayBound::Start, None);
     }
 }

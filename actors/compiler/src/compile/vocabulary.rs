@@ -7,9 +7,9 @@ use playbook::lawful::needs_consent;
 use playbook::vocabulary::{NameSet, OWN, PURPOSES, Vocabulary};
 use std::collections::BTreeSet;
 
-/// Of those, what messages are for, and need consent for.
-const OF_MESSAGES: [&str; 2] = ["marketing", "telesales"];
-/// How the owner of an offer begins that is a partner's; its name follows.
+/// The built-in message purposes that need consent.
+const MESSAGE_PURPOSES: [&str; 2] = ["marketing", "telesales"];
+/// The prefix of an owner that is a partner, as in `partner:NAME`.
 const PARTNER: &str = "partner";
 
 pub(super) fn vocabulary<'a>(source: &'a Source) -> Vocabulary {
@@ -21,25 +21,28 @@ pub(super) fn vocabulary<'a>(source: &'a Source) -> Vocabulary {
     };
     // Offers may be shown in channels that none of them names.
     channels.is_closed = !source.channels.is_empty();
-    let of_offers = offers.iter().filter_map(|offer| offer.purpose.as_ref());
+    let offer_purposes = offers.iter().filter_map(|offer| offer.purpose.as_ref());
     let steps = source.journeys.iter().flat_map(|journey| &journey.path);
-    let of_journeys = source.journeys.iter().filter_map(|journey| journey.purpose.as_ref());
-    let of_steps = steps.filter_map(|step| Some(&step.message.as_ref()?.purpose));
-    let sent: BTreeSet<&str> = of_offers.chain(of_journeys).chain(of_steps).map(value).collect();
-    let of_tags = source.tags.iter().filter_map(|tag| tag.consent.as_ref()).map(value);
-    let purposes = NameSet::from_names(PURPOSES.into_iter().chain(sent.iter().copied()).chain(of_tags));
-    let for_messages = OF_MESSAGES.into_iter().chain(sent.iter().copied());
-    let for_messages = for_messages.filter_map(|word| purposes.find(word).cloned());
-    let of_messages: BTreeSet<Name> = for_messages.filter(|purpose| needs_consent(purpose)).collect();
+    let journey_purposes = source.journeys.iter().filter_map(|journey| journey.purpose.as_ref());
+    let step_purposes = steps.filter_map(|step| Some(&step.message.as_ref()?.purpose));
+    let used_purposes: BTreeSet<&str> =
+        offer_purposes.chain(journey_purposes).chain(step_purposes).map(value).collect();
+    let consent_purposes = source.tags.iter().filter_map(|tag| tag.consent.as_ref()).map(value);
+    let purposes = NameSet::from_names(
+        PURPOSES.into_iter().chain(used_purposes.iter().copied()).chain(consent_purposes),
+    );
+    let candidates = MESSAGE_PURPOSES.into_iter().chain(used_purposes.iter().copied());
+    let candidates = candidates.filter_map(|purpose| purposes.find(purpose).cloned());
+    let message_purposes: BTreeSet<Name> = candidates.filter(|purpose| needs_consent(purpose)).collect();
     let owners: BTreeSet<&str> = offers.iter().filter_map(|offer| offer.owner.as_ref()).map(value).collect();
-    // `Partner: cafe` is `partner:cafe`.
-    let of_offers = owners.into_iter().map(|owner| match owner.split_once(':') {
+    // Normalises `Partner: cafe` to `partner:cafe`.
+    let offer_owners = owners.into_iter().map(|owner| match owner.split_once(':') {
         Some((kind, name)) if is_same_name(kind, PARTNER) => format!("{PARTNER}:{}", name.trim()),
         _ => owner.to_owned(),
     });
     let partners = source.partners.iter().map(|partner| format!("{PARTNER}:{}", partner.id.value));
-    let partners: Vec<String> = partners.chain(of_offers).collect();
+    let partners: Vec<String> = partners.chain(offer_owners).collect();
     let owners = NameSet::from_names([OWN].into_iter().chain(partners.iter().map(String::as_str)));
     let is_bound_to_channels = !offers.is_empty() && offers.iter().all(|offer| !offer.channels.is_empty());
-    Vocabulary { channels, purposes, owners, is_bound_to_channels, messaging_purposes: of_messages }
+    Vocabulary { channels, purposes, owners, is_bound_to_channels, messaging_purposes: message_purposes }
 }

@@ -1,7 +1,7 @@
-//! The section `vouchers`, and the pools that orders name.
+//! Compiles `vouchers` and resolves references to pools from orders.
 
 use super::context::CompileContext;
-use crate::source::{Source, Text, Voucher as Written};
+use crate::source::{Source, Text, Voucher as Raw};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::MINUTE_MS;
@@ -9,7 +9,7 @@ use playbook::base::value::Name;
 use playbook::{Adapter, VoucherPool};
 use std::collections::BTreeMap;
 
-/// Pools of a playbook at most: each node looks at every one of them once a minute.
+/// Maximum pools per playbook. Each node checks every pool once a minute.
 const POOLS_MAX: usize = 1_000;
 /// Default low-stock threshold: enough for an hour or two of a campaign.
 const WARN_BELOW: i64 = 100;
@@ -30,44 +30,39 @@ const POOL_ADAPTER: Adapter = Adapter {
 /// Pools by id.
 pub type PoolCatalogue = BTreeMap<Name, VoucherPool>;
 
-pub fn vouchers(source: &Source, look_up: &mut CompileContext<'_>) -> PoolCatalogue {
-    look_up.check_unique(source.vouchers.iter().map(|pool| &pool.id), "voucher pool");
-    if let Some(first) = source.vouchers.get(POOLS_MAX) {
-        let what = format!("there are {} voucher pools", source.vouchers.len());
-        look_up.error(first.id.at, what, format!("use at most {POOLS_MAX}"));
+pub fn vouchers(source: &Source, cx: &mut CompileContext<'_>) -> PoolCatalogue {
+    cx.check_unique(source.vouchers.iter().map(|pool| &pool.id), "voucher pool");
+    if let Some(first_excess) = source.vouchers.get(POOLS_MAX) {
+        let message = format!("there are {} voucher pools", source.vouchers.len());
+        cx.error(first_excess.id.at, message, format!("use at most {POOLS_MAX}"));
         return PoolCatalogue::new();
     }
     source
         .vouchers
         .iter()
-        .map(|pool| (pool.id.value.as_str().into(), compiled(pool, source, look_up)))
+        .map(|pool| (pool.id.value.as_str().into(), compile_pool(pool, source, cx)))
         .collect()
 }
 
-fn compiled(pool: &Written, source: &Source, look_up: &mut CompileContext<'_>) -> VoucherPool {
-    let about = format!("pool {}", pool.id.value);
+fn compile_pool(pool: &Raw, source: &Source, cx: &mut CompileContext<'_>) -> VoucherPool {
+    let label = format!("pool {}", pool.id.value);
     let warn_below = pool.warn_below.as_ref().map_or(WARN_BELOW, |number| number.value);
     if let Some(number) = pool.warn_below.as_ref().filter(|number| number.value < 0) {
-        look_up.error(number.at, format!("{about}: warn_below is {}", number.value), "give 0 or more");
+        cx.error(number.at, format!("{label}: warn_below is {}", number.value), "give 0 or more");
     }
-    let gives = |named: &Option<Text>| named.as_ref().is_some_and(|named| named.value == pool.id.value);
-    if !source.orders.iter().any(|order| gives(&order.voucher)) {
+    let is_this_pool = |id: &Option<Text>| id.as_ref().is_some_and(|id| id.value == pool.id.value);
+    if !source.orders.iter().any(|order| is_this_pool(&order.voucher)) {
         let fix = format!("add an order: {{id: .., voucher: {}}}", pool.id.value);
-        look_up.advise(pool.id.at, format!("{about}: no order issues its codes"), fix);
+        cx.advise(pool.id.at, format!("{label}: no order issues its codes"), fix);
     }
     VoucherPool { warn_below: u64::try_from(warn_below).unwrap_or(0), adapter: POOL_ADAPTER.clone() }
 }
 
-/// A pool that an order names.
-pub fn named(
-    text: &Text,
-    pools: &PoolCatalogue,
-    about: &str,
-    look_up: &mut CompileContext<'_>,
-) -> Option<Name> {
-    if let Some((known, _)) = pools.get_key_value(text.value.as_str()) {
-        return Some(Name::clone(known));
+/// Resolves an order's reference to a pool.
+pub fn resolve(text: &Text, pools: &PoolCatalogue, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
+    if let Some((id, _)) = pools.get_key_value(text.value.as_str()) {
+        return Some(Name::clone(id));
     }
     let fix = suggest(&text.value, pools.keys().map(|id| &**id), "declare it under vouchers");
-    look_up.fail(text.at, format!("{about}: unknown voucher pool {}", text.value), fix)
+    cx.fail(text.at, format!("{label}: unknown voucher pool {}", text.value), fix)
 }

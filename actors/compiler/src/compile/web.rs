@@ -1,4 +1,4 @@
-//! The section `web`: it opens declared events and tags only.
+//! Compiles `web`, which may list only declared events and tags.
 
 use super::context::CompileContext;
 use crate::source::Source;
@@ -8,39 +8,36 @@ use playbook::base::value::Name;
 use playbook::web::WebAccess;
 use std::collections::HashMap;
 
-/// The prefix of event types that the node itself acts on, such as the end of an id.
-const RESERVED: &str = "rapport.";
+/// The prefix of event types that the node handles itself, such as the release of an id.
+const RESERVED_PREFIX: &str = "rapport.";
 
-/// What is open to web pages.
-pub fn web(
-    source: &Source,
-    events: &HashMap<Name, EventType>,
-    look_up: &mut CompileContext<'_>,
-) -> WebAccess {
-    let mut open = WebAccess::default();
-    let Some(written) = &source.web else { return open };
-    for event in &written.events {
+/// Compiles the events and tags that web pages may write.
+pub fn web(source: &Source, events: &HashMap<Name, EventType>, cx: &mut CompileContext<'_>) -> WebAccess {
+    let mut access = WebAccess::default();
+    let Some(raw) = &source.web else { return access };
+    for event in &raw.events {
         let kind = event.value.as_str();
-        if kind.starts_with(RESERVED) {
-            let what = format!("web: event {kind} is reserved and can't be opened to web pages");
-            look_up.error(event.at, what, "remove it from web.events");
+        if kind.starts_with(RESERVED_PREFIX) {
+            let message = format!("web: event {kind} is reserved and can't be opened to web pages");
+            cx.error(event.at, message, "remove it from web.events");
         } else if events.contains_key(kind) {
-            open.events.insert(kind.into());
+            access.events.insert(kind.into());
         } else {
-            let near = nearest(kind, source.events.iter().map(|event| event.id.value.as_str()));
-            let fix = near.map_or("declare it under events".into(), |near| format!("did you mean {near}?"));
-            look_up.error(event.at, format!("web: event {kind} is not declared"), fix);
+            let suggestion = nearest(kind, source.events.iter().map(|event| event.id.value.as_str()));
+            let fix = suggestion
+                .map_or("declare it under events".into(), |suggestion| format!("did you mean {suggestion}?"));
+            cx.error(event.at, format!("web: event {kind} is not declared"), fix);
         }
     }
-    for id in &written.tags {
-        let Some(tag) = look_up.tag(id, "web") else { continue };
+    for id in &raw.tags {
+        let Some(tag) = cx.tag(id, "web") else { continue };
         if tag.private {
-            let what = format!("web: tag {} is private, and web pages may overwrite it", tag.id);
-            look_up.warning(id.at, what, "remove it from web.tags, unless customers enter it themselves");
+            let message = format!("web: tag {} is private, and web pages may overwrite it", tag.id);
+            cx.warning(id.at, message, "remove it from web.tags, unless customers enter it themselves");
         }
-        open.tags.insert(Name::clone(&tag.id));
+        access.tags.insert(Name::clone(&tag.id));
     }
-    open
+    access
 }
 
 #[cfg(test)]
@@ -49,7 +46,7 @@ mod tests {
     use playbook::Dictionary;
 
     #[test]
-    fn only_what_is_declared_can_be_opened() {
+    fn web_may_list_only_declared_events_and_tags() {
         const DECLARED: &str = "tags: [{id: topic, type: string}, {id: income, type: int, private: true}]\n\
             events: [{type: shop.viewed}]\noffers: [{id: a, value: {clv: 1}}]\n";
         let check = |web: &str, is_valid: bool, expected: &str| {
@@ -58,7 +55,7 @@ mod tests {
             assert_eq!(compiled.is_ok(), is_valid, "{web}");
             let found = compiled.map_or_else(|errors| errors, |compiled| compiled.warnings);
             let found: Vec<String> =
-                found.iter().filter(|one| one.line == 4).map(ToString::to_string).collect();
+                found.iter().filter(|diagnostic| diagnostic.line == 4).map(ToString::to_string).collect();
             assert_eq!(found.len(), usize::from(!expected.is_empty()), "{web}: {found:?}");
             assert!(found.concat().contains(expected), "{web}: {found:?}");
         };

@@ -8,17 +8,17 @@ use crate::text::{Findings, Node, NodeKind};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<String, Channel> {
+pub(super) fn channels(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<String, Channel> {
     let NodeKind::Map(entries) = &node.kind else {
-        findings.borrow_mut().error(
+        diagnostics.borrow_mut().error(
             node.at,
             format!("channels is {}", node.word()),
             "write a map: {sms: {kind: ..}}",
         );
         return BTreeMap::new();
     };
-    let named = |(name, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, findings)?;
+    let read_entry = |(name, node): &(String, Node)| {
+        let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, diagnostics)?;
         let (to, to_alias) = address_source(node, &mut fields);
         let (delivery, http) = (fields.text("delivery"), super::http_channel::read(&mut fields));
         let (connections, bounces_max) = (fields.int("connections"), fields.number("bounces_max"));
@@ -40,33 +40,33 @@ pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<St
             },
         ))
     };
-    entries.iter().filter_map(named).collect()
+    entries.iter().filter_map(read_entry).collect()
 }
 
 /// The keys of the kinds `smpp` and `smtp`, as text.
 fn server(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
-    let words =
+    let text_keys =
         ["host", "keep_alive", "validity", "receipt_ids", "alphabet", "from", "reply_to", "return_path"];
-    let mut found = words.map(|key| (key, fields.text(key))).to_vec();
-    found.extend(
+    let mut settings = text_keys.map(|key| (key, fields.text(key))).to_vec();
+    settings.extend(
         ["failover_host", "bind", "concatenation", "part_receipts"].map(|key| (key, fields.text(key))),
     );
     let statuses = fields.texts("permanent_statuses").into_iter();
     let joined =
         statuses.reduce(|all, next| Text { value: format!("{}, {}", all.value, next.value), at: all.at });
-    found.push(("permanent_statuses", joined));
-    found.extend(
+    settings.push(("permanent_statuses", joined));
+    settings.extend(
         ["system_id", "system_type", "sender", "service_type"].map(|key| (key, fields.expression(key))),
     );
     for key in
         ["port", "binds", "failover_port", "source_ton", "source_npi", "destination_ton", "destination_npi"]
     {
-        found.push((
+        settings.push((
             key,
             fields.int(key).map(|number| Text { value: number.value.to_string(), at: number.at }),
         ));
     }
-    found.into_iter().filter_map(|(key, text)| Some((key.to_owned(), text?))).collect()
+    settings.into_iter().filter_map(|(key, text)| Some((key.to_owned(), text?))).collect()
 }
 
 /// A channel's `to`: a tag, or a kind of alias.
@@ -89,14 +89,14 @@ pub(super) fn blocklist(fields: &mut Fields<'_>) -> Option<Blocklist> {
 }
 
 /// The section `purposes`.
-pub(super) fn default_bases(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<String, Text> {
+pub(super) fn default_bases(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<String, Text> {
     let NodeKind::Map(entries) = &node.kind else {
         let fix = "write a map: {marketing: {default_basis: legitimate_interest}}";
-        findings.borrow_mut().error(node.at, format!("purposes is {}", node.word()), fix);
+        diagnostics.borrow_mut().error(node.at, format!("purposes is {}", node.word()), fix);
         return BTreeMap::new();
     };
     let basis = |(purpose, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("purpose {purpose}"), &keys::PURPOSE, findings)?;
+        let mut fields = Fields::open(node, &format!("purpose {purpose}"), &keys::PURPOSE, diagnostics)?;
         let basis = fields.text("default_basis");
         fields.close();
         Some((purpose.clone(), basis?))
@@ -104,25 +104,25 @@ pub(super) fn default_bases(node: &Node, findings: &RefCell<Findings>) -> BTreeM
     entries.iter().filter_map(basis).collect()
 }
 
-/// One of `channels`, and `billing`, which is reached in the same ways.
+/// Reads one of `channels`, or `billing`, which supports the same transports.
 pub(super) fn channel(mut fields: Fields<'_>) -> Option<Channel> {
-    let way = way(&mut fields);
+    let transport = read_transport(&mut fields);
     let (provider, in_flight, rate) = (fields.text("provider"), fields.int("in_flight"), fields.int("rate"));
     let (give_up_after, cost) = (fields.text("give_up_after"), fields.number("cost"));
     fields.close();
-    Some(Channel { provider, in_flight, give_up_after, rate, cost, ..way? })
+    Some(Channel { provider, in_flight, give_up_after, rate, cost, ..transport? })
 }
 
 /// One of `feeds`. It sends in order and never gives up, so it lacks some keys of a channel.
 pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
     let id = fields.id("id", "feed");
-    let (types, way) = (fields.texts("types"), way(fields));
+    let (types, transport) = (fields.texts("types"), read_transport(fields));
     let (parallel, every) = (fields.flag("parallel"), fields.text("every"));
-    Some(Feed { id: id?, types, way: way?, parallel, every })
+    Some(Feed { id: id?, types, way: transport?, parallel, every })
 }
 
 /// Reads the destination, timeout and retry keys that channels and feeds share.
-fn way(fields: &mut Fields<'_>) -> Option<Channel> {
+fn read_transport(fields: &mut Fields<'_>) -> Option<Channel> {
     let kind = fields.text("kind");
     let (url, path) = (fields.text("url"), fields.text("path"));
     let (brokers, topic) = (fields.text("brokers"), fields.text("topic"));
@@ -203,23 +203,23 @@ fn record_mapping(mut fields: Fields<'_>) -> RecordMapping {
     RecordMapping { kind, types, customer, id, time, source, data, table }
 }
 
-pub(super) fn replies(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<String, Replies> {
+pub(super) fn replies(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<String, Replies> {
     let NodeKind::Map(entries) = &node.kind else {
         let fix = "write a map of languages: {en: {stop: [..], start: [..], yes: [..], no: [..]}}";
-        findings.borrow_mut().error(node.at, format!("replies is {}", node.word()), fix);
+        diagnostics.borrow_mut().error(node.at, format!("replies is {}", node.word()), fix);
         return BTreeMap::new();
     };
-    let words = |(language, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("replies, {language}"), &keys::REPLIES, findings)?;
+    let read_entry = |(language, node): &(String, Node)| {
+        let mut fields = Fields::open(node, &format!("replies, {language}"), &keys::REPLIES, diagnostics)?;
         let [stop, start, yes, no] = ["stop", "start", "yes", "no"].map(|key| fields.texts(key));
         fields.close();
         Some((language.clone(), Replies { stop, yes, no, start }))
     };
-    entries.iter().filter_map(words).collect()
+    entries.iter().filter_map(read_entry).collect()
 }
 
-pub(super) fn best_hour(node: &Node, findings: &RefCell<Findings>) -> Option<BestHour> {
-    let mut fields = Fields::section(node, "best_hour", findings)?;
+pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<Findings>) -> Option<BestHour> {
+    let mut fields = Fields::section(node, "best_hour", diagnostics)?;
     let matches = fields.expression("match");
     let (looks_min, within, otherwise) =
         (fields.int("looks_min"), fields.text("within"), fields.int("otherwise"));
@@ -227,8 +227,8 @@ pub(super) fn best_hour(node: &Node, findings: &RefCell<Findings>) -> Option<Bes
     Some(BestHour { matches: matches?, looks_min, within, otherwise })
 }
 
-pub(super) fn off_limits(node: &Node, findings: &RefCell<Findings>) -> Option<OffLimits> {
-    let mut fields = Fields::section(node, "off_limits", findings)?;
+pub(super) fn off_limits(node: &Node, diagnostics: &RefCell<Findings>) -> Option<OffLimits> {
+    let mut fields = Fields::section(node, "off_limits", diagnostics)?;
     let matches = fields.expression("match");
     let (lasts, engaged_for) = (fields.text("for"), fields.text("engaged_for"));
     fields.close();

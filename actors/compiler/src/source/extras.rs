@@ -13,25 +13,20 @@ sections! {
         requires: Vec<Text>, excludes: Vec<Text>, follows: Vec<Text>, components: Vec<Text>,
         volume: Option<Located<f64>>, place: Option<Place>, hours: Vec<OpenHours>, trigger: Option<Trigger>,
         partner_pays: Option<Located<f64>>, audience_min: Option<Located<i64>>, variants: Vec<Variant>,
-        /// Left out of the canonical form when there is none, so that ids of older playbooks stay.
+        /// This and the following fields are omitted from the canonical form when unset, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         price_plan: Option<Text>,
-        /// Left out of the canonical form when it is not said, so that ids of older playbooks stay.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         journey_only: Option<Located<bool>>,
-        /// The same.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         use_case: Option<Text>,
-        /// The same. By channel; what holds in all others under `default`.
+        /// The response window by channel; `default` applies to all others.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         answer_within: BTreeMap<String, Text>,
-        /// The same.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         order: Option<Text>,
-        /// The same.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cost: Option<Located<f64>>,
-        /// The same.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         accepted_by: Option<AcceptedBy>,
     }
@@ -61,7 +56,7 @@ sections! {
     Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, Words>,
         #[serde(default, skip_serializing_if = "Option::is_none")] default: Option<Text>,
     }
-    /// The fixed words of one of `languages`
+    /// The built-in phrases and formats of one of `languages`
     Words {
         why_this: Option<Text>, presented_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] date: Option<Text>,
@@ -95,7 +90,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }
 
-/// One time for all channels, or a map of them.
+/// Reads one duration for all channels, or a map by channel.
 fn answer_within(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
     const KEY: &str = "answer_within";
     match fields.node(KEY).map(|node| &node.kind) {
@@ -136,8 +131,8 @@ fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
 
 fn variant(fields: &mut Fields<'_>) -> Option<Variant> {
     let (language, tone, title) = (fields.text("language"), fields.text("tone"), fields.text("title"));
-    let place = Located { value: (), at: fields.at() };
-    Some(Variant { language, tone, title, content: fields.values("content"), place })
+    let position = Located { value: (), at: fields.at() };
+    Some(Variant { language, tone, title, content: fields.values("content"), place: position })
 }
 
 pub(super) fn fit(fields: &mut Fields<'_>) -> Option<Fit> {
@@ -173,7 +168,7 @@ pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
 pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
     let (tag, tone_tag, default) = (fields.text("tag"), fields.text("tone_tag"), fields.text("default"));
     let read = |mut fields: Fields<'_>| {
-        let words = Words {
+        let phrases = Words {
             why_this: fields.text("why_this"),
             presented_before: fields.text("told_before"),
             yes: fields.text("yes"),
@@ -184,9 +179,9 @@ pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
             money: fields.text("money"),
         };
         fields.close();
-        words
+        phrases
     };
-    let words = fields.maps("words").into_iter().map(|(name, fields)| (name, read(fields))).collect();
+    let phrases = fields.maps("words").into_iter().map(|(name, fields)| (name, read(fields))).collect();
     fields.close();
-    Languages { tag, tone_tag, words, default }
+    Languages { tag, tone_tag, words: phrases, default }
 }

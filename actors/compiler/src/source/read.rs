@@ -8,7 +8,7 @@ use super::{
     Voucher, channels, extras, read_policy,
 };
 use crate::edition;
-use crate::parallel::in_halves;
+use crate::parallel::map_halves;
 use crate::text::{FilePosition, Findings, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use std::cell::RefCell;
@@ -50,7 +50,7 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
         }
     }
     let apart = findings.borrow().apart();
-    for (read, found) in in_halves(&offers, |offers| {
+    for (read, found) in map_halves(&offers, |offers| {
         let found = RefCell::new(apart.clone());
         let read: Vec<Offer> =
             offers.iter().filter_map(|node| item(node, "offer", &keys::OFFER, &found, offer)).collect();
