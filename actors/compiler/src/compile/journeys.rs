@@ -265,7 +265,11 @@ impl JourneyCompiler<'_, '_> {
             && when.as_ref().is_none_or(|when| when.reads_tags().next().is_none() && !when.reads_products())
         {
             let message = format!("{label}: it has no entry condition");
-            return cx.fail(entry.place.at, message, "add on: EVENT, or when: a rule over tags or products");
+            return cx.fail(
+                entry.position.at,
+                message,
+                "add on: EVENT, or when: a rule over tags or products",
+            );
         }
         let reentry = match (&entry.reentry, &entry.key) {
             (Some(text), Some(key)) if text.value == "per key" => {

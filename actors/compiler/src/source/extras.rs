@@ -119,7 +119,7 @@ fn place(fields: &mut Fields<'_>) -> Option<Place> {
 
 fn open_hours(fields: &mut Fields<'_>) -> Option<OpenHours> {
     let (local, days, holidays) = (fields.texts("local"), fields.texts("days"), fields.texts("holidays"));
-    Some(OpenHours { local, days, holidays, place: Located { value: (), at: fields.at() } })
+    Some(OpenHours { local, days, holidays, place: Located { value: (), at: fields.position() } })
 }
 
 fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
@@ -131,7 +131,7 @@ fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
 
 fn variant(fields: &mut Fields<'_>) -> Option<Variant> {
     let (language, tone, title) = (fields.text("language"), fields.text("tone"), fields.text("title"));
-    let position = Located { value: (), at: fields.at() };
+    let position = Located { value: (), at: fields.position() };
     Some(Variant { language, tone, title, content: fields.values("content"), place: position })
 }
 

@@ -1,4 +1,4 @@
-//! Reading the keys of a channel of `kind: http`.
+//! Reads the keys of a channel of `kind: http`.
 
 use super::fields::Fields;
 use super::{Located, Text, sections};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 sections! {
-    /// What a channel of `kind: http` has beside the keys of all channels. A map of texts holds the keys that were written.
+    /// The keys specific to a channel of `kind: http`. A `TextMap` holds only the keys that are present.
     HttpKeys {
         method: Option<Text>, headers: BTreeMap<String, Text>, body: Option<Text>, auth: Option<TextMap>,
         success: Option<ResponseRule>, retry: Option<ResponseRule>, message_id: Option<TextMap>,
@@ -21,7 +21,7 @@ sections! {
 /// A map whose values are texts.
 pub type TextMap = Located<BTreeMap<String, Text>>;
 
-/// `None`: the channel has none of these keys.
+/// Returns `None` if the channel has no HTTP keys.
 pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
     let found_before = fields.found_count();
     let mut receipts = fields.inner("receipts");
@@ -49,7 +49,7 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
 fn texts(fields: Option<Fields<'_>>, keys: &[&'static str]) -> Option<TextMap> {
     let mut fields = fields?;
     let value = keys.iter().filter_map(|&key| Some((key.to_owned(), fields.text(key)?))).collect();
-    let at = fields.at();
+    let at = fields.position();
     fields.close();
     Some(Located { value, at })
 }

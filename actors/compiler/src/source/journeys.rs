@@ -1,4 +1,4 @@
-//! The journeys as written.
+//! The syntax tree and reader of `journeys`.
 
 use super::fields::Fields;
 use super::{Located, Text, sections};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 sections! {
-    /// One of `journeys`. What an earlier program kept of one has no `path`: it was never run.
+    /// One of `journeys`; `path` holds its steps. Journeys stored by early releases, which never ran them, have none.
     Journey {
         id: Text,
         #[serde(default)] entry: Entry,
@@ -20,7 +20,7 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")] use_case: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] archived: Option<Located<bool>>,
     }
-    /// One of a journey's `steps`
+    /// One of a journey's `steps`; `does` lists the action keys that are present
     Step {
         id: Text, does: Vec<Text>, then: Option<Text>, otherwise: Option<Text>, offer: Option<Text>,
         on_accept: Option<After>, on_reject: Option<After>, on_ignore: Option<After>, on_capped: Option<After>,
@@ -29,7 +29,7 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")] send: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] order: Option<Text>,
     }
-    /// Where an offer's step leads, at once or after a time
+    /// A transition from an offer step, immediate or delayed
     After { after: Option<Text>, then: Text, max: Option<Located<i64>>, }
     /// `wait` of a step
     Wait {
@@ -58,42 +58,43 @@ pub struct Entry {
     pub key: Option<Text>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within: Option<Text>,
-    pub place: Located<()>,
+    #[serde(rename = "place")]
+    pub position: Located<()>,
 }
 
-/// What a step can do.
+/// The keys that select a step's action.
 const ACTIONS: [&str; 8] = ["offer", "wait", "branch", "message", "order", "set_tag", "goal", "exit"];
 
 pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
     let id = fields.id("id", "journey");
     let entry = match fields.inner("entry") {
         Some(mut entry) => {
-            let place = Located { value: (), at: entry.at() };
+            let position = Located { value: (), at: entry.position() };
             let (when, on) = (entry.expression("when"), entry.text("on"));
             let (reentry, key) = (entry.text("reentry"), entry.expression("key"));
             let within = entry.text("within");
             entry.close();
-            Entry { when, on, reentry, key, within, place }
+            Entry { when, on, reentry, key, within, position }
         }
         None => Entry::default(),
     };
     let (group, worth, purpose) = (fields.text("group"), fields.expression("worth"), fields.text("purpose"));
-    let path = fields.nested("steps", "a step", step);
-    if path.is_empty() {
-        fields.missing("steps");
+    let steps = fields.nested("steps", "a step", step);
+    if steps.is_empty() {
+        fields.report_missing("steps");
     }
     let (migrate, use_case) = (fields.expressions("migrate"), fields.text("use_case"));
     let archived = fields.flag("archived");
-    Some(Journey { id: id?, entry, path, group, worth, purpose, migrate, use_case, archived })
+    Some(Journey { id: id?, entry, path: steps, group, worth, purpose, migrate, use_case, archived })
 }
 
 fn step(fields: &mut Fields<'_>) -> Option<Step> {
     let id = fields.id("id", "step");
-    let does = ACTIONS.into_iter().filter_map(|action| {
+    let actions = ACTIONS.into_iter().filter_map(|action| {
         let node = fields.node(action)?;
         Some(Located { value: action.to_owned(), at: node.at })
     });
-    let does: Vec<Text> = does.collect();
+    let actions: Vec<Text> = actions.collect();
     let (then, otherwise) = (fields.text("then"), fields.text("else"));
     let (offer, send) = (fields.text("offer"), fields.text("send"));
     let [on_accept, on_reject, on_ignore, on_capped] =
@@ -108,7 +109,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
     let (order, goal, exit) = (fields.text("order"), fields.text("goal"), fields.text("exit"));
     Some(Step {
         id: id?,
-        does,
+        does: actions,
         then,
         otherwise,
         offer,
@@ -127,7 +128,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
     })
 }
 
-/// A step's name alone, or a map with a time before it.
+/// Reads a transition: a step id, or a map with a delay and a step id.
 fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
     match &fields.node(key)?.kind {
         NodeKind::Map(_) => {
@@ -141,11 +142,11 @@ fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
 }
 
 fn wait(mut wait: Fields<'_>) -> Wait {
-    let place = Located { value: (), at: wait.at() };
+    let position = Located { value: (), at: wait.position() };
     let (length, until) = (wait.text("for"), wait.expression("until"));
     let (event, when, timeout) = (wait.text("event"), wait.expression("when"), wait.text("timeout"));
     wait.close();
-    Wait { length, until, event, when, timeout, place }
+    Wait { length, until, event, when, timeout, place: position }
 }
 
 fn message(mut message: Fields<'_>) -> Option<Message> {

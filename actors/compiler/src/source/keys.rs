@@ -185,9 +185,9 @@ keys! {
         "reason": Text;
     }
 
-    /// A kind of ids.
+    /// A kind of identifier.
     ALIAS {
-        /// What the ids are.
+        /// The kind of identifier.
         "kind": OneOf(&["email", "phone"]), required;
         /// With `phone`: the ISO 3166 country of national numbers, such as `DE`.
         "country": Text;
@@ -199,11 +199,11 @@ keys! {
         "type": Text, required;
         /// Fields of type `number`, `int`, `bool`, `string` or `time`, followed by `?` if optional.
         "data": Map(&Expression), title("map of types");
-        /// What the event changes, in this order.
+        /// The updates that the event applies, in order.
         "updates": List(&Object(&UPDATE));
     }
 
-    /// One change, and the keys that go with the change.
+    /// One change and its parameters.
     UPDATE {
         /// The tag to change. Every change but `own` and `disown` needs one.
         "tag": Text, title("tag");
@@ -273,7 +273,7 @@ keys! {
     SOURCE {
         /// Its name.
         "id": Text, required;
-        /// Where the events are.
+        /// The kind of source.
         "kind": OneOf(&["kafka", "folder"]), required;
         /// Required with `kafka`: `host:port`, comma-separated.
         "brokers": Text;
@@ -385,7 +385,7 @@ keys! {
         "group": Text;
     }
 
-    /// An offer, or any other thing to say to a customer.
+    /// An offer, or any other message to a customer.
     OFFER {
         /// Its name.
         "id": Text, required;
@@ -430,7 +430,7 @@ keys! {
         "follows": List(&Expression), title("list of offers");
         /// The parts of a bundle. Owning a part excludes the bundle, and vice versa.
         "components": List(&Expression), title("list of offers");
-        /// How much the offer holds, in the unit of the `fit` rule.
+        /// The included volume, in the unit of the `fit` rule.
         "volume": Number;
         /// The offer is available near this place only.
         "place": Object(&PLACE);
@@ -575,9 +575,9 @@ keys! {
         "id": Text, required;
         /// Unit of the volume, such as `GB`.
         "unit": Text, required;
-        /// How much the plan holds.
+        /// The included volume.
         "volume": Object(&PLAN_VOLUME), required;
-        /// What the plan costs, in the tenant's currency.
+        /// The price, in the tenant's currency.
         "price": Object(&PLAN_PRICE), required;
         /// How long the plan is valid, from the moment at which it was first shown.
         "lasts": Text, required, title("duration");
@@ -590,7 +590,7 @@ keys! {
         "formula": Expression, required, title("formula");
         /// Rounds to a multiple of this.
         "step": Number, required_later;
-        /// Which way to round.
+        /// The rounding mode.
         "round": OneOf(&["half_up", "up", "down"]) => "half_up";
         /// Smallest volume. Default: one `step`.
         "min": Number;
@@ -605,7 +605,7 @@ keys! {
         "formula": Expression, required, title("formula");
         /// Rounds to a multiple of this. Default: to the currency's minor unit.
         "step": Number;
-        /// Which way to round.
+        /// The rounding mode.
         "round": OneOf(&["half_up", "up", "down"]) => "half_up";
         /// Lowest price.
         "min": Number => 0;
@@ -690,7 +690,7 @@ keys! {
         "by": OneOf(&["customer", "agent"]);
         /// After this many of them, 1 to 256.
         "count": Int => 1;
-        /// They came within this time, 366 days at most. Default: ever.
+        /// The window in which responses are counted, 366 days at most. Default: unlimited.
         "within": Text, title("duration");
         /// Which offers are suppressed. `partner` means those of the same owner.
         "scope": OneOf(&["offer", "family", "group", "partner", "all"]), required;
@@ -702,7 +702,7 @@ keys! {
 
     /// Quiet hours. They need `local` or `holidays`.
     QUIET_HOURS {
-        /// Which contacts.
+        /// The contacts that they apply to.
         "match": Expression, required, title("rule");
         /// Hours of the day, such as `"21:00-08:00"`.
         "local": List(&Expression), title("list of hours");
@@ -807,9 +807,9 @@ keys! {
         "since": Text;
         /// What it reads: `TAG`, or `TAG=VALUE` for 1 where the tag has that value and 0 where it has another.
         "inputs": List(&Text), required_later;
-        /// Each a row of points: a number that is added, or a split followed by its left and its right side. `3<=7.5:l` leads left when input 3,
-        /// counted from 0, is at most 7.5 or missing; with `:r` a missing one leads right, and with `:lz` and `:rz` zero counts as missing.
-        /// `3|4=1:l` leads left when input 3 or 4 is 1.
+        /// Each a sequence of nodes: a leaf value that is added, or a split followed by its left and right subtrees. `3<=7.5:l` goes left
+        /// when input 3, counted from 0, is at most 7.5 or missing; with `:r` a missing input goes right, and with `:lz` and `:rz` zero
+        /// counts as missing. `3|4=1:l` goes left when input 3 or 4 is 1.
         "trees": List(&Text), required_later;
         /// The base score that the trees are added to.
         "base": Number => 0;
@@ -940,7 +940,7 @@ keys! {
     AUDIENCE {
         /// Its name in `in_audience('ID')`: letters, digits, `_`, `-` and `.`.
         "id": Text, required;
-        /// Who is in it. The rule may name other audiences.
+        /// The membership rule. It may name other audiences.
         "match": Expression, title("rule");
         /// Its members are loaded by `rapport import audience`.
         "list": Flag => false;
@@ -1024,7 +1024,7 @@ keys! {
         "branch": List(&Object(&BRANCH));
     }
 
-    /// After a time.
+    /// A delayed transition.
     AFTER {
         "after": Text;
         "then": Text, required;
@@ -1103,7 +1103,7 @@ keys! {
         "replies": Object(&HTTP_REPLIES);
         /// `at_most_once` never repeats an attempt that may have been sent, and lists it as unsent. It is the default for `smpp` and `smtp` only, and not available for `kafka`.
         "delivery": OneOf(&["at_least_once", "at_most_once"]);
-        /// Who carries the messages. Rules read it as `c.provider`. Default: the channel's name.
+        /// The provider that delivers the messages. Rules read it as `c.provider`. Default: the channel's name.
         "provider": Text;
         /// With `file`: the file, in JSON lines.
         "path": Text;
@@ -1260,7 +1260,7 @@ keys! {
     BLOCKLIST {
         /// Its name.
         "id": Text, required;
-        /// What its addresses are.
+        /// The kind of its addresses.
         "kind": OneOf(&["phone", "email"]), required;
         /// With `phone`: the ISO 3166 country of national numbers, such as `DE`.
         "country": Text;
@@ -1402,11 +1402,11 @@ keys! {
         "tag": Text, title("tag");
         /// A tag with the customer's tone, such as `casual`.
         "tone_tag": Text, title("tag");
-        /// Fixed words, by language, or under `default` for all others.
+        /// Built-in phrases and formats, by language, or under `default` for all others.
         "words": Map(&Object(&WORDS)), title("map by language");
     }
 
-    /// The fixed words of a language.
+    /// The built-in phrases and formats of a language.
     WORDS {
         /// Precedes the reasons in a script.
         "why_this": Text => "Why this:";

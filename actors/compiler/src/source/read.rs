@@ -285,7 +285,7 @@ fn update(fields: &mut Fields<'_>) -> Option<Update> {
         terms,
         at: fields.texts("at"),
         when: fields.expression("when"),
-        place: Located { value: (), at: fields.at() },
+        place: Located { value: (), at: fields.position() },
     })
 }
 
@@ -344,7 +344,7 @@ fn shared_text(fields: &mut Fields<'_>) -> Option<SharedText> {
     let id = fields.id("id", "text");
     let content = fields.others();
     if content.is_empty() {
-        fields.missing("a channel, such as sms");
+        fields.report_missing("a channel, such as sms");
     }
     Some(SharedText { id: id?, content })
 }
@@ -353,7 +353,7 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
     let id = fields.id("id", "order");
     let voucher = fields.text("voucher");
     if voucher.is_none() && fields.node("to").is_none() {
-        fields.missing("to");
+        fields.report_missing("to");
     }
     let to = fields.text("to");
     let data = fields.expressions("data");

@@ -30,7 +30,7 @@ pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
         }
         // A global cap needs no window; the compiler reports the caps that do.
         None if subject.is_some() => {}
-        None => fields.missing("window"),
+        None => fields.report_missing("window"),
     }
     let (counts, reserve) = (fields.text("counts"), fields.number("reserve"));
     Some(Cap { id: id?, matches: matches?, subject, limit: limit?, calendar, rolling, counts, reserve })
